@@ -99,8 +99,8 @@ fn cycles_are_found_through_every_form_of_import() {
     }
 }
 
-/// The files under "Add a kind" in docs/architecture.md include those that are named after ReleaseBinding, and those that
-/// name every kind.
+/// "Add a kind" in docs/architecture.md lists every file that is named after ReleaseBinding, and every file that names all
+/// kinds.
 #[test]
 fn the_list_of_files_for_a_new_kind_is_complete() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));

@@ -155,6 +155,10 @@ impl RenderJob for ChartJob {
                 Ok(prepared) => prepared,
                 Err(end) => return (end.into(), None),
             };
+            if let Some(note) = chart.chart.size_warning() {
+                let event = NewEvent { warning: true, reason: "LargeChart", note };
+                self.app.events.emit(Regarding::new(RENDER_TASK.0, &task.meta), event);
+            }
             let push = Push { job: self, task, chart: chart.clone() };
             let outcome = push.run().await.unwrap_or_else(JobOutcome::from);
             (outcome, Some(chart as Rendered))
@@ -194,7 +198,6 @@ impl ChartJob {
         let cached = app.cache.read().render_tasks.get(name).cloned();
         let cached = cached.filter(|cached| cached.meta.uid == self.uid);
         if let (Some(cached), Some(ready)) = (&cached, ready) {
-            self.warn_of_size(cached, &ready.chart);
             return Ok((cached.clone(), ready));
         }
         self.begins("reads the RenderTask", false);
@@ -232,16 +235,8 @@ impl ChartJob {
             Ok(Err(error)) => return Err(JobEnd::Input(error.to_string())),
             Err(error) => return Err(JobEnd::Input(format!("rendering failed: {error}"))),
         };
-        self.warn_of_size(&cached, &chart);
         let artifact = Artifact::chart(chart.config.clone(), chart.tgz.clone(), &chart.annotations);
         Ok((cached, Arc::new(ReadyChart { chart, artifact })))
-    }
-
-    fn warn_of_size(&self, task: &CachedRenderTask, chart: &RenderedChart) {
-        if let Some(note) = chart.size_warning() {
-            let event = NewEvent { warning: true, reason: "LargeChart", note };
-            self.app.events.emit(Regarding::new(RENDER_TASK.0, &task.meta), event);
-        }
     }
 
     /// Returns whether `task` has changed since the job was submitted.

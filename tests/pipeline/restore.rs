@@ -135,7 +135,7 @@ fn after_restoring_an_old_snapshot_the_next_bootstrap_chart_gets_an_unused_versi
             })
             .await;
             sim.delete(&format!("{HERE}/targets/one")).await;
-            // No object refers to the release charts that were pushed after the snapshot, and to skipped bootstrap charts.
+            // No object refers to release charts that were pushed after the snapshot, or to skipped bootstrap charts.
             sim.until("its charts are gone", |sim| {
                 let end = if follows_advice { "" } else { "-" };
                 let unknown = |tag: &String| {

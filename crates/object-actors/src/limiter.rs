@@ -46,7 +46,7 @@ struct State {
     since_longest: u32,
 }
 
-/// The waiting actors of one kind. Those that have reconciled since their last start are served first, so that begun work
+/// The waiting actors of one kind. Actors that have reconciled since their last start are served first, so that begun work
 /// ends soon.
 #[derive(Debug, Default)]
 struct Queue {

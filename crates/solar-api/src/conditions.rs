@@ -21,7 +21,7 @@ pub const STALLED: &[&str] = &[
     package_revision::RENDER_FAILED,
 ];
 
-/// The conditions that are True when nothing keeps an object from being ready. Those that are not listed are about
+/// The conditions that are True when nothing keeps an object from being ready. Other conditions are about
 /// something else, or were written by another program or a later version of this one.
 pub const REQUIRED: &[&str] = &[
     accepted::TYPE,

@@ -60,7 +60,13 @@ pub(super) fn check_tag(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<Cac
         let uid = artifact.meta.uid.clone();
         // The Registry may have another hostname by now, while clusters still use this chart.
         let found = match any_endpoint(&app, &artifact, &other_registries).await {
-            Ok(endpoint) => see_complete(&app, &artifact, &endpoint).await,
+            Ok(endpoint) => {
+                let found = see_complete(&app, &artifact, &endpoint).await;
+                if found.is_ok() {
+                    warn_of_later_bootstrap(&app, &artifact, &endpoint).await;
+                }
+                found
+            }
             Err(error) => Err(error.to_string().into()),
         };
         Finding::TagChecked { uid, last_ticket, found }
@@ -98,7 +104,6 @@ async fn see_complete(
     let tag = Reference::tag(artifact.coordinates.tag.to_string());
     let manifest = app.registry.manifest(endpoint, repository, &tag).await;
     let manifest = manifest.map_err(|error| failed_check(&error))?;
-    warn_of_later_bootstrap(app, artifact, endpoint).await;
     let Some(manifest) = manifest.filter(|manifest| !is_placeholder_manifest(&manifest.bytes)) else {
         return Ok(None);
     };

@@ -89,7 +89,8 @@ impl Owned {
         artifacts.map(|artifact| &*artifact.coordinates.repository).collect()
     }
 
-    fn bootstraps(&self) -> impl Iterator<Item = &Arc<CachedRenderTask>> {
+    /// Returns the tasks of bootstrap charts.
+    pub(super) fn bootstraps(&self) -> impl Iterator<Item = &Arc<CachedRenderTask>> {
         self.tasks.iter().filter(|task| task.type_ == RenderTaskType::Bootstrap)
     }
 

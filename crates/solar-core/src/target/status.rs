@@ -42,7 +42,7 @@ pub(super) fn of(
     let given = wanted.filter(|bootstrap| bootstrap.is_given()).map(|bootstrap| bootstrap.version);
     // Clusters may already run the chart of a task that is not needed any more. So its version must be in the status before
     // the task is deleted.
-    if let Some(newest) = given.max(version::newest_task(view, owned)) {
+    if let Some(newest) = given.max(version::newest_task(owned)) {
         status.bootstrap_version = version::stored(view).max(newest);
     }
     if let Some(bootstrap) = wanted.filter(|it| matches!(it.state.stage, Stage::Rendered { .. })) {

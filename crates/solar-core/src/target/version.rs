@@ -91,18 +91,15 @@ pub(super) fn of_input(
     next(view, owned, registry, repository, used).map_or(Version::NoneLeft, Version::Is)
 }
 
-/// Returns the highest version among the Target's bootstrap tasks, whatever its registry.
-pub(super) fn newest_task(view: &View<'_>, owned: &Owned) -> Option<i64> {
-    let repository = layout::bootstrap_repository(view.name());
-    let tasks = owned.tasks.iter().filter(|task| *task.coordinates.repository == *repository);
-    tasks.filter_map(|task| layout::parse_bootstrap_tag(&task.coordinates.tag)).max()
+/// Returns the highest version among the Target's bootstrap tasks for any registry.
+pub(super) fn newest_task(owned: &Owned) -> Option<i64> {
+    owned.bootstraps().filter_map(|task| layout::parse_bootstrap_tag(&task.coordinates.tag)).max()
 }
 
-/// Returns the highest version among the Target's bootstrap tasks.
+/// Returns the highest version among the Target's bootstrap tasks for `registry`.
 fn current(owned: &Owned, registry: &CachedRegistry, repository: &str) -> Option<AssignedVersion> {
-    let tasks = owned.tasks.iter().filter(|task| {
-        task.type_ == RenderTaskType::Bootstrap
-            && !task.meta.terminating
+    let tasks = owned.bootstraps().filter(|task| {
+        !task.meta.terminating
             && *task.coordinates.base_url == *registry.host
             && task.coordinates.repository.as_ref() == repository
     });
