@@ -14,7 +14,7 @@
 //! | … of a [Registry](actors::registry::RegistryKind) | 1 for each object | `registry`: CredentialsUsed | - |
 //! | … of a [Release](actors::release::ReleaseKind) | 1 for each object | no messages | - |
 //! | … of a [ReleaseBinding or RegistryBinding](actors::binding::BindingKind) | 1 for each object | `release_binding`: Acceptance, only to ReleaseBindings | - |
-//! | … of a [Profile](actors::profile::ProfileKind) | 1 for each object | `profile`: BindingRefused | - |
+//! | … of a [Profile](actors::profile::ProfileKind) | 1 for each object | `profile`: BindingResult | - |
 //! | … of the [ReleaseBindings that Profiles make](actors::profile::ProfileBindingsKind) | 1 for each Target, while there is work | no messages | Profiles |
 //! | … of a [protected object](actors::protection::ProtectionKind) | 1 for each Registry, Release, ComponentVersion and Component | no messages | - |
 //! | … of a [ComponentVersion](actors::component_version::ComponentVersionKind) | 1 for each object | `component_version`: CheckStarted, CheckQueued, Checked | CheckManifest to the descriptor checker |
@@ -25,8 +25,8 @@
 //!
 //! The actors of objects run on the engine [`object_actors`], which wakes them when an object changes or a timer
 //! expires. [`actors::kinds`] lists these actors. ReferenceGrants, RenderBindings and PackageRevisionResources only have a
-//! watch; RenderBindings are written by the actors of RenderArtifacts. Every task is started by
-//! [`object_actors::Spawner`] and ends with the actor that started it.
+//! watch; RenderBindings are written by the actors of RenderArtifacts. Actors start their async tasks with
+//! [`object_actors::Spawner`], so each task ends with the actor that started it.
 
 pub mod actors;
 pub mod adapters;

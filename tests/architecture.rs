@@ -99,8 +99,8 @@ fn cycles_are_found_through_every_form_of_import() {
     }
 }
 
-/// "Add a kind" in docs/architecture.md lists every file that is named after ReleaseBinding, and every file that names all
-/// kinds.
+/// "Add a kind" in docs/architecture.md lists every file that is named after ReleaseBinding, every source file that names
+/// all kinds, and every manifest that names ReleaseBinding.
 #[test]
 fn the_list_of_files_for_a_new_kind_is_complete() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
@@ -119,6 +119,13 @@ fn the_list_of_files_for_a_new_kind_is_complete() {
                 || kinds.iter().filter(|kind| *kind != "ReferenceGrant").all(names_kind)
             {
                 needed.insert(format!("{source}/{}", file.trim_end_matches("/mod.rs")));
+            }
+        }
+    }
+    for folder in ["deploy/base", "deploy/helm/solar-controller/templates"] {
+        for file in fs::read_dir(root.join(folder)).unwrap().map(Result::unwrap) {
+            if fs::read_to_string(file.path()).unwrap().to_lowercase().contains("releasebinding") {
+                needed.insert(format!("{folder}/{}", file.file_name().display()));
             }
         }
     }

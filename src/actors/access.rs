@@ -244,12 +244,7 @@ pub fn with_advice(app: &App, message: String, error: &OciError, registry: Optio
 }
 
 /// Returns a fingerprint of the current Registry, grant and host. When it changes, another attempt makes sense.
-pub fn surroundings(
-    cache: &Cache,
-    kind: &str,
-    namespace: &Arc<str>,
-    registry: Option<&ObjectName>,
-) -> String {
+pub fn fingerprint(cache: &Cache, kind: &str, namespace: &Arc<str>, registry: Option<&ObjectName>) -> String {
     let Some(registry) = registry else { return String::new() };
     let granted = grant::allowed(cache, kind, namespace, "Registry", &registry.namespace);
     match cache.registries.get(registry) {

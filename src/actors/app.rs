@@ -160,9 +160,9 @@ impl Ports {
 
     /// Returns the same ports, restricted to write only while `lead` is valid. `writes` tracks the running writes to
     /// registries.
-    pub fn led_by(self, lead: &Leadership, writes: Arc<Writes>) -> Self {
+    pub fn leader_only(self, lead: &Leadership, writes: Arc<Writes>) -> Self {
         Self {
-            api: self.api.led_by(lead.clone()),
+            api: self.api.leader_only(lead.clone()),
             registry: self
                 .registry
                 .wrap_transport(|inner| Arc::new(LeaderOnly::new(inner, lead.clone(), writes))),

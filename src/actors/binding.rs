@@ -145,7 +145,7 @@ impl<K: Binding> Reconciler for BindingKind<K> {
     type Message = K::Message;
     /// Includes the status write that waits for the Target's verdict.
     type Memory = ObjectMemory<K::CachedObject, PostponedWrite>;
-    type Found = ();
+    type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
@@ -198,7 +198,7 @@ impl<K: Binding> Reconciler for BindingKind<K> {
     }
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
-        !memory.core.is_waiting() && has_caught_up(app, &key.object, &mut memory.own)
+        !memory.core.is_waiting() && has_caught_up(app, &key.object, &mut memory.pending)
     }
 }
 

@@ -33,7 +33,7 @@ use crate::adapters::kubernetes::{ApiError, Problem, Regarding, persistently};
 use crate::adapters::traces::{self, TRACES_ONLY};
 use crate::messages::registry::CredentialsUsed;
 use crate::messages::render_artifact::{ArtifactMessage, HeldTicket, OpenTicket};
-use crate::messages::render_pool::{Admission, Doing, RenderJob, Rendered, RunningJob, Working};
+use crate::messages::render_pool::{Admission, JobStep, RenderJob, Rendered, RunningJob, SlotGuard};
 use crate::messages::render_task::RenderTaskMessage;
 
 /// The sender of ticket requests.
@@ -43,7 +43,7 @@ const TICKET: &str = "PushTicket";
 /// Delay before a task tries again while another job is pushing its artifact.
 const BUSY: Duration = Duration::from_secs(1);
 /// Delay before a task tries again while its tag is being deleted.
-const CLEANED_UP: Duration = Duration::from_secs(5);
+const TAG_BEING_DELETED: Duration = Duration::from_secs(5);
 /// The largest existing chart that is fetched for comparison, in bytes.
 const COMPARE_LIMIT: usize = 16 * 1024 * 1024;
 
@@ -72,7 +72,7 @@ pub struct ChartJob {
     /// The open ticket.
     ticket: HeldTicket,
     /// The current step.
-    doing: Mutex<Option<Doing>>,
+    doing: Mutex<Option<JobStep>>,
     /// In the trace of the reconcile that submits the job.
     span: Span,
 }
@@ -97,7 +97,7 @@ impl ChartJob {
 
     /// Records the start of a step for the debug pages.
     fn begins(&self, what: &'static str, at_registry: bool) {
-        let doing = Doing { what, at_registry, since: Instant::now() };
+        let doing = JobStep { what, at_registry, since: Instant::now() };
         *self.doing.lock().unwrap_or_else(PoisonError::into_inner) = Some(doing);
     }
 
@@ -147,11 +147,11 @@ impl RenderJob for ChartJob {
         &self.content_key
     }
 
-    fn run(self: Arc<Self>, rendered: Option<Rendered>, working: Working) -> RunningJob {
+    fn run(self: Arc<Self>, rendered: Option<Rendered>, slot_guard: SlotGuard) -> RunningJob {
         let span = self.span.clone();
         let run = async move {
             let ready = rendered.and_then(|rendered| rendered.downcast().ok());
-            let (task, chart) = match self.prepare(ready, working).await {
+            let (task, chart) = match self.prepare(ready, slot_guard).await {
                 Ok(prepared) => prepared,
                 Err(end) => return (end.into(), None),
             };
@@ -166,7 +166,7 @@ impl RenderJob for ChartJob {
         Box::pin(run.instrument(span))
     }
 
-    fn doing(&self) -> Option<Doing> {
+    fn doing(&self) -> Option<JobStep> {
         *self.doing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -192,7 +192,7 @@ impl ChartJob {
     async fn prepare(
         &self,
         ready: Option<Arc<ReadyChart>>,
-        working: Working,
+        slot_guard: SlotGuard,
     ) -> Result<(Arc<CachedRenderTask>, Arc<ReadyChart>), JobEnd> {
         let (app, name) = (&self.app, &self.submitter.object);
         let cached = app.cache.read().render_tasks.get(name).cloned();
@@ -224,7 +224,7 @@ impl ChartJob {
         let began = Instant::now();
         let render = move || {
             let rendered = solar_render::render(&task.spec);
-            drop(working);
+            drop(slot_guard);
             rendered
         };
         let rendered =
@@ -335,7 +335,7 @@ impl Push {
             Ok(PushDecision::Granted { .. }) => Ok(true),
             Ok(PushDecision::Known) => Ok(false),
             Ok(PushDecision::NotBound) => held(None),
-            Ok(PushDecision::Terminating | PushDecision::ReadFirst) => held(Some(CLEANED_UP)),
+            Ok(PushDecision::Terminating | PushDecision::ReadFirst) => held(Some(TAG_BEING_DELETED)),
             // No answer means that the artifact's actor was restarted: try again a little later.
             Ok(PushDecision::Busy) | Err(_) => held(Some(BUSY)),
         }
@@ -509,7 +509,7 @@ impl Push {
     /// Sends a message to the artifact's actor.
     fn ask(&self, topic: &'static str, message: ArtifactMessage) -> Result<(), JobEnd> {
         let artifact = self.task.artifact();
-        self.job.tell_artifact(artifact, topic, message).map_err(|undelivered| JobEnd::Surroundings {
+        self.job.tell_artifact(artifact, topic, message).map_err(|undelivered| JobEnd::External {
             message: format!("RenderArtifact {artifact}: {undelivered}"),
             retry_after: None,
         })

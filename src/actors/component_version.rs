@@ -32,13 +32,13 @@ impl Reconciler for ComponentVersionKind {
     type App = App;
     type Message = ComponentVersionMessage;
     type Memory = ObjectMemory<CachedComponentVersion, availability::Memory>;
-    type Found = ();
+    type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         catch_up::<_, _, _, ComponentVersion>(ctx).await?;
         let seen = observe(ctx);
-        take_in_messages(ctx);
+        handle_messages(ctx);
         let Some(seen) = seen else { return Ok(Action::await_change()) };
         let version = seen.version;
         let written = if version.meta.terminating {
@@ -65,7 +65,7 @@ impl Reconciler for ComponentVersionKind {
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         // Discards the pending write once the watch shows it. The other state must be kept: no status records when the
         // check was requested.
-        has_caught_up(app, &key.object, &mut memory.own);
+        has_caught_up(app, &key.object, &mut memory.pending);
         app.cache.read().component_versions.get(&key.object).is_none()
     }
 }
@@ -101,7 +101,7 @@ fn observe(ctx: &Context<ComponentVersionKind>) -> Option<Seen> {
     Some(Seen { version, component, subject })
 }
 
-fn take_in_messages(ctx: &Context<ComponentVersionKind>) {
+fn handle_messages(ctx: &Context<ComponentVersionKind>) {
     let (now, interval) = (ctx.app.now(), ctx.app.options.availability.interval);
     let mut memory = ctx.memory();
     while let Some(received) = ctx.next_message() {

@@ -1,6 +1,8 @@
 //! Why reconciles, jobs and tag deletions fail, and what follows from each error.
 //!
-//! [`consequence`] is the table. Errors of jobs are first reduced to a [`Fault`].
+//! [`consequence`] is the table. Errors of jobs are first reduced to a [`Fault`], from which the table takes their row,
+//! because `solar-core` writes the status of RenderTasks and packages. Invalid or missing objects are not errors here:
+//! the decisions in `solar-core` report them as conditions.
 
 use std::time::Duration;
 
@@ -80,7 +82,7 @@ impl ReconcileError {
     }
 
     /// Leaves out messages of the API server that may quote the object.
-    pub fn without_quotes(mut self) -> Self {
+    pub fn redacted(mut self) -> Self {
         if let Self::Api(error) = &mut self
             && let Problem::Invalid(message) | Problem::Unreadable(message) = &mut error.problem
         {
@@ -92,12 +94,12 @@ impl ReconcileError {
     /// Returns the cause for a condition of the object. `None` for normal conflicts, and while the API server is
     /// unavailable.
     pub fn cause(&self) -> Option<String> {
-        let is_shown = !self.is_quiet() && !self.is_away();
+        let is_shown = !self.is_quiet() && !self.is_api_unavailable();
         is_shown.then(|| self.refusal().unwrap_or_else(|| self.to_string()))
     }
 
     /// Returns whether the API server is unavailable, so that other requests would fail too.
-    pub fn is_away(&self) -> bool {
+    pub fn is_api_unavailable(&self) -> bool {
         let Self::Api(error) = self else { return false };
         match error.problem {
             Problem::Throttled(_)
@@ -169,7 +171,7 @@ pub fn consequence(error: Failed<'_>) -> Consequence {
                 ReconcileError::Outdated(_) => ("outdated", None),
                 ReconcileError::Endless(_) => ("endless", None),
             };
-            let longest = if error.is_away() { OUTAGE_CAP } else { RETRY_CAP };
+            let longest = if error.is_api_unavailable() { OUTAGE_CAP } else { RETRY_CAP };
             let retry = if error.is_quiet() { Retry::soon(longest) } else { Retry::backoff(longest) };
             let retry = retry.not_before(api.and_then(throttled));
             Consequence { label, reason: None, event: None, retry: Some(retry) }
@@ -252,7 +254,7 @@ pub fn or_keep<T: Default>(
     failed: &mut Result<(), ReconcileError>,
 ) -> Result<T, ReconcileError> {
     match result {
-        Err(error) if !error.is_away() => {
+        Err(error) if !error.is_api_unavailable() => {
             if failed.is_ok() {
                 *failed = Err(error);
             }
@@ -343,7 +345,7 @@ pub enum JobEnd {
     /// The tag has a chart that another client has pushed.
     TagTaken(String),
     /// Something outside the task is at fault.
-    Surroundings {
+    External {
         /// The cause.
         message: String,
         /// The delay that the server asked for.
@@ -360,10 +362,10 @@ impl From<JobEnd> for JobOutcome {
             JobEnd::Input(message) => Self::Failed { fault: Fault::Input, message },
             JobEnd::TagTaken(message) => Self::Failed { fault: Fault::TagTaken, message },
             JobEnd::Unauthorized(message) => {
-                Self::Failed { fault: Fault::Surroundings { retry_after: None }, message }
+                Self::Failed { fault: Fault::External { retry_after: None }, message }
             }
-            JobEnd::Surroundings { message, retry_after } => {
-                Self::Failed { fault: Fault::Surroundings { retry_after }, message }
+            JobEnd::External { message, retry_after } => {
+                Self::Failed { fault: Fault::External { retry_after }, message }
             }
         }
     }
@@ -373,14 +375,14 @@ impl From<AccessError> for JobEnd {
     fn from(error: AccessError) -> Self {
         match error {
             AccessError::Api(error) => error.into(),
-            error => Self::Surroundings { message: error.to_string(), retry_after: None },
+            error => Self::External { message: error.to_string(), retry_after: None },
         }
     }
 }
 
 impl From<ApiError> for JobEnd {
     fn from(error: ApiError) -> Self {
-        Self::Surroundings { message: error.to_string(), retry_after: throttled(&error) }
+        Self::External { message: error.to_string(), retry_after: throttled(&error) }
     }
 }
 
@@ -391,7 +393,7 @@ impl From<OciError> for JobEnd {
             OciErrorKind::Unauthorized { .. } | OciErrorKind::Forbidden { .. } => {
                 Self::Unauthorized(error.to_string())
             }
-            _ => Self::Surroundings { message: error.to_string(), retry_after },
+            _ => Self::External { message: error.to_string(), retry_after },
         }
     }
 }
@@ -401,7 +403,7 @@ impl From<OciError> for JobEnd {
 pub fn package_job_failed(error: ApiError) -> JobOutcome {
     let fault = match error.problem {
         Problem::TooLarge(_) | Problem::Invalid(_) => Fault::Input,
-        _ => Fault::Surroundings { retry_after: throttled(&error) },
+        _ => Fault::External { retry_after: throttled(&error) },
     };
     let message = package_refusal(&error).unwrap_or_else(|| error.to_string());
     JobOutcome::Failed { fault, message }
@@ -480,7 +482,7 @@ mod tests {
         );
         for (problem, (retry, is_input)) in problems {
             let error = api(problem);
-            let fault = Fault::Surroundings { retry_after: retry.not_before };
+            let fault = Fault::External { retry_after: retry.not_before };
             let outcome = JobOutcome::Failed { fault, message: error.to_string() };
             assert_eq!(JobOutcome::from(JobEnd::from(error.clone())), outcome);
             let JobOutcome::Failed { fault: found, .. } = package_job_failed(error.clone()) else {
@@ -570,8 +572,8 @@ mod tests {
     }
 
     #[test]
-    fn a_job_is_repeated_unless_its_input_or_tag_is_at_fault() {
-        let surroundings = |retry_after| Some(Fault::Surroundings { retry_after });
+    fn a_job_is_retried_unless_its_input_is_at_fault() {
+        let external = |retry_after| Some(Fault::External { retry_after });
         let text = String::new;
         let one = || ObjectName::new("fleet", "one");
         let slow =
@@ -579,7 +581,7 @@ mod tests {
         let faults = table!(Fault:
             Fault::Input = Fault::Input => ("input", "JobFailed", None),
             Fault::TagTaken = Fault::TagTaken => ("input", "TagTaken", slow(300)),
-            Fault::Surroundings { .. } = Fault::Surroundings { retry_after: Some(Duration::from_secs(7)) } => ("surroundings", "JobFailed", slow(7)),
+            Fault::External { .. } = Fault::External { retry_after: Some(Duration::from_secs(7)) } => ("surroundings", "JobFailed", slow(7)),
         );
         for (fault, (label, reason, retry)) in faults {
             let expected = Consequence { label, reason: Some(reason), event: Some("JobFailed"), retry };
@@ -590,9 +592,9 @@ mod tests {
             JobEnd::Outcome(_) = JobEnd::Outcome(JobOutcome::Stale) => None,
             JobEnd::Input(_) = JobEnd::Input(text()) => Some(Fault::Input),
             JobEnd::TagTaken(_) = JobEnd::TagTaken(text()) => Some(Fault::TagTaken),
-            JobEnd::Surroundings { retry_after: Some(_), .. } = throttled_registry().into() => surroundings(Some(Duration::from_secs(90))),
-            JobEnd::Surroundings { .. } = AccessError::SecretNotFound(one()).into() => surroundings(None),
-            JobEnd::Unauthorized(_) = OciError { kind: OciErrorKind::Forbidden { code: None }, ..throttled_registry() }.into() => surroundings(None),
+            JobEnd::External { retry_after: Some(_), .. } = throttled_registry().into() => external(Some(Duration::from_secs(90))),
+            JobEnd::External { .. } = AccessError::SecretNotFound(one()).into() => external(None),
+            JobEnd::Unauthorized(_) = OciError { kind: OciErrorKind::Forbidden { code: None }, ..throttled_registry() }.into() => external(None),
         );
         for (end, expected) in ends {
             let end: JobEnd = end;

@@ -68,7 +68,10 @@ const PACKAGES: &[&str] = &["PackageRevision", "PackageRevisionResources"];
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Controller(pub &'static str, pub &'static str);
 
-/// All controllers. Each has the name of a kind of objects, except `Protection`.
+/// The value that stands for all others.
+pub const ALL: Controller = Controller("All", "All of the above");
+
+/// All controllers. Each has the name of a kind of objects, except `Protection` and [`ALL`].
 pub const CONTROLLERS: &[Controller] = &[
     Controller("Target", "Targets; only with RenderTask and RenderArtifact"),
     Controller("RenderTask", "RenderTasks; only with Target and RenderArtifact"),
@@ -87,11 +90,15 @@ pub const CONTROLLERS: &[Controller] = &[
         "PackageRevision",
         "PackageRevisions of kpt packages. Only runs if it is named, because it needs the definitions in crds/packages/",
     ),
+    ALL,
 ];
 
 impl Controller {
     /// Returns its actors.
     pub fn actors(&self) -> BTreeSet<ActorKind> {
+        if *self == ALL {
+            return all_actors();
+        }
         let protections = BTreeSet::from(Protected::ALL.map(Protected::actor_kind));
         let Some(kind) = kinds().iter().find(|kind| kind.name == self.0) else { return protections };
         let actors = kind.actors.iter().map(|actors| actors.kind);

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use crate::adapters::bucket::{BURST, TokenBucket};
 use crate::adapters::kubernetes::Holder;
-use crate::messages::render_pool::{Doing, RenderJob};
+use crate::messages::render_pool::{JobStep, RenderJob};
 
 /// The observable state of the render pool, the descriptor checker, the watches and the leader election.
 #[derive(Default)]
@@ -238,7 +238,7 @@ pub enum JobState {
         /// When it started.
         since: Instant,
         /// What it is doing.
-        doing: Option<Doing>,
+        doing: Option<JobStep>,
     },
     /// Every slot is taken.
     WaitsForSlot,

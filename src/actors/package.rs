@@ -58,7 +58,7 @@ impl Reconciler for PackageKind {
     type App = App;
     type Message = Infallible;
     type Memory = Memory;
-    type Found = ();
+    type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
@@ -66,7 +66,7 @@ impl Reconciler for PackageKind {
             return Ok(Action::await_change());
         }
         // The error is logged, and shown on the debug pages.
-        number_and_label(ctx).await.map_err(ReconcileError::without_quotes)
+        number_and_label(ctx).await.map_err(ReconcileError::redacted)
     }
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Memory) -> bool {

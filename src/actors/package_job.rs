@@ -24,7 +24,7 @@ use super::error::package_job_failed;
 use super::package_content::write_content_status;
 use crate::adapters::kubernetes::{ApiError, Problem, json_patch, persistently};
 use crate::messages::package_revision::PackageRevisionMessage;
-use crate::messages::render_pool::{Admission, RenderJob, Rendered, RunningJob, Working};
+use crate::messages::render_pool::{Admission, RenderJob, Rendered, RunningJob, SlotGuard};
 
 /// Attempts to write the files or the results of the functions while other clients change labels or annotations.
 const TRIES: u32 = 4;
@@ -84,7 +84,7 @@ impl PackageJob {
             if self.app.has_porch() {
                 // The request stays open, so the job would start again at once.
                 let message = "Porch's API server does not have the files yet".to_owned();
-                return Err(JobOutcome::Failed { fault: Fault::Surroundings { retry_after: None }, message });
+                return Err(JobOutcome::Failed { fault: Fault::External { retry_after: None }, message });
             }
             let cached =
                 self.app.cache.read().package_contents.get(name).map(|cached| cached.meta.uid.clone());
@@ -96,7 +96,7 @@ impl PackageJob {
         Ok(found)
     }
 
-    async fn render(&self, working: Working) -> Result<JobOutcome, JobOutcome> {
+    async fn render(&self, slot_guard: SlotGuard) -> Result<JobOutcome, JobOutcome> {
         let (app, name) = (&self.app, &self.submitter.object);
         let read = self.read().await?;
         if !app.has_porch() && is_numbered_before(&read) {
@@ -111,7 +111,7 @@ impl PackageJob {
         // The conflicts of an upgrade no longer apply after an edit.
         let conflicts = meta.annotation_for(&hash).map(|it| it.conflicts.clone()).unwrap_or_default();
         let ran =
-            if is_rendered { None } else { Some(self.run_functions(&conflicts, files, working).await?) };
+            if is_rendered { None } else { Some(self.run_functions(&conflicts, files, slot_guard).await?) };
         let now = app.api.get_persistently::<PackageRevision>(name).await.map_err(package_job_failed)?;
         let Some(now) = now.filter(|now| !self.started.is_stale(now)) else {
             return Err(JobOutcome::Stale);
@@ -225,7 +225,7 @@ impl PackageJob {
         &self,
         conflicts: &[String],
         files: &Files,
-        working: Working,
+        slot_guard: SlotGuard,
     ) -> Result<Ran, JobOutcome> {
         let refused = |cause: String| Ran {
             files: files.clone(),
@@ -248,7 +248,7 @@ impl PackageJob {
                 observer: &mut |_| {},
             };
             let rendering = krm::render(package, options);
-            drop(working);
+            drop(slot_guard);
             rendering
         };
         let began = Instant::now();
@@ -295,8 +295,8 @@ impl RenderJob for PackageJob {
         &self.content_key
     }
 
-    fn run(self: Arc<Self>, _: Option<Rendered>, working: Working) -> RunningJob {
-        Box::pin(async move { (self.render(working).await.unwrap_or_else(|outcome| outcome), None) })
+    fn run(self: Arc<Self>, _: Option<Rendered>, slot_guard: SlotGuard) -> RunningJob {
+        Box::pin(async move { (self.render(slot_guard).await.unwrap_or_else(|outcome| outcome), None) })
     }
 
     fn admission(&self, admission: Admission) {

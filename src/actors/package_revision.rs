@@ -96,7 +96,7 @@ impl Reconciler for PackageRevisionKind {
     type App = App;
     type Message = PackageRevisionMessage;
     type Memory = ObjectMemory<CachedPackageRevision, Memory>;
-    type Found = ();
+    type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
@@ -112,7 +112,7 @@ impl Reconciler for PackageRevisionKind {
             let _ = report(ctx, &revision, &progress, |_| {}).await;
         }
         // The error is logged, and shown on the debug pages.
-        result.map_err(ReconcileError::without_quotes)
+        result.map_err(ReconcileError::redacted)
     }
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
@@ -120,7 +120,7 @@ impl Reconciler for PackageRevisionKind {
         if uid.as_ref() != Some(&memory.uid) {
             return memory.core.job.is_none();
         }
-        let has_caught_up = has_caught_up(app, &key.object, &mut memory.own)
+        let has_caught_up = has_caught_up(app, &key.object, &mut memory.pending)
             && has_caught_up(app, &key.object, &mut memory.core.content);
         let may_make = memory.core.made_at.is_none_or(|at| app.now() >= at + MAKE_AGAIN);
         has_caught_up
@@ -162,7 +162,7 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
     catch_up::<_, _, _, PackageRevision>(ctx).await?;
     // Clears the memory if it belongs to an earlier PackageRevision of the same name.
     let is_watched = current(ctx).is_some();
-    let not_published = take_in_messages(ctx);
+    let not_published = handle_messages(ctx);
     if is_watched && ctx.memory().core.is_behind {
         let Some(now) = ctx.app.api.get::<PackageRevision>(&ctx.key.object).await? else {
             // The watch will show the deletion. Until then, another job would run the functions in vain.
@@ -292,7 +292,7 @@ fn observe_content(ctx: &Ctx) -> Option<Arc<CachedPackageContent>> {
 }
 
 /// Returns why the revision could not be published, if there was a message about it.
-fn take_in_messages(ctx: &mut Ctx) -> Option<String> {
+fn handle_messages(ctx: &mut Ctx) -> Option<String> {
     let now = ctx.app.now();
     let has_porch = ctx.app.has_porch();
     let jitter = ctx.rng.f64();

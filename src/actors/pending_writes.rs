@@ -16,7 +16,7 @@ use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, kind_name};
 #[derive(Debug)]
 pub struct ObjectMemory<R, M> {
     /// The last write to the own object, until the watch has caught up.
-    pub own: Option<PendingWrite<R>>,
+    pub pending: Option<PendingWrite<R>>,
     /// Uid of the object that `core` is about.
     pub uid: Box<str>,
     /// The rest.
@@ -25,7 +25,7 @@ pub struct ObjectMemory<R, M> {
 
 impl<R, M: Default> Default for ObjectMemory<R, M> {
     fn default() -> Self {
-        Self { own: None, uid: Box::default(), core: M::default() }
+        Self { pending: None, uid: Box::default(), core: M::default() }
     }
 }
 
@@ -39,12 +39,12 @@ where
 {
     let overdue = {
         let cache = ctx.app.cache.read();
-        is_overdue(R::table(&cache).get(&ctx.key.object), ctx.memory().own.as_ref(), ctx.app.now())
+        is_overdue(R::table(&cache).get(&ctx.key.object), ctx.memory().pending.as_ref(), ctx.app.now())
     };
     if overdue {
         match ctx.app.api.get::<K>(&ctx.key.object).await? {
             Some(found) => drop(keep(ctx, &found)),
-            None => ctx.memory().own = None,
+            None => ctx.memory().pending = None,
         }
     }
     Ok(())
@@ -58,7 +58,7 @@ where
 {
     let cache = ctx.app.cache.read();
     let watched = R::table(&cache).get(&ctx.key.object);
-    let cached = settle(watched, &mut ctx.memory().own)?;
+    let cached = settle(watched, &mut ctx.memory().pending)?;
     // An object that is absent from the watch is gone, even if a recent write is still remembered.
     watched?;
     Some(cached)
@@ -81,11 +81,15 @@ where
 }
 
 /// Returns whether the last write to the object `name` can be forgotten: the watch shows it, or the object is gone.
-pub fn has_caught_up<R: HasTable>(app: &App, name: &ObjectName, own: &mut Option<PendingWrite<R>>) -> bool {
+pub fn has_caught_up<R: HasTable>(
+    app: &App,
+    name: &ObjectName,
+    pending: &mut Option<PendingWrite<R>>,
+) -> bool {
     let cache = app.cache.read();
     let watched = R::table(&cache).get(name);
-    settle(watched, own);
-    own.is_none() || watched.is_none()
+    settle(watched, pending);
+    pending.is_none() || watched.is_none()
 }
 
 /// Remembers the object as the API server returned it after a write.
@@ -95,7 +99,7 @@ where
     R: HasTable + for<'a> From<&'a K>,
 {
     let cached = Arc::new(R::from(object));
-    ctx.memory().own = Some(PendingWrite::Present { object: cached.clone(), since: ctx.app.now() });
+    ctx.memory().pending = Some(PendingWrite::Present { object: cached.clone(), since: ctx.app.now() });
     cached
 }
 

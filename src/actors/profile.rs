@@ -35,13 +35,13 @@ impl Reconciler for ProfileKind {
     type Message = ProfileMessage;
     /// Includes the bindings that the API server refuses.
     type Memory = ObjectMemory<CachedProfile, Refusals>;
-    type Found = ();
+    type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         catch_up::<_, _, _, Profile>(ctx).await?;
         let profile = current(ctx);
-        take_in_messages(ctx);
+        handle_messages(ctx);
         let Some(mut profile) = profile else { return Ok(Action::await_change()) };
         let app = ctx.app.clone();
         if profile.meta.terminating {
@@ -97,10 +97,10 @@ impl Explain for ProfileKind {
 }
 
 /// Remembers which bindings are refused.
-fn take_in_messages(ctx: &Context<ProfileKind>) {
+fn handle_messages(ctx: &Context<ProfileKind>) {
     let mut memory = ctx.memory();
     while let Some(received) = ctx.next_message() {
-        let ProfileMessage::BindingRefused { uid, cause } = received.message;
+        let ProfileMessage::BindingResult { uid, cause } = received.message;
         if uid == memory.uid {
             memory.core.set(received.from.object, cause);
         }
@@ -142,7 +142,7 @@ impl Reconciler for ProfileBindingsKind {
     type App = App;
     type Message = Infallible;
     type Memory = Told;
-    type Found = ();
+    type BackgroundResult = ();
     type Error = ReconcileError;
 
     /// Takes every step, even after one has failed: a refused Profile must not delay the others.
@@ -198,7 +198,7 @@ fn tell(ctx: &Context<ProfileBindingsKind>, refused: &Told) -> Result<(), Reconc
     let news = news.map(|(profile, (uid, cause))| (profile, uid, Some(cause.clone())));
     for (profile, uid, cause) in over.chain(news) {
         let to = ActorKey::new(PROFILE, profile.clone());
-        let message = ProfileMessage::BindingRefused { uid: uid.clone(), cause: cause.clone() };
+        let message = ProfileMessage::BindingResult { uid: uid.clone(), cause: cause.clone() };
         ctx.send(&to, message).map_err(|undelivered| ReconcileError::Undelivered { to, undelivered })?;
         match cause {
             Some(cause) => ctx.memory().insert(profile.clone(), (uid.clone(), cause)),

@@ -52,7 +52,7 @@ impl<K: ProtectedKind> Reconciler for ProtectionKind<K> {
     type App = App;
     type Message = Infallible;
     type Memory = Memory;
-    type Found = ();
+    type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {

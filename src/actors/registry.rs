@@ -51,12 +51,12 @@ impl Reconciler for RegistryKind {
     type App = App;
     type Message = CredentialsUsed;
     type Memory = ObjectMemory<CachedRegistry, registry::Memory>;
-    type Found = Result<Found, ApiError>;
+    type BackgroundResult = Result<Found, ApiError>;
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         catch_up::<_, _, _, Registry>(ctx).await?;
-        take_in(ctx)?;
+        handle_result(ctx)?;
         let interval = ctx.app.options.registry_check_interval;
         for _ in 0..MAX_STEPS {
             let Some(registry) = observe(ctx) else { return Ok(Action::await_change()) };
@@ -103,7 +103,7 @@ impl Explain for RegistryKind {
 }
 
 /// Processes the result of a background task.
-fn take_in(ctx: &mut Context<RegistryKind>) -> Result<(), ReconcileError> {
+fn handle_result(ctx: &mut Context<RegistryKind>) -> Result<(), ReconcileError> {
     let (now, jitter) = (ctx.app.now(), ctx.rng.f64());
     let interval = ctx.app.options.registry_check_interval.unwrap_or_default();
     let found = ctx.found.take();

@@ -25,7 +25,7 @@ impl Reconciler for ReleaseKind {
     type App = App;
     type Message = Infallible;
     type Memory = ObjectMemory<CachedRelease, ()>;
-    type Found = ();
+    type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
@@ -70,7 +70,7 @@ impl Reconciler for ReleaseKind {
     }
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
-        has_caught_up(app, &key.object, &mut memory.own)
+        has_caught_up(app, &key.object, &mut memory.pending)
     }
 }
 

@@ -21,7 +21,7 @@ use tokio::time::Instant;
 use super::app::App;
 use super::error::{Failed, consequence};
 use super::observed::Jobs;
-use crate::messages::render_pool::{Admission, PoolMessage, RenderJob, Rendered, StopRendering, Working};
+use crate::messages::render_pool::{Admission, PoolMessage, RenderJob, Rendered, SlotGuard, StopRendering};
 
 /// Each submitter has only a few messages in flight, and tries again if the mailbox is full.
 pub const MAILBOX: usize = 1 << 17;
@@ -37,7 +37,7 @@ const PART: &str = "the render pool";
 struct RunningJob {
     job: Arc<dyn RenderJob>,
     abort: AbortHandle,
-    working: Working,
+    slot_guard: SlotGuard,
     /// The submitter has withdrawn: the job was aborted, and its outcome is not reported.
     is_withdrawn: bool,
     /// The next job of the same submitter, which starts after this one has ended.
@@ -55,7 +55,7 @@ pub struct RenderPool {
     /// The last results by content key.
     rendered: LruCache<String, Rendered>,
     /// Held by CPU work whose job has ended. Each occupies a slot.
-    lingering: Vec<Working>,
+    lingering: Vec<SlotGuard>,
     rng: fastrand::Rng,
     is_stopped: bool,
 }
@@ -157,8 +157,8 @@ impl RenderPool {
     fn start(&mut self, ctx: &mut Context<Self>, job: Arc<dyn RenderJob>) {
         let submitter = job.submitter().clone();
         let rendered = self.rendered.get(job.content_key()).cloned();
-        let working = Working::default();
-        let running = job.clone().run(rendered, working.clone());
+        let slot_guard = SlotGuard::default();
+        let running = job.clone().run(rendered, slot_guard.clone());
         let timeout = self.app.options.render_timeout;
         let label = format!("job of {submitter}");
         let task = self.app.spawner.spawn(&label, tokio::time::timeout(timeout, running));
@@ -174,7 +174,7 @@ impl RenderPool {
         }));
         tracing::debug!(%submitter, "a job has started");
         self.lists().running.insert(submitter.clone(), (job.clone(), Instant::now()));
-        self.jobs.insert(submitter, RunningJob { job, abort, working, is_withdrawn: false, next: None });
+        self.jobs.insert(submitter, RunningJob { job, abort, slot_guard, is_withdrawn: false, next: None });
     }
 
     fn ended(
@@ -184,7 +184,7 @@ impl RenderPool {
         outcome: JobOutcome,
         rendered: Option<Rendered>,
     ) {
-        let Some(RunningJob { job, working, is_withdrawn, next, .. }) = self.jobs.remove(submitter) else {
+        let Some(RunningJob { job, slot_guard, is_withdrawn, next, .. }) = self.jobs.remove(submitter) else {
             return;
         };
         self.lists().running.remove(submitter);
@@ -195,9 +195,9 @@ impl RenderPool {
                 .increment(1);
         }
         job.ended((!is_withdrawn).then_some(outcome));
-        if Arc::strong_count(&working) > 1 {
+        if Arc::strong_count(&slot_guard) > 1 {
             tracing::warn!(%submitter, "a render continues although its job has ended; it keeps its slot");
-            self.lingering.push(working);
+            self.lingering.push(slot_guard);
             Self::check_lingering_later(ctx);
         } else {
             self.freed();
@@ -214,7 +214,7 @@ impl RenderPool {
     /// Frees the slots of ended jobs whose CPU work has finished too.
     fn check_lingering(&mut self, ctx: &mut Context<Self>) {
         let before = self.lingering.len();
-        self.lingering.retain(|working| Arc::strong_count(working) > 1);
+        self.lingering.retain(|slot_guard| Arc::strong_count(slot_guard) > 1);
         for _ in self.lingering.len()..before {
             self.freed();
         }
@@ -301,7 +301,7 @@ fn outcome_of(
         Ok(Err(_)) => format!("the job did not end within {} s", timeout.as_secs()),
         Err(died) => format!("the job {died}"),
     };
-    (JobOutcome::Failed { fault: Fault::Surroundings { retry_after: None }, message }, None)
+    (JobOutcome::Failed { fault: Fault::External { retry_after: None }, message }, None)
 }
 
 /// Returns the result of a job for metrics and logs. The message of a failure may quote files of a package.

@@ -41,14 +41,14 @@ impl Reconciler for RenderTaskKind {
     type App = App;
     type Message = RenderTaskMessage;
     type Memory = ObjectMemory<CachedRenderTask, TaskMemory>;
-    type Found = ();
+    type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         catch_up::<_, _, _, RenderTask>(ctx).await?;
         // Clears the memory if it belongs to an earlier task of the same name.
         current(ctx);
-        take_in_messages(ctx);
+        handle_messages(ctx);
         for _ in 0..MAX_STEPS {
             let now = ctx.app.now();
             let wall = ctx.app.clock.wall();
@@ -62,7 +62,7 @@ impl Reconciler for RenderTaskKind {
             }
             let step = {
                 let cache = ctx.app.cache.read();
-                let around = surroundings(&cache, &task);
+                let around = fingerprint(&cache, &task);
                 let view = view(&ctx.app, &cache, &task, &around);
                 render_task::next(&task, &view, &mut ctx.memory().core, now, wall, jitter)
             };
@@ -83,7 +83,7 @@ impl Reconciler for RenderTaskKind {
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         let task = app.cache.read().render_tasks.get(&key.object).cloned();
-        let has_caught_up = has_caught_up(app, &key.object, &mut memory.own);
+        let has_caught_up = has_caught_up(app, &key.object, &mut memory.pending);
         match task {
             Some(task) => has_caught_up && memory.core.is_dispensable(&task, app.now()),
             None => !memory.core.submitted,
@@ -94,7 +94,7 @@ impl Reconciler for RenderTaskKind {
 impl Explain for RenderTaskKind {
     fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
         let task = cache.render_tasks.get(name)?;
-        let around = surroundings(cache, task);
+        let around = fingerprint(cache, task);
         let view = view(app, cache, task, &around);
         let step =
             render_task::next(task, &view, &mut TaskMemory::default(), app.now(), app.clock.wall(), 0.5);
@@ -103,12 +103,12 @@ impl Explain for RenderTaskKind {
 }
 
 /// Returns the state around `task`.
-fn view<'a>(app: &App, cache: &'a Cache, task: &CachedRenderTask, surroundings: &'a str) -> TaskView<'a> {
+fn view<'a>(app: &App, cache: &'a Cache, task: &CachedRenderTask, fingerprint: &'a str) -> TaskView<'a> {
     TaskView {
         artifact: cache.render_artifacts.get(task.artifact()).map(AsRef::as_ref),
         bound: is_bound(cache, task),
         seen_created: task.seen_created,
-        surroundings,
+        fingerprint,
         lost_grace: render_task::is_lost(cache, task).then(|| app.options.artifact.restore_grace()),
     }
 }
@@ -125,16 +125,16 @@ fn is_bound(cache: &Cache, task: &CachedRenderTask) -> bool {
         .any(|binding| binding.controller.as_ref().is_some_and(|holder| holder.uid == owner.uid))
 }
 
-fn surroundings(cache: &Cache, task: &CachedRenderTask) -> String {
+fn fingerprint(cache: &Cache, task: &CachedRenderTask) -> String {
     if let Some(secret) = task.pushes_by_secret() {
         return format!("{secret} {}", credential::is_named_for(cache, secret, &task.coordinates.base_url));
     }
     // A Target's grant applies to the tasks that it owns.
     let kind = if is_owned_by_target(task) { "Target" } else { "RenderTask" };
-    access::surroundings(cache, kind, &task.meta.name.namespace, task.registry.as_ref())
+    access::fingerprint(cache, kind, &task.meta.name.namespace, task.registry.as_ref())
 }
 
-fn take_in_messages(ctx: &Context<RenderTaskKind>) {
+fn handle_messages(ctx: &Context<RenderTaskKind>) {
     let now = ctx.app.now();
     let mut memory = ctx.memory();
     while let Some(received) = ctx.next_message() {
@@ -220,7 +220,7 @@ async fn save_status(
         cached.seen_created = task.seen_created;
         ctx.app.payloads.keep(written);
         let since = ctx.app.now();
-        ctx.memory().own = Some(PendingWrite::Present { object: Arc::new(cached), since });
+        ctx.memory().pending = Some(PendingWrite::Present { object: Arc::new(cached), since });
         if let Some(event) = event {
             ctx.app.events.emit(Regarding::new("RenderTask", &task.meta), event);
         }

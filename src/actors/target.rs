@@ -52,13 +52,13 @@ impl Reconciler for TargetKind {
     type App = App;
     type Message = TargetMessage;
     type Memory = ObjectMemory<CachedTarget, TargetState>;
-    type Found = Result<HistoryLookUp, FailedCheck>;
+    type BackgroundResult = Result<HistoryLookUp, FailedCheck>;
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         pending_writes::catch_up::<_, _, _, Target>(ctx).await?;
         let Some(target) = current(ctx) else { return Ok(Action::await_change()) };
-        take_in_finding(ctx, &target);
+        store_lookup_result(ctx, &target);
         let plan = plan(ctx, &target);
         let told = tell_bindings(ctx, &target, &plan.acceptances)?;
         if take_steps(ctx, target, plan.steps).await? {
@@ -76,7 +76,7 @@ impl Reconciler for TargetKind {
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         let is_gone = app.cache.read().targets.get(&key.object).is_none();
         is_gone
-            || (pending_writes::has_caught_up(app, &key.object, &mut memory.own)
+            || (pending_writes::has_caught_up(app, &key.object, &mut memory.pending)
                 && memory.core.is_dispensable())
     }
 }
@@ -102,13 +102,13 @@ fn current(ctx: &Context<TargetKind>) -> Option<Arc<CachedTarget>> {
 }
 
 /// Stores the result of a look-up of earlier bootstrap versions.
-fn take_in_finding(ctx: &mut Context<TargetKind>, target: &CachedTarget) {
-    let surroundings = {
+fn store_lookup_result(ctx: &mut Context<TargetKind>, target: &CachedTarget) {
+    let fingerprint = {
         let cache = ctx.app.cache.read();
-        access::surroundings(&cache, "Target", &ctx.key.object.namespace, Some(&target.registry))
+        access::fingerprint(&cache, "Target", &ctx.key.object.namespace, Some(&target.registry))
     };
     let (now, jitter, finding) = (ctx.app.now(), ctx.rng.f64(), ctx.found.take());
-    ctx.memory().core.looked_up(finding, surroundings, now, jitter);
+    ctx.memory().core.looked_up(finding, fingerprint, now, jitter);
 }
 
 fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> TargetPlan {
@@ -177,27 +177,27 @@ async fn take_steps(
     steps: Vec<TargetStep>,
 ) -> Result<bool, ReconcileError> {
     let mut first_error = Ok(());
-    let (mut is_away, mut is_refused) = (false, false);
+    let (mut is_api_unavailable, mut is_refused) = (false, false);
     let mut failed: Vec<&TargetStep> = Vec::new();
-    let mut is_news = false;
+    let mut step_was_taken = false;
     for step in &steps {
-        let needs_none = || failed.iter().all(|failed| step.goes_without(failed));
+        let needs_none = || failed.iter().all(|failed| step.is_independent_of(failed));
         let may_go_on = match step {
             // An event is emitted only once, when the step is taken.
-            TargetStep::Emit(_) => is_news,
+            TargetStep::Emit(_) => step_was_taken,
             TargetStep::WriteStatus(_) => needs_none(),
-            _ => !is_away && needs_none(),
+            _ => !is_api_unavailable && needs_none(),
         };
-        is_news = false;
+        step_was_taken = false;
         if !may_go_on {
             continue;
         }
         match perform(ctx, &target, step).await {
             Ok(Done::Before) => {}
-            Ok(Done::Now) => is_news = true,
+            Ok(Done::Now) => step_was_taken = true,
             Ok(Done::Changed(changed)) => {
                 target = changed;
-                is_news = true;
+                step_was_taken = true;
             }
             Ok(Done::Refused) => is_refused = true,
             Err(error) => {
@@ -206,7 +206,7 @@ async fn take_steps(
                 if !failed.iter().any(is_known) {
                     failed.push(step);
                 }
-                is_away |= error.is_away();
+                is_api_unavailable |= error.is_api_unavailable();
                 first_error = first_error.and(Err(error));
             }
         }
@@ -232,7 +232,7 @@ async fn perform(
         TargetStep::ProtectRegistry(registry) => protect_registry(ctx, registry).await?,
         TargetStep::Bind(request) => return bind(ctx, target, request),
         TargetStep::Unbind { artifact } => unbind(ctx, target, artifact)?,
-        TargetStep::MarkReplaced { artifact, replaced } => note_replaced(ctx, target, artifact, *replaced)?,
+        TargetStep::MarkReplaced { artifact, replaced } => mark_replaced(ctx, target, artifact, *replaced)?,
         TargetStep::AdoptTask { name, uid } => return adopt_task(ctx, target, name, uid).await,
         TargetStep::CreateReleaseTask(new_task) => return create_release_task(ctx, target, new_task).await,
         TargetStep::CreateBootstrapTask(new_task) => {
@@ -325,7 +325,7 @@ fn unbind(
     ask(ctx, artifact, ArtifactMessage::Unbind { owner: owner(target) })
 }
 
-fn note_replaced(
+fn mark_replaced(
     ctx: &Context<TargetKind>,
     target: &CachedTarget,
     artifact: &Arc<str>,
@@ -416,7 +416,7 @@ async fn create_bootstrap_task(
     target: &CachedTarget,
     new_task: &NewBootstrapTask,
 ) -> Result<Done, ReconcileError> {
-    ctx.memory().core.give(new_task.given);
+    ctx.memory().core.assign_version(new_task.given);
     if !begin(ctx, RecentAction::Create(new_task.name.clone())) {
         return Ok(Done::Before);
     }
@@ -482,7 +482,7 @@ async fn confirm_no_secret(
     Err(invalid_task(target.sibling(new_task.name.clone()), message))
 }
 
-/// Returns the error for a RenderTask that is not sent, because the API server would refuse it.
+/// Returns the error for a RenderTask that must not be created.
 fn invalid_task(task: ObjectName, message: String) -> ReconcileError {
     let (name, problem) = (task.to_string(), Problem::Invalid(message));
     ApiError { verb: "create", kind: "RenderTask", name, problem }.into()

@@ -290,7 +290,7 @@ impl Stream {
                 Ok(Event::InitApply(object)) => {
                     app.observed.watch(&name, |state| state.shows(object.version()));
                     let name = object.name();
-                    affected.keys.extend(self.take_in::<K, R>(&object.meta, object.cached, false));
+                    affected.keys.extend(self.store::<K, R>(&object.meta, object.cached, false));
                     if let Some(listed) = &mut listed {
                         // Reuse the cached object's name, because a long list would otherwise store every name twice.
                         let cached = R::table(&app.cache.read()).get(&name).cloned();
@@ -312,7 +312,7 @@ impl Stream {
                 Ok(Event::Apply(object)) => {
                     backoff.reset();
                     app.observed.watch(&name, |state| state.changed(object.version()));
-                    let affected = self.take_in::<K, R>(&object.meta, object.cached, true);
+                    let affected = self.store::<K, R>(&object.meta, object.cached, true);
                     let parent =
                         object.meta.annotations.as_ref().and_then(|all| all.get(TRACE_PARENT_ANNOTATION));
                     self.wake::<R>(kind, &object.meta, parent, &affected);
@@ -349,7 +349,7 @@ impl Stream {
 
     /// Stores the object in the cache, and returns the affected actors. An object that cannot be parsed is reported and
     /// skipped: the cache keeps its earlier state.
-    fn take_in<K, R>(&self, meta: &ObjectMeta, cached: Result<R, String>, live: bool) -> Affected
+    fn store<K, R>(&self, meta: &ObjectMeta, cached: Result<R, String>, live: bool) -> Affected
     where
         K: Namespaced,
         R: Triggers + for<'a> From<&'a K>,

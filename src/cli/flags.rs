@@ -15,7 +15,7 @@ use tokio::net::TcpListener;
 
 use super::function_runner::FunctionRunnerArgs;
 use crate::actors::app::Options;
-use crate::actors::kinds::{CONTROLLERS, Controller};
+use crate::actors::kinds::{ALL, CONTROLLERS, Controller};
 use crate::telemetry::LogFormat;
 use crate::telemetry::tls::CertificateFiles;
 
@@ -42,10 +42,10 @@ pub struct ControllerArgs {
     #[arg(long, value_delimiter = ',', value_parser = namespace, value_name = "NAMESPACE")]
     pub watch_namespace: Vec<String>,
     /// Maximum number of concurrent reconciles; 0 means no limit
-    #[arg(long, default_value_t = 50, value_name = "NUMBER")]
+    #[arg(long, default_value_t = Options::default().max_concurrent_reconciles, value_name = "NUMBER")]
     pub max_concurrent_reconciles: usize,
     /// Maximum number of charts and packages that are rendered at once; 0 means no limit
-    #[arg(long, default_value_t = 20, value_name = "NUMBER")]
+    #[arg(long, default_value_t = Options::default().max_concurrent_renders, value_name = "NUMBER")]
     pub max_concurrent_renders: usize,
     /// Time limit for rendering and pushing one chart, or for rendering one package
     #[arg(long, default_value = "5m", value_parser = more_than_zero, value_name = "DURATION")]
@@ -138,7 +138,7 @@ impl ControllerArgs {
         self.removal_delay.get_or_insert(Duration::ZERO);
         self.shutdown_grace.get_or_insert(Duration::from_secs(1));
         if self.controllers.is_empty() {
-            self.controllers = CONTROLLERS.to_vec();
+            self.controllers = vec![ALL];
         }
         self.health_bind_address.get_or_insert_with(ListenAddress::off);
         self.metrics_bind_address.get_or_insert_with(ListenAddress::off);
@@ -151,7 +151,7 @@ impl ControllerArgs {
     /// # Errors
     /// Names the flags that do not, and the fix.
     pub fn check(&self) -> Result<(), String> {
-        let chosen = |name: &&str| self.controllers.iter().any(|controller| controller.0 == *name);
+        let chosen = |name: &&str| self.controllers.iter().any(|it| it.0 == *name || *it == ALL);
         if CHARTS.iter().any(chosen)
             && let Some(missing) = CHARTS.into_iter().find(|name| !chosen(name))
         {
@@ -479,9 +479,10 @@ mod tests {
 
     #[test]
     fn all_controllers_stand_for_all_kinds_of_actors() {
-        let named: BTreeSet<_> = CONTROLLERS.iter().flat_map(Controller::actors).collect();
+        let named: BTreeSet<_> =
+            CONTROLLERS.iter().filter(|it| **it != ALL).flat_map(Controller::actors).collect();
         assert_eq!(named, all_actors());
-        let flags = ControllerArgs { controllers: CONTROLLERS.to_vec(), ..flags(&[]) };
+        let flags = flags(&["--controllers=all"]);
         assert_eq!(flags.options().controllers, Some(named));
     }
 

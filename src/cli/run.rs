@@ -81,7 +81,7 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
         let identity = format!("{}_{:016x}", instance(), rng::seeded(options.seed, "identity").u64(..));
         Elector::new(client, name, identity, args.election.times(), clock, lead.clone())
     });
-    let running = root::start(options, ports.led_by(&lead, writes.clone()), arbiters, &instance());
+    let running = root::start(options, ports.leader_only(&lead, writes.clone()), arbiters, &instance());
     let mut serving = endpoints.serve(&spawner, &running);
     let mut election = Election::begin(elected, &running, &spawner);
     let ended = attend(&running, &mut serving, &mut election, &mut signals).await;

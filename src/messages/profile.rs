@@ -4,7 +4,7 @@
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProfileMessage {
     /// Whether the API server accepts the Profile's ReleaseBinding for the sending Target.
-    BindingRefused {
+    BindingResult {
         /// Uid of the Profile.
         uid: Box<str>,
         /// Why the binding is refused; `None` if it is no longer refused.

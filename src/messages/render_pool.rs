@@ -25,11 +25,11 @@ pub trait RenderJob: Send + Sync + 'static {
 
     /// Renders and pushes. `rendered` is the result of an earlier job with the same content key.
     ///
-    /// CPU work that cannot be aborted keeps a clone of `working` until it ends, and with it the render slot.
-    fn run(self: Arc<Self>, rendered: Option<Rendered>, working: Working) -> RunningJob;
+    /// CPU work that cannot be aborted keeps a clone of `slot_guard` until it ends, and with it the render slot.
+    fn run(self: Arc<Self>, rendered: Option<Rendered>, slot_guard: SlotGuard) -> RunningJob;
 
     /// Returns what the running job is doing, for the debug pages.
-    fn doing(&self) -> Option<Doing> {
+    fn doing(&self) -> Option<JobStep> {
         None
     }
 
@@ -43,7 +43,7 @@ pub trait RenderJob: Send + Sync + 'static {
 
 /// What a running job is doing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Doing {
+pub struct JobStep {
     /// The step, as in "the job ...".
     pub what: &'static str,
     /// Whether it waits for the registry.
@@ -56,7 +56,7 @@ pub struct Doing {
 pub type Rendered = Arc<dyn Any + Send + Sync>;
 
 /// Held by CPU work that outlives its job.
-pub type Working = Arc<()>;
+pub type SlotGuard = Arc<()>;
 
 /// A job's future. It returns the outcome and the rendered result.
 pub type RunningJob = Pin<Box<dyn Future<Output = (JobOutcome, Option<Rendered>)> + Send>>;

@@ -237,7 +237,7 @@ mod tests {
 
     use super::*;
 
-    /// An API server that knows the tokens `reader` and `stranger`. It counts requests, and can fail.
+    /// An API server that knows the tokens `reader` and `unprivileged`. It counts requests, and can fail.
     #[derive(Default)]
     struct Reviews {
         requests: AtomicUsize,
@@ -255,7 +255,7 @@ mod tests {
             }
             let spec = &review["spec"];
             let status = if let Some(token) = spec["token"].as_str() {
-                let is_known = ["reader", "stranger"].contains(&token);
+                let is_known = ["reader", "unprivileged"].contains(&token);
                 json!({ "authenticated": is_known, "user": { "username": token, "groups": ["all"] } })
             } else {
                 assert_eq!(spec["groups"], json!(["all"]));
@@ -295,13 +295,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn only_a_known_user_with_the_permission_is_allowed() {
         let reviewer = AccessReviewer::new(Arc::<Reviews>::default().client());
-        let stranger = Access::Forbidden { user: "stranger".to_owned() };
+        let unprivileged = Access::Forbidden { user: "unprivileged".to_owned() };
         let reader = Access::Forbidden { user: "reader".to_owned() };
         for (token, verb, path, expected) in [
             ("reader", "get", "/metrics", Access::Allowed),
             ("reader", "post", "/metrics", reader.clone()),
             ("reader", "get", "/debug/actors", reader),
-            ("stranger", "get", "/metrics", stranger),
+            ("unprivileged", "get", "/metrics", unprivileged),
             ("nobody", "get", "/metrics", Access::Unauthenticated),
         ] {
             assert_eq!(reviewer.check(token, verb, path).await, expected, "{token} {verb} {path}");
@@ -335,7 +335,7 @@ mod tests {
             tokio::time::advance(Duration::from_secs(seconds)).await;
             assert_eq!(reviewer.check("reader", "get", "/metrics").await, expected);
         }
-        assert_eq!(reviewer.check("stranger", "get", "/metrics").await, Access::Unavailable);
+        assert_eq!(reviewer.check("unprivileged", "get", "/metrics").await, Access::Unavailable);
     }
 
     #[tokio::test(start_paused = true)]

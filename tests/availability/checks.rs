@@ -421,7 +421,7 @@ fn a_process_without_the_lease_starts_no_checks() {
         };
         let lead = Leadership::leased();
         lead.extend(lead.mark(), Duration::from_secs(6));
-        let running = root::start(once(), ports.led_by(&lead, Arc::default()), Vec::new(), "controller");
+        let running = root::start(once(), ports.leader_only(&lead, Arc::default()), Vec::new(), "controller");
         let client = server.client("default");
         let sim = Simulation { server, store, client, running };
         sim.until("some versions have been checked", |_| log.lock().unwrap().len() >= 8).await;

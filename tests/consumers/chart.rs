@@ -9,7 +9,6 @@ use clap::Parser as _;
 use http::Request;
 use kube::Client;
 use serde_json::{Value, json};
-use solar_controller::actors::kinds::CONTROLLERS;
 use solar_controller::cli::{Cli, Command};
 use solar_controller::telemetry::LogFormat;
 use test_bed::{ADMIN, Cluster};
@@ -186,12 +185,7 @@ fn the_chart_equals_the_kustomize_base() {
     let mut rendered = template(&helm, &["crds.install=false", "packages.enabled=true"]);
     let deployment = rendered.iter_mut().find(|object| object["kind"] == "Deployment").unwrap();
     let args = deployment.pointer_mut("/spec/template/spec/containers/0/args").unwrap();
-    let controllers: Vec<_> = CONTROLLERS.iter().map(|controller| controller.0).collect();
-    assert_eq!(
-        args.as_array_mut().unwrap().pop().unwrap(),
-        format!("--controllers={}", controllers.join(",")),
-        "the controller for packages only runs if all controllers are named"
-    );
+    assert_eq!(args.as_array_mut().unwrap().pop().unwrap(), "--controllers=All");
     assert_eq!(comparable(rendered), base);
     base.retain(|name, _| !name.ends_with("-packages"));
     assert_eq!(comparable(template(&helm, &["crds.install=false"])), base);

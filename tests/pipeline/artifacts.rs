@@ -665,7 +665,7 @@ fn the_bindings_of_an_artifact_are_listed_with_a_field_selector() {
 
 /// A binding counts until it is gone, even while it is being deleted.
 #[test]
-fn a_binding_with_a_foreign_finalizer_keeps_its_tag_and_target_until_it_is_gone() {
+fn a_binding_with_another_controllers_finalizer_keeps_its_tag_and_target_until_it_is_gone() {
     on_paused_time(|| async {
         let sim = ready().await;
         let artifact = release_artifact(&sim).unwrap()["metadata"]["name"].clone();

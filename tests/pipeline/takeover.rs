@@ -96,11 +96,11 @@ fn a_write_without_an_answer_counts_as_in_progress_for_thirty_seconds() {
             let (what, operation, write) = writes()[row];
             let store = RegistryStore::new(Behaviour::default(), Access::Open);
             let writes = Arc::new(Writes::default());
-            let led_by = |lead| {
+            let leader_only = |lead| {
                 let writes = writes.clone();
                 store.client("writer").wrap_transport(|inner| Arc::new(LeaderOnly::new(inner, lead, writes)))
             };
-            let client = led_by(Leadership::always());
+            let client = leader_only(Leadership::always());
             assert!(writes.are_answered(), "{what}: nothing was sent");
             assert!(write(&client).await && writes.are_answered(), "{what}: it was answered");
             let strike = |fault: fn() -> Fault| {
@@ -144,7 +144,7 @@ fn a_write_without_an_answer_counts_as_in_progress_for_thirty_seconds() {
             let lost = Leadership::leased();
             lost.revoke();
             let requests = store.log().len();
-            assert!(!write(&led_by(lost)).await && writes.are_answered(), "{what}");
+            assert!(!write(&leader_only(lost)).await && writes.are_answered(), "{what}");
             assert_eq!(store.log().len(), requests, "{what}");
         });
     }

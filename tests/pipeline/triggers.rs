@@ -118,7 +118,7 @@ fn reconciles(sim: &Simulation) -> Vec<u64> {
     let mut reconciles = Vec::new();
     for target in TARGETS {
         let key = ActorKey::new(TARGET, ObjectName::new("fleet", target));
-        let actor = sim.running.app.actors.snapshot(&key).expect("a living Target has its actor");
+        let actor = sim.running.app.actors.snapshot(&key).expect("a live Target has its actor");
         reconciles.push(actor.reconciles);
     }
     reconciles

@@ -156,7 +156,7 @@ fn misdirected_credentials(world: &World) -> Option<String> {
     })
 }
 
-/// Returns the charts that each living Target offers to its cluster.
+/// Returns the charts that each live Target offers to its cluster.
 fn installations(world: &World) -> Vec<Installation> {
     let tasks = objects(world, "RenderTask");
     let installation = |target: &Value| Installation {

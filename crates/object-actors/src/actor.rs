@@ -166,7 +166,7 @@ struct ObjectActor<R: Reconciler> {
     app: Arc<R::App>,
     actors: Actors<R::App>,
     cell: Arc<CellOf<R>>,
-    found: Option<R::Found>,
+    found: Option<R::BackgroundResult>,
     is_background_running: bool,
     phase: Phase,
     /// Whether the actor has reconciled since it was started.
@@ -475,7 +475,7 @@ impl<R: Reconciler> ObjectActor<R> {
         wait
     }
 
-    fn run_in_background(&mut self, ctx: &mut ActorContext, task: BackgroundTask<R::Found>) {
+    fn run_in_background(&mut self, ctx: &mut ActorContext, task: BackgroundTask<R::BackgroundResult>) {
         self.is_background_running = true;
         self.cell.snapshot().resource = Some(task.resource.clone());
         let actors = self.actors.clone();

@@ -25,7 +25,7 @@ pub trait Reconciler: Sized + Send + Sync + 'static {
     /// The state that survives failed reconciles, panics and passivation.
     type Memory: Default + Send + Sync + 'static;
     /// The result of a background task. `()` if there are none.
-    type Found: Send + Sync + 'static;
+    type BackgroundResult: Send + Sync + 'static;
     /// Why a reconcile fails.
     type Error: Failure;
 
@@ -90,7 +90,7 @@ pub struct Context<R: Reconciler> {
     /// The application.
     pub app: Arc<R::App>,
     /// The result of the last background task.
-    pub found: Option<R::Found>,
+    pub found: Option<R::BackgroundResult>,
     /// Whether a background task is still running.
     pub is_background_running: bool,
     /// A random number generator that only this reconcile uses.
@@ -98,7 +98,7 @@ pub struct Context<R: Reconciler> {
     pub(crate) actors: Actors<R::App>,
     pub(crate) cell: Arc<CellOf<R>>,
     // The mutex only makes it possible to hold references to the context across an await.
-    pub(crate) background: Mutex<Option<BackgroundTask<R::Found>>>,
+    pub(crate) background: Mutex<Option<BackgroundTask<R::BackgroundResult>>>,
 }
 
 /// Work that uses a resource, such as a host.
@@ -137,7 +137,7 @@ impl<R: Reconciler> Context<R> {
     pub fn run_in_background(
         &mut self,
         resource: &str,
-        task: impl Future<Output = R::Found> + Send + 'static,
+        task: impl Future<Output = R::BackgroundResult> + Send + 'static,
     ) {
         let task = BackgroundTask { resource: resource.into(), work: Box::pin(task) };
         *self.background.lock().unwrap_or_else(PoisonError::into_inner) = Some(task);

@@ -13,7 +13,7 @@ use crate::retry::backoff;
 const BASE: Duration = Duration::from_secs(1);
 /// Longest such delay. After an equally long pause without edits, the delays start over.
 const LONGEST: Duration = Duration::from_secs(300);
-/// Maximum number of own writes that are remembered until the watch shows them. A forgotten write costs one reconcile.
+/// Maximum number of writes that are remembered until the watch shows them. A forgotten write costs one reconcile.
 const REMEMBERED: usize = 16;
 
 /// The versions of the object that the actor has written, and the version that the watch showed last.
@@ -21,16 +21,16 @@ const REMEMBERED: usize = 16;
 /// Versions are compared only for equality, because they can decrease when etcd is restored from a backup.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ShownStatus {
-    /// The versions of the last own writes, oldest first. The watch has shown at most the first one.
+    /// The versions of the actor's last writes, oldest first. The watch has shown at most the first one.
     own: Vec<Box<str>>,
-    /// Whether the watch has not shown the last own write yet.
+    /// Whether the watch has not shown the actor's last write yet.
     is_behind: bool,
-    /// The last version that the watch showed, unless it is an own write or a reconcile has started since.
+    /// The last version that the watch showed, unless the actor wrote it or a reconcile has started since.
     unknown: Option<Box<str>>,
 }
 
 impl ShownStatus {
-    /// Records an own write. The watch may already have shown it.
+    /// Records a write by this actor. The watch may already have shown it.
     pub fn wrote(&mut self, version: &str) {
         self.is_behind = self.unknown.as_deref() != Some(version);
         if !self.is_behind {
@@ -54,7 +54,7 @@ impl ShownStatus {
         }
     }
 
-    /// Returns whether the watch may still show an own write.
+    /// Returns whether the watch may still show a write by this actor.
     pub fn is_behind(&self) -> bool {
         self.is_behind
     }

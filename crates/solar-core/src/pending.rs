@@ -28,18 +28,18 @@ pub enum PendingWrite<R> {
 /// up.
 pub fn settle<R: CachedObject>(
     watched: Option<&Arc<R>>,
-    own: &mut Option<PendingWrite<R>>,
+    pending: &mut Option<PendingWrite<R>>,
 ) -> Option<Arc<R>> {
-    match (watched, own.as_ref()) {
+    match (watched, pending.as_ref()) {
         (watched, None) => watched.cloned(),
         (None, Some(PendingWrite::Present { object: cached, .. })) => Some(cached.clone()),
         (None, Some(PendingWrite::Gone { .. })) => {
-            *own = None;
+            *pending = None;
             None
         }
         (Some(watched), Some(PendingWrite::Present { object: cached, .. })) => {
             if caught_up(watched.meta(), cached.meta()) {
-                *own = None;
+                *pending = None;
                 Some(watched.clone())
             } else {
                 Some(cached.clone())
@@ -49,7 +49,7 @@ pub fn settle<R: CachedObject>(
             if watched.meta().uid == *uid {
                 None
             } else {
-                *own = None;
+                *pending = None;
                 Some(watched.clone())
             }
         }
@@ -90,10 +90,10 @@ impl PostponedWrite {
 /// restored from an older backup, the watch will never show the write.
 pub fn is_overdue<R: CachedObject>(
     watched: Option<&Arc<R>>,
-    own: Option<&PendingWrite<R>>,
+    pending: Option<&PendingWrite<R>>,
     now: Moment,
 ) -> bool {
-    match (watched, own) {
+    match (watched, pending) {
         (Some(watched), Some(PendingWrite::Present { object: cached, since })) => {
             now >= *since + WATCH_LAG && !caught_up(watched.meta(), cached.meta())
         }
@@ -101,12 +101,12 @@ pub fn is_overdue<R: CachedObject>(
     }
 }
 
-/// Returns whether `watched` is at least as new as `own`.
+/// Returns whether `watched` is at least as new as `pending`.
 ///
 /// Every known API server uses numbers as resource versions. If they are not numbers, only equality counts.
-fn caught_up(watched: &Meta, own: &Meta) -> bool {
-    match (watched.resource_version.parse::<u64>(), own.resource_version.parse::<u64>()) {
-        (Ok(watched), Ok(own)) => watched >= own,
-        _ => watched.resource_version == own.resource_version,
+fn caught_up(watched: &Meta, pending: &Meta) -> bool {
+    match (watched.resource_version.parse::<u64>(), pending.resource_version.parse::<u64>()) {
+        (Ok(watched), Ok(pending)) => watched >= pending,
+        _ => watched.resource_version == pending.resource_version,
     }
 }

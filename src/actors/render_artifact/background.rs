@@ -276,7 +276,7 @@ async fn any_endpoint(
 }
 
 /// Processes the result of a background task.
-pub(super) async fn take_in(ctx: &mut Context<RenderArtifactKind>) -> Result<(), ReconcileError> {
+pub(super) async fn handle_result(ctx: &mut Context<RenderArtifactKind>) -> Result<(), ReconcileError> {
     let Some(finding) = ctx.found.take() else {
         if ctx.memory().core.background_task && !ctx.is_background_running {
             died(ctx);

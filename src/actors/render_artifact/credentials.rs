@@ -54,7 +54,7 @@ pub(super) fn cleanup_fingerprint(
     other_registries: &BTreeSet<ObjectName>,
 ) -> String {
     let namespace = &artifact.meta.name.namespace;
-    let around = |registry| access::surroundings(cache, "RenderArtifact", namespace, registry);
+    let around = |registry| access::fingerprint(cache, "RenderArtifact", namespace, registry);
     let found: Vec<String> = other_registries.iter().map(|other| around(Some(other))).collect();
     format!("{} {:?} {found:?}", around(artifact.registry.as_ref()), artifact.registry)
 }

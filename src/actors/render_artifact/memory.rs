@@ -1,4 +1,6 @@
 //! The memory of a RenderArtifact's actor, and the results of its background tasks.
+//!
+//! [`RenderArtifactKind`] is declared here, because the other files need it. Its reconcile is in `mod.rs`.
 
 use std::sync::{Arc, Mutex};
 use std::time::Duration;

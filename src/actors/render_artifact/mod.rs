@@ -51,7 +51,7 @@ impl Reconciler for RenderArtifactKind {
     type App = App;
     type Message = ArtifactMessage;
     type Memory = Memory;
-    type Found = Finding;
+    type BackgroundResult = Finding;
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
@@ -64,7 +64,7 @@ impl Reconciler for RenderArtifactKind {
         }
         // Each part runs even if another fails: a request that cannot be served must not prevent the status write, and
         // vice versa. The first error is returned.
-        let taken = background::take_in(ctx).await;
+        let taken = background::handle_result(ctx).await;
         let taken = read_after_conflict(ctx, taken).await;
         let served = requests::serve_all(ctx).await;
         // This must come after serving requests: they may include the message that closes the ticket, which also tells
@@ -229,7 +229,7 @@ async fn perform(ctx: &mut Context<RenderArtifactKind>, step: ArtifactStep) -> R
         }
         ArtifactStep::SetChartUrl(url) => {
             let mut wanted = RenderArtifactStatus { chart_url: Some(url), ..artifact.status.get() };
-            // The artifact is living, so an earlier cleanup no longer matters.
+            // The artifact is live, so an earlier cleanup no longer matters.
             wanted.conditions.retain(|condition| condition.type_ != oci_cleanup::TYPE);
             write_status(ctx, &artifact, &wanted).await
         }

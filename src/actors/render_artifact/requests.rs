@@ -1,4 +1,4 @@
-//! Serves the requests to an artifact's actor one by one: Bind, Unbind, OpenPush, Pushed, PushFailed.
+//! Serves the requests to an artifact's actor one by one: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed.
 
 use std::sync::{Arc, PoisonError};
 
@@ -19,7 +19,7 @@ use solar_core::render_artifact::{
     self, BindDecision, BindingChange, CachedRenderArtifact, Owner, PushDecision, UnbindDecision, Written,
 };
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
-use solar_core::target::{BindAnswer, REFUSED_AGAIN};
+use solar_core::target::{BindAnswer, RETRY_AFTER_REFUSAL};
 use tokio::sync::oneshot;
 
 use super::api::{delete_binding, read, repin};
@@ -61,9 +61,9 @@ pub(super) async fn serve_all(ctx: &mut Context<RenderArtifactKind>) -> Result<(
         let Err(Unserved { error, request }) = serve(ctx, request).await else { continue };
         // Kept in the memory until all are served, in case this reconcile is aborted.
         ctx.memory().unserved.extend(request);
-        let is_away = error.is_away();
+        let is_api_unavailable = error.is_api_unavailable();
         first_error.get_or_insert(error);
-        if is_away {
+        if is_api_unavailable {
             break;
         }
     }
@@ -114,7 +114,7 @@ async fn serve(ctx: &mut Context<RenderArtifactKind>, request: Request) -> Resul
             Err(error) => Err(Unserved { error, request: Some(request) }),
         },
         ArtifactMessage::MarkReplaced { owner, replaced } => {
-            match note_replaced(ctx, owner, *replaced).await {
+            match mark_replaced(ctx, owner, *replaced).await {
                 // The Target repeats the request.
                 Err(error) if error.refusal().is_some() => Err(Unserved { error, request: None }),
                 Err(error) => Err(Unserved { error, request: Some(request) }),
@@ -160,7 +160,7 @@ async fn serve_bind(ctx: &mut Context<RenderArtifactKind>, request: Request) -> 
             return Err(Unserved { error, request: None });
         }
         Err(error) => match error.refusal() {
-            Some(cause) => BindAnswer::Refused { retry_after: REFUSED_AGAIN, cause },
+            Some(cause) => BindAnswer::Refused { retry_after: RETRY_AFTER_REFUSAL, cause },
             None => return Err(Unserved { error, request: Some(request) }),
         },
     };
@@ -266,7 +266,7 @@ async fn change_binding(
     }
 }
 
-async fn note_replaced(
+async fn mark_replaced(
     ctx: &Context<RenderArtifactKind>,
     owner: &Owner,
     replaced: Replaced,

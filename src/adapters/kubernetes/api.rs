@@ -77,7 +77,7 @@ impl Api {
     }
 
     /// Returns the same API, restricted to write only while `lead` is valid. Reads are always allowed.
-    pub fn led_by(self, lead: Leadership) -> Self {
+    pub fn leader_only(self, lead: Leadership) -> Self {
         Self { lead, ..self }
     }
 

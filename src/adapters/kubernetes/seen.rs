@@ -180,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_cannot_be_read_says_why_and_the_rest_of_the_list_is_read() {
+    fn an_unreadable_object_says_why_and_the_rest_of_the_list_is_read() {
         let wrong = json!({ "componentVersionRef": { "name": "x" }, "priority": "high" }).to_string();
         let (deep, good) = (spec(5_000), spec(3));
         let items =

@@ -25,7 +25,7 @@ use super::parts::Parts;
 use super::times::Times;
 use crate::actors::kinds;
 use crate::actors::observed::JobState;
-use crate::messages::render_pool::Doing;
+use crate::messages::render_pool::JobStep;
 
 /// The longest chain of RenderTasks that wait for each other.
 const MAX_TASKS: usize = 3;
@@ -307,7 +307,7 @@ impl Sources<'_> {
     }
 
     /// Adds the render pool, and what it does for the object before it.
-    fn running_job(&self, chain: &mut Chain, doing: Option<Doing>) {
+    fn running_job(&self, chain: &mut Chain, doing: Option<JobStep>) {
         let step = doing.map_or("runs", |doing| doing.what);
         let since = doing.map(|doing| self.times.of(doing.since));
         chain.push(Link::shared("render pool", format!("its job {step}"), since));
@@ -522,7 +522,7 @@ mod tests {
     #[test]
     fn a_target_is_followed_to_the_registry_host() {
         let doing =
-            |at_registry| Some(Doing { what: "pushes the chart", at_registry, since: Instant::now() });
+            |at_registry| Some(JobStep { what: "pushes the chart", at_registry, since: Instant::now() });
         let running = |at_registry| JobState::Running { since: Instant::now(), doing: doing(at_registry) };
         let leader = ActorKey::new(RENDER_TASK, ObjectName::new("fleet", "leader"));
         for (job, expected) in [

@@ -178,7 +178,7 @@ impl<C: Colour> Reconciler for Account<C> {
     type App = App;
     type Message = Order;
     type Memory = u64;
-    type Found = u64;
+    type BackgroundResult = u64;
     type Error = Told;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, Told> {

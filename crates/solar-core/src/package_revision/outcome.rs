@@ -27,7 +27,7 @@ const UPGRADE: &str = "upgrade";
 /// Returns how a job ends after this error. Only failures outside of the package are retried.
 pub fn failure(error: &RenderError) -> JobOutcome {
     let fault = match error {
-        RenderError::Unavailable { .. } => Fault::Surroundings { retry_after: None },
+        RenderError::Unavailable { .. } => Fault::External { retry_after: None },
         RenderError::Failed(_) => Fault::Input,
     };
     JobOutcome::Failed { fault, message: error.to_string() }

@@ -155,7 +155,7 @@ pub struct ArtifactMemory {
     pub confirmed: bool,
     /// The uid of a terminating, bound artifact whose tag was checked.
     pub checked: Option<Box<str>>,
-    /// When to check the tag of a living artifact, which other clients may have deleted. `None` until it is scheduled.
+    /// When to check the tag of a live artifact, which other clients may have deleted. `None` until it is scheduled.
     pub check_at: Option<Moment>,
     /// The digest that the last check missed. The tag may come back, and a replaced chart is not pushed
     /// again.

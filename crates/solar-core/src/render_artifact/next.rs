@@ -87,7 +87,7 @@ pub fn next(
         Some(artifact) if artifact.meta.terminating => {
             terminating(cache, view, artifact, memory, options, now)
         }
-        Some(artifact) => living(cache, view, artifact, memory, options, now),
+        Some(artifact) => plan_live(cache, view, artifact, memory, options, now),
     };
     match step {
         // Before the artifact is deleted, its bindings are read again, because a new one may appear in between.
@@ -124,7 +124,7 @@ fn unrecorded_overwrite(view: &View<'_>, memory: &mut ArtifactMemory) -> Option<
     Some(is_overwritten)
 }
 
-/// Returns the step that completes the status of a living artifact, and when to take it. A chart is
+/// Returns the step that completes the status of a live artifact, and when to take it. A chart is
 /// usually pushed within a moment, and its address is then written together with its digest.
 fn owed_address(view: &View<'_>, memory: &ArtifactMemory) -> Option<(Moment, ArtifactStep)> {
     let artifact = view.artifact.as_ref().filter(|artifact| {
@@ -136,7 +136,7 @@ fn owed_address(view: &View<'_>, memory: &ArtifactMemory) -> Option<(Moment, Art
     (!artifact.is_reported()).then(|| (due, ArtifactStep::SetChartUrl(artifact.address())))
 }
 
-/// Returns the step that removes the condition about a failed cleanup once the tag is in use: the artifact is living,
+/// Returns the step that removes the condition about a failed cleanup once the tag is in use: the artifact is live,
 /// or bound again.
 fn outdated_failure(view: &View<'_>, memory: &ArtifactMemory) -> Option<ArtifactStep> {
     let artifact = view.artifact.as_ref()?;
@@ -166,7 +166,7 @@ fn settle_owners(
     ArtifactStep::CheckOwner(stray.clone())
 }
 
-fn living(
+fn plan_live(
     cache: &Cache,
     view: &View<'_>,
     artifact: &CachedRenderArtifact,

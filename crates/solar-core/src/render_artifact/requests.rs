@@ -257,7 +257,7 @@ pub fn open_push(
     let early = now < memory.quiet_until && (terminating || memory.terminating_at_start);
     let under_way = terminating && memory.write_under_way(now);
     let going = terminating && (view.bindings.is_empty() || memory.is_cleaning_up());
-    // A check of a living artifact's tag does not interfere, and its result is ignored after a push.
+    // A check of a live artifact's tag does not interfere, and its result is ignored after a push.
     let harmless = !terminating && !memory.cleaning;
     if early || under_way || (memory.background_task && !harmless) || going {
         return if busy { PushDecision::Busy } else { PushDecision::Terminating };

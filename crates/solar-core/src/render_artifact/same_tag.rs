@@ -34,7 +34,7 @@ pub fn others<'w>(
     })
 }
 
-/// Returns whether the artifact keeps its tag: it is living, or still bound.
+/// Returns whether the artifact keeps its tag: it is live, or still bound.
 fn keeps_its_tag(cache: &Cache, artifact: &CachedRenderArtifact) -> bool {
     !artifact.meta.terminating
         || cache.render_bindings.count(&IndexKey::Artifact(artifact.meta.name.clone())) > 0

@@ -53,7 +53,7 @@ pub enum Fault {
     /// was deleted.
     TagTaken,
     /// Something outside the task. It is retried with backoff, and at once if the cause changes.
-    Surroundings {
+    External {
         /// The delay that the registry asked for.
         retry_after: Option<Duration>,
     },
@@ -63,7 +63,7 @@ impl Fault {
     /// Returns the reason of the condition `JobFailed`.
     pub fn reason(self) -> &'static str {
         match self {
-            Self::Input | Self::Surroundings { .. } => reason::JOB_FAILED,
+            Self::Input | Self::External { .. } => reason::JOB_FAILED,
             Self::TagTaken => reason::TAG_TAKEN,
         }
     }
@@ -74,13 +74,13 @@ impl Fault {
         match self {
             Self::Input => None,
             Self::TagTaken => Some(RETRY_CAP),
-            Self::Surroundings { retry_after } => Some(retry_after.unwrap_or_default()),
+            Self::External { retry_after } => Some(retry_after.unwrap_or_default()),
         }
     }
 
     /// Returns whether a person has to change something before an attempt can succeed.
     pub fn is_final(self) -> bool {
-        !matches!(self, Self::Surroundings { .. })
+        !matches!(self, Self::External { .. })
     }
 }
 
@@ -133,9 +133,9 @@ pub struct TaskMemory {
     pub failures: u32,
     /// The earliest time of the next attempt.
     pub retry_at: Option<Moment>,
-    /// The surroundings of the last failed attempt: Registry, ReferenceGrant and host.
+    /// The fingerprint of the last failed attempt: Registry, ReferenceGrant and host.
     pub failed_with: Option<String>,
-    /// The surroundings, and the state of binding and artifact, at the last submission.
+    /// The fingerprint, and the state of binding and artifact, at the last submission.
     pub submitted_with: Option<(String, String)>,
     /// The number of attempts that the status must show before the next one starts.
     pub counted: Option<i32>,
@@ -177,7 +177,7 @@ pub struct TaskView<'a> {
     /// Whether this process saw the task being created. Then no earlier attempt can have crashed a process.
     pub seen_created: bool,
     /// Registry, ReferenceGrant and host as text. The text changes with any of them.
-    pub surroundings: &'a str,
+    pub fingerprint: &'a str,
     /// How long a task that [`is_lost`] waits for its Target; `None` if this task is not lost.
     pub lost_grace: Option<Duration>,
 }
@@ -210,7 +210,7 @@ pub fn next(
         return TaskStep::Wait(None);
     }
     if let Some(outcome) = memory.outcome.take() {
-        take_in(view, memory, outcome, now, jitter);
+        handle_result(view, memory, outcome, now, jitter);
     }
     // The result is kept until the status shows it, because the write may fail.
     if let Some(step) = memory.result.as_ref().and_then(|result| write_result(task, result, wall)) {
@@ -246,7 +246,7 @@ pub fn next(
         Some(until) if now < until => waiting(task, memory, now, wall),
         _ => {
             memory.asked_at = Some(now);
-            memory.submitted_with = Some((view.surroundings.to_owned(), denied_mark(view)));
+            memory.submitted_with = Some((view.fingerprint.to_owned(), denied_mark(view)));
             submission(task, view, memory)
         }
     }
@@ -323,7 +323,7 @@ fn not_yet(
         memory.denied = None;
     }
     let retry_at = memory.retry_at?;
-    if now >= retry_at || memory.failed_with.as_deref() != Some(view.surroundings) {
+    if now >= retry_at || memory.failed_with.as_deref() != Some(view.fingerprint) {
         memory.retry_at = None;
         return None;
     }
@@ -376,12 +376,18 @@ fn before_attempt(
 }
 
 /// Processes the result of a job.
-fn take_in(view: &TaskView<'_>, memory: &mut TaskMemory, outcome: JobOutcome, now: Moment, jitter: f64) {
+fn handle_result(
+    view: &TaskView<'_>,
+    memory: &mut TaskMemory,
+    outcome: JobOutcome,
+    now: Moment,
+    jitter: f64,
+) {
     memory.waiting_since = None;
     // Changes since the submission may not have reached the job, so the older state counts. One attempt too many does
     // no harm.
-    let (surroundings, mark) =
-        memory.submitted_with.take().unwrap_or_else(|| (view.surroundings.to_owned(), denied_mark(view)));
+    let (fingerprint, mark) =
+        memory.submitted_with.take().unwrap_or_else(|| (view.fingerprint.to_owned(), denied_mark(view)));
     if outcome != JobOutcome::Stale {
         memory.stale = 0;
     }
@@ -405,7 +411,7 @@ fn take_in(view: &TaskView<'_>, memory: &mut TaskMemory, outcome: JobOutcome, no
             memory.again = false;
             let backoff = backoff::delay(memory.failures, RETRY_BASE, RETRY_CAP, jitter);
             memory.retry_at = fault.retry_after().map(|shortest| now + backoff.max(shortest));
-            memory.failed_with = memory.retry_at.map(|_| surroundings);
+            memory.failed_with = memory.retry_at.map(|_| fingerprint);
             memory.failures = memory.retry_at.map_or(0, |_| memory.failures.saturating_add(1));
             memory.result = Some(outcome);
         }

@@ -111,7 +111,7 @@ impl BootstrapState {
     pub(super) fn ask_again(&self) -> Option<Duration> {
         match self {
             Self::Removes { after, .. } => Some(*after),
-            Self::NoVersionLeft { .. } => Some(chart::REFUSED_AGAIN),
+            Self::NoVersionLeft { .. } => Some(chart::RETRY_AFTER_REFUSAL),
             _ => self.wanted().and_then(|bootstrap| bootstrap.state.ask_again()),
         }
     }
@@ -123,7 +123,7 @@ impl Bootstrap {
         match self.state.stage {
             Stage::WithoutTask | Stage::Rendering | Stage::Rendered { .. } | Stage::Failed { .. } => true,
             Stage::Refused { .. } => self.state.create,
-            Stage::Preparing | Stage::CleanedUp { .. } | Stage::Collision { .. } => false,
+            Stage::Preparing | Stage::TagBeingDeleted { .. } | Stage::Collision { .. } => false,
         }
     }
 
@@ -131,7 +131,7 @@ impl Bootstrap {
     /// change.
     fn prepare(&self) -> Vec<TargetStep> {
         // Repeated requests cause no further events.
-        let is_first = !matches!(self.state.stage, Stage::CleanedUp { .. } | Stage::Refused { .. });
+        let is_first = !matches!(self.state.stage, Stage::TagBeingDeleted { .. } | Stage::Refused { .. });
         let skipped = self.skipped.iter().filter(|_| is_first && self.state.bind.is_some());
         let skipped = skipped.map(|sentence| events::collision(sentence));
         let bind = self.state.bind.clone().map(TargetStep::Bind);

@@ -39,7 +39,7 @@ impl Chart {
 }
 
 /// How long to wait after the API server has refused a request. Usually a person has to fix the cause.
-pub const REFUSED_AGAIN: Duration = Duration::from_secs(30);
+pub const RETRY_AFTER_REFUSAL: Duration = Duration::from_secs(30);
 
 /// The progress of a chart.
 #[derive(Clone, Debug, PartialEq)]
@@ -51,7 +51,7 @@ pub(super) enum Stage {
     /// Its task has no result yet, or the tag must be checked again.
     Rendering,
     /// Its tag is being deleted.
-    CleanedUp {
+    TagBeingDeleted {
         /// When to ask again.
         retry_after: Duration,
         /// The current state of the cleanup.
@@ -110,7 +110,9 @@ impl ChartState {
 
     pub(super) fn ask_again(&self) -> Option<Duration> {
         match &self.stage {
-            Stage::CleanedUp { retry_after, .. } | Stage::Refused { retry_after, .. } => Some(*retry_after),
+            Stage::TagBeingDeleted { retry_after, .. } | Stage::Refused { retry_after, .. } => {
+                Some(*retry_after)
+            }
             _ => None,
         }
     }
@@ -119,18 +121,18 @@ impl ChartState {
 /// Determines the progress of `chart`.
 pub(super) fn examine(view: &View<'_>, owned: &Owned, chart: Chart) -> ChartState {
     let artifact = chart.artifact(view);
-    let hold = hold(view, owned, &chart, &artifact);
-    let bind = hold.asks().then(|| BindRequest {
+    let bind_state = bind_state(view, owned, &chart, &artifact);
+    let bind = bind_state.asks().then(|| BindRequest {
         artifact: artifact.name.clone(),
         coordinates: chart.coordinates.clone(),
         registry: chart.registry.clone(),
         render_task: chart.task.clone(),
     });
-    let (stage, discard) = match hold {
-        Hold::Collision(with) => (artifact_collision(&artifact, &chart, &with), None),
-        Hold::Later { stage, .. } => (stage, None),
-        Hold::Bound | Hold::Repoint => with_task(view, &chart, &artifact, true),
-        Hold::Unbound => with_task(view, &chart, &artifact, false),
+    let (stage, discard) = match bind_state {
+        BindState::Collision(with) => (artifact_collision(&artifact, &chart, &with), None),
+        BindState::Later { stage, .. } => (stage, None),
+        BindState::Bound | BindState::Repoint => with_task(view, &chart, &artifact, true),
+        BindState::Unbound => with_task(view, &chart, &artifact, false),
     };
     let (stage, create) = match stage {
         Stage::WithoutTask => refused(view, &chart).unwrap_or((Stage::WithoutTask, true)),
@@ -143,7 +145,7 @@ pub(super) fn examine(view: &View<'_>, owned: &Owned, chart: Chart) -> ChartStat
 fn refused(view: &View<'_>, chart: &Chart) -> Option<(Stage, bool)> {
     let refused = view.memory.refused.get(&chart.task)?;
     let left = left_until(view, refused.until);
-    let retry_after = left.unwrap_or(REFUSED_AGAIN);
+    let retry_after = left.unwrap_or(RETRY_AFTER_REFUSAL);
     Some((Stage::Refused { retry_after, message: refused.cause.clone() }, left.is_none()))
 }
 
@@ -168,7 +170,7 @@ fn task_collision(task: &ObjectName, chart: &Chart) -> Stage {
 }
 
 /// Whether the Target is bound to an artifact.
-enum Hold {
+enum BindState {
     /// It is.
     Bound,
     /// It is, but its binding names another Registry.
@@ -181,36 +183,36 @@ enum Hold {
     Collision(Coordinates),
 }
 
-impl Hold {
+impl BindState {
     fn asks(&self) -> bool {
         matches!(self, Self::Repoint | Self::Unbound | Self::Later { ask: true, .. })
     }
 }
 
-fn hold(view: &View<'_>, owned: &Owned, chart: &Chart, artifact: &ObjectName) -> Hold {
+fn bind_state(view: &View<'_>, owned: &Owned, chart: &Chart, artifact: &ObjectName) -> BindState {
     let existing = view.cache.render_artifacts.get(artifact);
     if let Some(with) =
         existing.map(|artifact| (*artifact.coordinates).clone()).filter(|has| *has != chart.coordinates)
     {
-        return Hold::Collision(with);
+        return BindState::Collision(with);
     }
     // A binding that marks the chart as replaced must be corrected first. Otherwise the chart would be deleted too
     // early.
     let binding = owned.binding_to(artifact).filter(|it| existing.is_some() && it.replaced.is_none());
     match (binding, view.memory.answers.get(&artifact.name)) {
-        (Some(binding), _) if binding.registry.as_ref() == Some(&chart.registry) => Hold::Bound,
-        (_, Some(BindAnswer::Bound)) => Hold::Bound,
+        (Some(binding), _) if binding.registry.as_ref() == Some(&chart.registry) => BindState::Bound,
+        (_, Some(BindAnswer::Bound)) => BindState::Bound,
         (_, Some(BindAnswer::Terminating { retry_after, cause })) => {
             let (ask, retry_after) = ask_again(view, artifact, *retry_after);
-            Hold::Later { ask, stage: Stage::CleanedUp { retry_after, cause: cause.clone() } }
+            BindState::Later { ask, stage: Stage::TagBeingDeleted { retry_after, cause: cause.clone() } }
         }
         (_, Some(BindAnswer::Refused { retry_after, cause })) => {
             let (ask, retry_after) = ask_again(view, artifact, *retry_after);
-            Hold::Later { ask, stage: Stage::Refused { retry_after, message: cause.clone() } }
+            BindState::Later { ask, stage: Stage::Refused { retry_after, message: cause.clone() } }
         }
-        (Some(_), _) => Hold::Repoint,
-        (None, None) => Hold::Unbound,
-        (None, Some(BindAnswer::Collision { with })) => Hold::Collision(with.clone()),
+        (Some(_), _) => BindState::Repoint,
+        (None, None) => BindState::Unbound,
+        (None, Some(BindAnswer::Collision { with })) => BindState::Collision(with.clone()),
     }
 }
 

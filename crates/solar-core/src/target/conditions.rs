@@ -118,7 +118,7 @@ fn failed(release_charts: &ReleaseCharts) -> Fault {
 /// Names only the last chart that is not ready. A message with all of them would cause a status write for each chart.
 fn pending(release_charts: &ReleaseCharts) -> Fault {
     let cleaned = release_charts.charts.iter().find_map(|chart| match &chart.state.stage {
-        Stage::CleanedUp { cause, .. } => Some(cleaned_up(&chart.state.artifact.name, cause)),
+        Stage::TagBeingDeleted { cause, .. } => Some(tag_being_deleted(&chart.state.artifact.name, cause)),
         _ => None,
     });
     let awaited = || {
@@ -137,7 +137,7 @@ fn pending(release_charts: &ReleaseCharts) -> Fault {
 
 const AWAITS_ARTIFACT: &str = "Waits for RenderArtifact ";
 
-fn cleaned_up(artifact: &str, cause: &str) -> String {
+fn tag_being_deleted(artifact: &str, cause: &str) -> String {
     format!("{AWAITS_ARTIFACT}{artifact} to be cleaned up: {cause}")
 }
 
@@ -209,8 +209,8 @@ pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
         Stage::WithoutTask | Stage::Rendering => {
             Wanted::no(TYPE, RENDERING, format!("Waits for RenderTask {}", chart.task))
         }
-        Stage::CleanedUp { cause, .. } => {
-            Wanted::no(TYPE, RENDERING, cleaned_up(&bootstrap.state.artifact.name, cause))
+        Stage::TagBeingDeleted { cause, .. } => {
+            Wanted::no(TYPE, RENDERING, tag_being_deleted(&bootstrap.state.artifact.name, cause))
         }
         Stage::Rendered { digest } => Wanted::yes(
             TYPE,

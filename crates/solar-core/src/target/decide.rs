@@ -36,7 +36,7 @@ pub fn decide(
         let steps = status::suspended(&view).into_iter().collect();
         return TargetPlan { steps, ..TargetPlan::default() };
     }
-    living(&view, &owned)
+    plan_live(&view, &owned)
 }
 
 /// How long to collect changes, for each bound release and each RenderTask.
@@ -57,7 +57,7 @@ pub fn debounce(cache: &Cache, target: &ObjectName) -> Duration {
     if wait < SHORTEST_DEBOUNCE { Duration::ZERO } else { wait.min(LONGEST_DEBOUNCE) }
 }
 
-fn living(view: &View<'_>, owned: &Owned) -> TargetPlan {
+fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let registry = registry::resolve(view);
     let releases = releases::collect(view, owned);
     let release_charts = release_charts::plan(view, owned, registry.usable.as_deref(), &releases);

@@ -43,7 +43,7 @@ mod view;
 
 pub use acceptance::{Acceptance, SentAcceptances};
 pub use cached::{CachedTarget, TARGET};
-pub use chart::REFUSED_AGAIN;
+pub use chart::RETRY_AFTER_REFUSAL;
 pub use conditions::{awaited_artifact, concerns_task};
 pub use confirm::{StillBound, has_dependents, still_bound, unwatched_registry_binding};
 pub use decide::{debounce, decide};

@@ -112,7 +112,7 @@ pub struct AssignedVersion {
 }
 
 /// Steps in the order in which to take them. After a failed step the others continue, except those that [need
-/// it](TargetStep::goes_without).
+/// it](TargetStep::is_independent_of).
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TargetPlan {
     /// The steps.
@@ -190,7 +190,7 @@ pub enum TargetStep {
 
 impl TargetStep {
     /// Returns whether this step can be taken although the earlier step `failed` was not.
-    pub fn goes_without(&self, failed: &Self) -> bool {
+    pub fn is_independent_of(&self, failed: &Self) -> bool {
         match failed {
             // Nothing is created for a Target that may disappear at any time, or pushed to such a Registry. The status
             // can still be written.

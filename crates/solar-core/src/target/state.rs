@@ -9,7 +9,7 @@ use solar_api::names::REGISTRY_REF_FINALIZER;
 
 use super::acceptance::SentAcceptances;
 use super::cached::CachedTarget;
-use super::chart::REFUSED_AGAIN;
+use super::chart::RETRY_AFTER_REFUSAL;
 use super::decide::decide;
 use super::plan::{
     AssignedVersion, BindAnswer, Missing, RefusedTask, TargetMemory, TargetOptions, TargetPlan, TargetStep,
@@ -63,7 +63,7 @@ struct FailedLookUp {
     failures: u32,
     retry_at: Moment,
     /// Registry and ReferenceGrant at the time of the failure. If they change, the next attempt is made at once.
-    surroundings: String,
+    fingerprint: String,
 }
 
 /// A RenderTask that the API server refused.
@@ -231,7 +231,7 @@ impl TargetState {
     }
 
     /// Notes the bootstrap version that is about to be created.
-    pub fn give(&mut self, version: AssignedVersion) {
+    pub fn assign_version(&mut self, version: AssignedVersion) {
         self.given = Some(version);
     }
 
@@ -242,17 +242,17 @@ impl TargetState {
 
     /// Notes that the API server refused the RenderTask `task`. Returns whether the cause is a new one.
     pub fn refused(&mut self, task: &Arc<str>, cause: &str, now: Moment) -> bool {
-        let refused = Refused { cause: cause.to_owned(), retry_at: now + REFUSED_AGAIN };
+        let refused = Refused { cause: cause.to_owned(), retry_at: now + RETRY_AFTER_REFUSAL };
         let before = self.refused.insert(task.clone(), refused);
         before.is_none_or(|before| before.cause != cause)
     }
 
-    /// Notes the result of a look-up of earlier bootstrap versions, if there is one. `surroundings` describes the
+    /// Notes the result of a look-up of earlier bootstrap versions, if there is one. `fingerprint` describes the
     /// current Registry and ReferenceGrant. `jitter` is in 0..1.
     pub fn looked_up(
         &mut self,
         result: Option<Result<HistoryLookUp, FailedCheck>>,
-        surroundings: String,
+        fingerprint: String,
         now: Moment,
         jitter: f64,
     ) {
@@ -265,10 +265,10 @@ impl TargetState {
             Some(Err(failed)) => {
                 let retry_at = now + failed.delay(failures, RETRY_BASE, RETRY_CAP, jitter);
                 let (cause, failures) = (failed.cause, failures.saturating_add(1));
-                self.failed_lookup = Some(FailedLookUp { cause, failures, retry_at, surroundings });
+                self.failed_lookup = Some(FailedLookUp { cause, failures, retry_at, fingerprint });
             }
             None => {
-                self.failed_lookup = self.failed_lookup.take().filter(|it| it.surroundings == surroundings);
+                self.failed_lookup = self.failed_lookup.take().filter(|it| it.fingerprint == fingerprint);
             }
         }
     }

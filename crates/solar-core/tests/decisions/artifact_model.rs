@@ -772,10 +772,10 @@ impl Model {
             Action::DropTarget(target) => self.drop_target(TARGETS[target]),
             Action::MakeTarget(target) => self.make_target(TARGETS[target]),
             Action::Collect => {
-                let living: Vec<String> = self.uids.values().cloned().collect();
+                let live: Vec<String> = self.uids.values().cloned().collect();
                 let owned = |binding: &CachedRenderBinding| {
                     let holder = binding.controller.as_ref();
-                    holder.is_some_and(|holder| living.iter().any(|uid| **uid == *holder.uid))
+                    holder.is_some_and(|holder| live.iter().any(|uid| **uid == *holder.uid))
                 };
                 self.store_bindings(|bindings| bindings.retain(|_, binding| owned(binding)));
             }

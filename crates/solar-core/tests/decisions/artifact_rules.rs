@@ -510,8 +510,8 @@ fn a_later_write_without_a_response_never_shortens_the_wait() {
 #[test]
 fn bindings_are_read_again_between_deleting_the_artifact_and_deleting_the_tag() {
     let mut memory = ArtifactMemory { seen_bound: true, ..ArtifactMemory::default() };
-    let living = cache(Some(&an_artifact()), &[a_binding("berlin", "charts")]);
-    next(&living, &mut memory, seconds(0));
+    let live = cache(Some(&an_artifact()), &[a_binding("berlin", "charts")]);
+    next(&live, &mut memory, seconds(0));
     memory.confirmed = true;
     assert_eq!(next(&cache(Some(&an_artifact()), &[]), &mut memory, seconds(0)), ArtifactStep::DeleteSelf);
     assert_eq!(next(&cache(Some(&terminating()), &[]), &mut memory, seconds(0)), ArtifactStep::Read);
@@ -1017,8 +1017,8 @@ fn an_unbound_artifact_with_impossible_coordinates_loses_its_finalizer_without_a
         let step = next(&unbound, &mut confirmed(), seconds(0));
         assert!(matches!(&step, ArtifactStep::SkipTag(fault) if fault.contains(said)), "{row}: {step:?}");
         artifact.metadata.deletion_timestamp = None;
-        let living = cache(Some(&artifact), &[a_binding("berlin", "charts")]);
-        let step = next(&living, &mut confirmed(), seconds(0));
+        let live = cache(Some(&artifact), &[a_binding("berlin", "charts")]);
+        let step = next(&live, &mut confirmed(), seconds(0));
         assert!(!matches!(step, ArtifactStep::SkipTag(_)), "{row}: it lives");
     }
 }

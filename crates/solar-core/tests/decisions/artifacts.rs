@@ -449,7 +449,7 @@ fn the_condition_about_a_failed_cleanup_is_removed_once_the_tag_is_in_use() {
         };
     let forget = ArtifactStep::ClearCleanupFailure;
     assert_eq!(step(an_artifact(), &bound, |_| {}), forget, "it lives");
-    assert_eq!(step(an_artifact(), &[], |_| {}), forget, "it is living, and there was no cleanup");
+    assert_eq!(step(an_artifact(), &[], |_| {}), forget, "it is live, and there was no cleanup");
     let seen = |memory: &mut ArtifactMemory| {
         let uid = CachedRenderArtifact::from(&terminating()).meta.uid;
         memory.known_since = Some((uid.clone(), seconds(0)));

@@ -256,7 +256,7 @@ impl Model {
                 }
             }
             TargetStep::MarkReplaced { artifact, replaced } => {
-                self.note_replaced(target, artifact, *replaced);
+                self.mark_replaced(target, artifact, *replaced);
             }
             TargetStep::AdoptTask { name, uid } => {
                 let owners = self.owned_meta(target, name).owner_references;
@@ -466,7 +466,7 @@ impl Model {
         self.memory.entry(target.clone()).or_default().history = Some(highest);
     }
 
-    fn note_replaced(&mut self, target: &ObjectName, artifact: &str, replaced: Replaced) {
+    fn mark_replaced(&mut self, target: &ObjectName, artifact: &str, replaced: Replaced) {
         let owners = self.owned_meta(target, "").owner_references;
         let uid = self.uid(target);
         let held = self.bindings.values_mut().filter(|binding| {

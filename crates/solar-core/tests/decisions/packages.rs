@@ -1151,7 +1151,7 @@ fn only_faults_outside_of_the_package_are_tried_again() {
     let expected = JobOutcome::Failed { fault: Fault::Input, message: "Kptfile: the file is empty".into() };
     assert_eq!(outcome::failure(&failed), expected);
     let unavailable = RenderError::Unavailable("f is not available: no answer".into());
-    let fault = Fault::Surroundings { retry_after: None };
+    let fault = Fault::External { retry_after: None };
     let expected = JobOutcome::Failed { fault, message: "f is not available: no answer".into() };
     assert_eq!(outcome::failure(&unavailable), expected);
 }

@@ -21,7 +21,7 @@ const VIEW: TaskView<'static> = TaskView {
     artifact: None,
     bound: true,
     seen_created: true,
-    surroundings: "registry there",
+    fingerprint: "registry there",
     lost_grace: None,
 };
 
@@ -60,8 +60,8 @@ fn after(outcome: JobOutcome) -> (CachedRenderTask, TaskMemory) {
     (task(status), memory)
 }
 
-fn surroundings(message: &str) -> JobOutcome {
-    JobOutcome::Failed { fault: Fault::Surroundings { retry_after: None }, message: message.into() }
+fn external_fault(message: &str) -> JobOutcome {
+    JobOutcome::Failed { fault: Fault::External { retry_after: None }, message: message.into() }
 }
 
 #[test]
@@ -170,7 +170,7 @@ fn a_fault_of_the_input_is_final_until_a_person_requests_another_attempt() {
     let status = failed.status.get();
     let said = condition::find(&status.conditions, "JobFailed").unwrap();
     assert_eq!((said.status.as_str(), said.message.as_str()), ("True", "no entrypoint"));
-    let elsewhere = TaskView { surroundings: "registry moved", ..VIEW };
+    let elsewhere = TaskView { fingerprint: "registry moved", ..VIEW };
     assert_eq!(next(&failed, &elsewhere, &mut memory, seconds(9_000)), TaskStep::Wait(None));
     assert_eq!(next(&failed, &VIEW, &mut TaskMemory::default(), seconds(0)), TaskStep::Wait(None), "restart");
 
@@ -184,20 +184,20 @@ fn a_fault_of_the_input_is_final_until_a_person_requests_another_attempt() {
 
 #[test]
 fn a_temporary_failure_is_retried_after_a_delay_or_when_the_surroundings_change() {
-    let (failed, mut memory) = after(surroundings("registry away"));
+    let (failed, mut memory) = after(external_fault("registry away"));
     assert_eq!(next(&failed, &VIEW, &mut memory, seconds(14)), TaskStep::Wait(Some(seconds(15))));
     let mut waited = memory.clone();
     let retrying = written(next(&failed, &VIEW, &mut waited, seconds(15)));
     assert!(!condition::is_true(&retrying.conditions, "JobFailed"));
     assert_eq!(next(&task(retrying), &VIEW, &mut waited, seconds(15)), TaskStep::Submit);
 
-    let fixed = TaskView { surroundings: "registry there, with a secret", ..VIEW };
+    let fixed = TaskView { fingerprint: "registry there, with a secret", ..VIEW };
     assert!(matches!(next(&failed, &fixed, &mut memory, seconds(11)), TaskStep::WriteStatus(..)));
 }
 
 #[test]
 fn a_render_request_ends_the_delay_after_a_temporary_failure() {
-    let (mut failed, mut memory) = after(surroundings("the registry answered 401"));
+    let (mut failed, mut memory) = after(external_fault("the registry answered 401"));
     assert!(matches!(next(&failed, &VIEW, &mut memory, seconds(11)), TaskStep::Wait(Some(_))));
     failed.render_request = Some("now".into());
     let status = written(next(&failed, &VIEW, &mut memory, seconds(11)));
@@ -222,7 +222,7 @@ fn a_taken_tag_is_checked_again_every_five_minutes_without_a_status_write() {
 
 #[test]
 fn the_delay_that_the_registry_asks_for_is_respected() {
-    let fault = Fault::Surroundings { retry_after: Some(Duration::from_secs(60)) };
+    let fault = Fault::External { retry_after: Some(Duration::from_secs(60)) };
     let (failed, mut memory) = after(JobOutcome::Failed { fault, message: "429".into() });
     assert_eq!(next(&failed, &VIEW, &mut memory, seconds(69)), TaskStep::Wait(Some(seconds(70))));
 }
@@ -265,7 +265,7 @@ fn artifact_with(digest: Option<&str>) -> CachedRenderArtifact {
 
 #[test]
 fn a_failed_status_write_is_repeated_and_counts_one_failure() {
-    for outcome in [succeeded(), input_fault(), surroundings("registry away")] {
+    for outcome in [succeeded(), input_fault(), external_fault("registry away")] {
         let mut memory = TaskMemory { outcome: Some(outcome), ..TaskMemory::default() };
         let first = next(&fresh(), &VIEW, &mut memory, seconds(10));
         let retry_at = memory.retry_at;
@@ -306,7 +306,7 @@ fn conditions_have_the_order_that_the_status_column_needs() {
     let scheduled = written(next(&fresh(), &VIEW, &mut memory, seconds(2)));
     assert_eq!(said(&scheduled), ["JobScheduled True JobScheduled"]);
 
-    memory = TaskMemory { outcome: Some(surroundings("registry away")), ..TaskMemory::default() };
+    memory = TaskMemory { outcome: Some(external_fault("registry away")), ..TaskMemory::default() };
     let failed = written(next(&task(scheduled), &VIEW, &mut memory, seconds(3)));
     assert_eq!(said(&failed), ["JobFailed True JobFailed", "JobScheduled True JobScheduled"]);
 
@@ -329,11 +329,11 @@ fn a_failure_removes_the_results_of_an_earlier_success() {
 
 #[test]
 fn failures_and_recoveries_are_recorded_as_events() {
-    let (failed, _) = after(surroundings("registry away"));
+    let (failed, _) = after(external_fault("registry away"));
     let rows = [
         (fresh(), succeeded(), None),
         (fresh(), input_fault(), Some((true, "JobFailed"))),
-        (fresh(), surroundings("registry away"), Some((true, "JobFailed"))),
+        (fresh(), external_fault("registry away"), Some((true, "JobFailed"))),
         (failed, succeeded(), Some((false, "JobSucceeded"))),
     ];
     for (task, outcome, expected) in rows {
@@ -364,7 +364,7 @@ fn delays_after_temporary_failures_double_from_five_seconds_to_five_minutes() {
     let mut task_now = fresh();
     let mut now = seconds(0);
     for wait in [5, 10, 20, 40, 80, 160, 300, 300] {
-        memory.outcome = Some(surroundings("registry away"));
+        memory.outcome = Some(external_fault("registry away"));
         task_now = task(written(next(&task_now, &VIEW, &mut memory, now)));
         let due = now + Duration::from_secs(wait);
         assert_eq!(next(&task_now, &VIEW, &mut memory, now), TaskStep::Wait(Some(due)));
@@ -378,15 +378,15 @@ fn delays_after_temporary_failures_double_from_five_seconds_to_five_minutes() {
 fn a_change_of_the_surroundings_during_the_job_causes_another_attempt_at_once() {
     let mut memory = TaskMemory::default();
     assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(0)), TaskStep::Submit);
-    memory.outcome = Some(surroundings("registry away"));
-    let fixed = TaskView { surroundings: "registry moved", ..VIEW };
+    memory.outcome = Some(external_fault("registry away"));
+    let fixed = TaskView { fingerprint: "registry moved", ..VIEW };
     let failed = task(written(next(&fresh(), &fixed, &mut memory, seconds(1))));
     assert!(matches!(next(&failed, &fixed, &mut memory, seconds(1)), TaskStep::WriteStatus(..)));
 }
 
 #[test]
 fn a_temporary_failure_is_retried_after_a_restart() {
-    let (failed, _) = after(surroundings("registry away"));
+    let (failed, _) = after(external_fault("registry away"));
     let retrying = written(next(&failed, &VIEW, &mut TaskMemory::default(), seconds(0)));
     assert_eq!(said(&retrying), ["JobFailed False Retrying"]);
     assert_eq!(retrying.conditions[0].message, "registry away", "the last error can still be read");
@@ -394,7 +394,7 @@ fn a_temporary_failure_is_retried_after_a_restart() {
 
 #[test]
 fn an_attempt_that_ends_with_the_process_is_counted_by_the_next_process() {
-    let (failed, mut memory) = after(surroundings("registry away"));
+    let (failed, mut memory) = after(external_fault("registry away"));
     let retrying = task(written(next(&failed, &VIEW, &mut memory, seconds(900))));
     let view = TaskView { seen_created: false, ..VIEW };
     let mut memory = TaskMemory { has_slot: true, ..TaskMemory::default() };
@@ -553,7 +553,7 @@ type Need = (&'static str, fn(&mut TaskMemory));
 fn the_memory_is_needed_before_and_during_an_attempt() {
     let (done, _) = after(succeeded());
     let now = seconds(100);
-    let (waiting, retries) = after(surroundings("registry away"));
+    let (waiting, retries) = after(external_fault("registry away"));
     assert!(!retries.is_dispensable(&waiting, now), "a wait after a failure");
     let counted = TaskMemory { counted: Some(1), ..TaskMemory::default() };
     assert!(!counted.is_dispensable(&fresh(), now), "the attempt would be counted twice");

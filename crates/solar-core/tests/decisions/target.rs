@@ -775,7 +775,7 @@ fn a_failed_step_blocks_only_the_steps_that_need_it() {
         (&unbind, &unbind, true),
     ];
     for (failed, step, goes) in rows {
-        assert_eq!(step.goes_without(failed), goes, "{step:?} after {failed:?} failed");
+        assert_eq!(step.is_independent_of(failed), goes, "{step:?} after {failed:?} failed");
     }
 }
 

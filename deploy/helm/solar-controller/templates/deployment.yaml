@@ -71,7 +71,7 @@ spec:
             {{- /* A repeated --controllers would add to this list instead of replacing it. */}}
             {{- $own := toJson (list .Values.controller.extraArgs .Values.controller.extraEnv) }}
             {{- if and .Values.packages.enabled (not (or (contains "--controllers" $own) (contains "SOLAR_CONTROLLERS" $own))) }}
-            - --controllers=Target,RenderTask,RenderArtifact,ComponentVersion,Registry,Release,ReleaseBinding,RegistryBinding,Profile,Protection,PackageRevision
+            - --controllers=All
             {{- end }}
             {{- if .Values.metrics.secure.enabled }}
             - --metrics-secure
