@@ -49,7 +49,7 @@ chart: ## Copy the definitions, the alerts and the dashboard into the Helm chart
 	UPDATE_DOCS=1 $(CARGO) test -q --workspace --all-features --test run -- the_readme_of_the_chart
 
 bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, memory of the cache
-	$(CARGO) bench --workspace
+	MIMALLOC_PURGE_DELAY=0 $(CARGO) bench --workspace --all-features
 
 fuzz: ## Run each fuzz target for SECONDS_EACH seconds (60); needs a C++ compiler
 	@CARGO=$(CARGO) crates/krm/fuzz/run.sh

@@ -1,8 +1,8 @@
 //! The cost of a fleet for `run` as a separate process, with the embedded API server and registry over HTTP,
 //! and with kube-apiserver and distribution 3. Measures the time until all Targets are ready, compared with a
 //! simple client that makes the same writes; then one changed Release, one changed Registry, a restart, and
-//! an idle period. Each size runs in its own process with its own servers. Prints figures and asserts
-//! nothing.
+//! an idle period. Each size has its own servers. Prints details, then the table of docs/running.md, and asserts
+//! nothing. Arguments select the servers and sizes, for example `real 300 1000` or `embedded 10000`.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_possible_truncation,
@@ -19,7 +19,6 @@ mod program;
 mod test_cluster;
 
 use std::collections::BTreeMap;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use futures::stream::{self, StreamExt as _};
@@ -31,7 +30,8 @@ use test_bed::{EXAMPLE_USERS, Generation, Registry};
 use crate::program::Program;
 use crate::test_cluster::{ServerKind, TestCluster};
 
-const SIZES: [usize; 3] = [100, 300, 1_000];
+const SIZES: [(ServerKind, &[usize]); 2] =
+    [(ServerKind::Real, &[100, 300, 1_000, 3_000]), (ServerKind::Embedded, &[10_000])];
 const RELEASES: [(&str, &str); 3] =
     [("one", "podinfo-6.7.0"), ("two", "podinfo-6.7.1"), ("three", "podinfo-6.8.0")];
 /// The controller's default limit of concurrent requests.
@@ -40,21 +40,18 @@ const AT_ONCE: usize = 50;
 const IDLE_TIME: Duration = Duration::from_secs(30);
 
 fn main() {
-    let arguments: Vec<String> = std::env::args().collect();
-    if let [_, kind, targets, ..] = arguments.as_slice()
-        && let Ok(targets) = targets.parse()
-    {
-        run(if kind == "real" { ServerKind::Real } else { ServerKind::Embedded }, targets);
-        return;
+    let sizes: Vec<usize> = std::env::args().filter_map(|argument| argument.parse().ok()).collect();
+    let is_real = std::env::args().any(|argument| argument == "real");
+    let selected = [(if is_real { ServerKind::Real } else { ServerKind::Embedded }, sizes.as_slice())];
+    let mut rows = Vec::new();
+    for (kind, sizes) in if sizes.is_empty() { &SIZES[..] } else { &selected[..] } {
+        rows.extend(sizes.iter().filter_map(|targets| run(*kind, *targets)));
     }
-    for kind in ["embedded", "real"] {
-        for targets in SIZES {
-            let child = Command::new(std::env::current_exe().expect("this program has a path"))
-                .args([kind, &targets.to_string()])
-                .status();
-            assert!(child.expect("it can be started once more").success());
-        }
-    }
+    println!(
+        "\n| servers | Targets | all ready | simple client | requests per Target | CPU time | memory | changed Release |\n\
+         | --- | --- | --- | --- | --- | --- | --- | --- |\n{}",
+        rows.join("\n")
+    );
 }
 
 fn say(what: &str, figure: impl std::fmt::Display) {
@@ -192,10 +189,11 @@ fn since(now: &BTreeMap<String, f64>, before: &BTreeMap<String, f64>) -> String 
 const API: &str = "solar_api_requests_total{";
 const OCI: &str = "solar_oci_requests_total{";
 
-fn run(kind: ServerKind, targets: usize) {
+/// Measures one fleet, and returns its row of the table.
+fn run(kind: ServerKind, targets: usize) -> Option<String> {
     let Some(mut cluster) = TestCluster::without_crds(kind, "bench") else {
         println!("{kind:?} {targets}: skipped, a binary is missing: make tools");
-        return;
+        return None;
     };
     let registry = match kind {
         ServerKind::Embedded => None,
@@ -219,22 +217,25 @@ fn run(kind: ServerKind, targets: usize) {
     say("from the start of the process until all are ready, s", format!("{:.2}", took.as_secs_f64()));
     say("CPU of the process, s, and ms per Target", format!("{cpu:.2} {:.2}", cpu * 1e3 / each));
     say("resident, MiB", format!("{memory:.0}"));
-    say("API requests per Target, without watches", {
-        let all = counted(&program, API, &["verb"]);
-        let watched = all.get("watch").copied().unwrap_or_default();
-        format!("{:.1}", (all.values().sum::<f64>() - watched) / each)
-    });
+    let requests =
+        cluster.requests("run").iter().filter(|request| request.verb != "watch").count() as f64 / each;
+    say("API requests per Target in the server's log, without watches", format!("{requests:.1}"));
     let by_kind = counted(&program, API, &["verb", "kind"]);
     say("  by verb and kind", since(&by_kind, &BTreeMap::new()));
     say("registry requests", since(&counted(&program, OCI, &["operation", "code"]), &BTreeMap::new()));
     let pushes = total(&program, "solar_oci_requests_total{operation=\"push_manifest\"");
     say("manifests pushed, and different charts", format!("{pushes:.0} {}", targets + RELEASES.len()));
+    let idle_since = Instant::now();
     let bare = bare_client(&cluster, pushes);
     say("a simple client makes the same writes in, s", format!("{:.2}", bare.as_secs_f64()));
     say(
         "the controller takes this many times as long",
         format!("{:.2}", took.as_secs_f64() / bare.as_secs_f64()),
     );
+    cluster.pause(IDLE_TIME.saturating_sub(idle_since.elapsed()));
+    let row = format!("| {kind:?} | {targets} | {took:.1?} | {bare:.1?} | {requests:.1} | {cpu:.1}s |");
+    let memory = spent(&program).1;
+    say("resident after at least 30 s without work, MiB", format!("{memory:.0}"));
 
     let (api, oci) =
         (counted(&program, API, &["verb", "kind"]), counted(&program, OCI, &["operation", "code"]));
@@ -242,7 +243,8 @@ fn run(kind: ServerKind, targets: usize) {
     let (began, cpu) = (Instant::now(), spent(&program).0);
     cluster.patch(&cluster.fleet("releases/one"), &json!({ "spec": { "values": { "a": 2 } } }));
     until_ready(&cluster, &program, targets, 2);
-    say("one changed Release, until all are ready, s", format!("{:.2}", began.elapsed().as_secs_f64()));
+    let changed = began.elapsed();
+    say("one changed Release, until all are ready, s", format!("{:.2}", changed.as_secs_f64()));
     until_idle(&cluster, &program);
     say("  CPU, s", format!("{:.2}", spent(&program).0 - cpu));
     say(
@@ -294,6 +296,7 @@ fn run(kind: ServerKind, targets: usize) {
         "  CPU, ms, and resident, MiB",
         format!("{:.0} {:.0}", (spent(&program).0 - cpu) * 1e3, spent(&program).1),
     );
+    Some(format!("{row} {memory:.0} MiB | {changed:.1?} |"))
 }
 
 /// Repeats the controller's writes as fast as the servers allow: the same objects, the same number of patches
@@ -304,7 +307,9 @@ fn bare_client(cluster: &TestCluster, pushes: f64) -> Duration {
     let bare = |rest: &str| format!("/apis/solar.opendefense.cloud/v1alpha1/namespaces/{namespace}/{rest}");
     let copy = |object: &Value| {
         let mut metadata = json!({ "name": object["metadata"]["name"] });
-        metadata["finalizers"] = object["metadata"]["finalizers"].clone();
+        for field in ["finalizers", "ownerReferences"] {
+            metadata[field] = object["metadata"][field].clone();
+        }
         json!({
             "apiVersion": "solar.opendefense.cloud/v1alpha1",
             "kind": object["kind"],
@@ -358,11 +363,12 @@ fn bare_client(cluster: &TestCluster, pushes: f64) -> Duration {
         Write::Create(format!("/apis/events.k8s.io/v1/namespaces/{namespace}/events"), event)
     });
     creates.extend(events);
+    cluster.runtime.block_on(send_all(cluster, before.into_iter()));
+    set_owners(&mut creates, &cluster.get(&bare("targets")).expect("the copied Targets"));
     rustls::crypto::ring::default_provider().install_default().ok();
     let timeouts = Timeouts { read: Duration::from_secs(60), write: Duration::from_secs(60) };
     let login = Credentials::Basic { username: "solar".to_owned(), password: "solar-dev".to_owned() };
     cluster.runtime.block_on(async {
-        send_all(cluster, before.into_iter()).await;
         let registry = RegistryClient::over_http(&HttpOptions { ca_file: None, timeouts }).expect("a client");
         let endpoint = Endpoint::anonymous(&cluster.registry, true).with_credentials(login);
         let pushed = stream::iter(0..pushes as usize).for_each_concurrent(20, |number| {
@@ -373,7 +379,8 @@ fn bare_client(cluster: &TestCluster, pushes: f64) -> Duration {
                     .map(|at| (at * 31 + number * 17) as u8)
                     .chain(number.to_le_bytes())
                     .collect();
-                let artifact = Artifact::chart(&b"{}"[..], layer, &BTreeMap::new());
+                let config = json!({ "name": format!("chart-{number}") }).to_string();
+                let artifact = Artifact::chart(config, layer, &BTreeMap::new());
                 registry
                     .push(&endpoint, &format!("bare/chart-{number}"), "v0.0.1", &artifact)
                     .await
@@ -388,4 +395,18 @@ fn bare_client(cluster: &TestCluster, pushes: f64) -> Duration {
         futures::join!(writes, pushed);
         began.elapsed()
     })
+}
+
+/// Lets the owner references of new objects refer to the Targets in `list`. Otherwise Kubernetes would delete the objects.
+fn set_owners(creates: &mut [Write], list: &Value) {
+    let targets = list["items"].as_array().into_iter().flatten();
+    let uids: BTreeMap<_, _> =
+        targets.map(|it| (it["metadata"]["name"].to_string(), &it["metadata"]["uid"])).collect();
+    for write in creates {
+        if let Write::Create(_, object) = write
+            && let Some(owner) = object.pointer_mut("/metadata/ownerReferences/0")
+        {
+            owner["uid"] = uids[&owner["name"].to_string()].clone();
+        }
+    }
 }

@@ -150,7 +150,7 @@ impl TestCluster {
     }
 
     fn embedded(case: &str) -> Self {
-        let server = Server::builder().request_log_capacity(100_000).build();
+        let server = Server::builder().request_log_capacity(500_000).build();
         let runtime = runtime();
         let client = runtime.block_on(async { server.client("test") });
         let mut cluster = Self::build(Api::Embedded(server.clone()), client, case, runtime);

@@ -111,6 +111,10 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
     pub fn pop(&mut self) -> Option<Received<K, M>> {
         let (_, received) = self.messages.pop_first()?;
         self.places.remove(&received.from);
+        if self.messages.is_empty() {
+            // An emptied map keeps room for eleven entries, which is more than the rest of the actor needs.
+            (self.messages, self.places) = (BTreeMap::new(), BTreeMap::new());
+        }
         Some(received)
     }
 
