@@ -2,11 +2,11 @@
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .
-RUN cargo build --release --locked --package solar-controller --no-default-features --features otlp
+RUN cargo build --profile dist --locked --package solar-controller --no-default-features --features otlp
 
 # No shell and no package manager; user 65532.
 FROM gcr.io/distroless/cc-debian12:nonroot
-COPY --from=build /src/target/release/solar-controller /solar-controller
+COPY --from=build /src/target/dist/solar-controller /solar-controller
 # The allocator returns memory immediately: after a restart with 10,000 ready Targets the process needs 135 MiB instead of
 # 155 MiB, with the same CPU time.
 ENV MIMALLOC_PURGE_DELAY=0

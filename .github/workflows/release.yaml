@@ -60,13 +60,13 @@ jobs:
     permissions: { contents: read, id-token: write, attestations: write }
     steps:
       - uses: actions/checkout@v5
-      - run: cargo build --release --locked --package solar-controller --all-features
+      - run: cargo build --profile dist --locked --package solar-controller --all-features
       - name: Pack the program
         env: { TARGET: "${{ matrix.target }}" }
         run: |
           name=solar-controller-${GITHUB_REF_NAME#v}-$TARGET
           mkdir -p "dist/$name"
-          cp target/release/solar-controller LICENSE README.md "dist/$name"
+          cp target/dist/solar-controller LICENSE README.md "dist/$name"
           tar -C dist -czf "dist/$name.tar.gz" "$name"
           rm -r "dist/${name:?}"
           (cd dist && shasum -a 256 "$name.tar.gz" >"$name.tar.gz.sha256")

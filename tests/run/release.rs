@@ -53,8 +53,8 @@ fn a_tag_must_name_the_version_of_the_program() {
 fn an_archive_contains_the_program_and_its_license() {
     let folder = tempfile::tempdir().unwrap();
     let file = |name: &str| folder.path().join(name);
-    fs::create_dir_all(file("target/release")).unwrap();
-    for name in ["target/release/solar-controller", "LICENSE", "README.md"] {
+    fs::create_dir_all(file("target/dist")).unwrap();
+    for name in ["target/dist/solar-controller", "LICENSE", "README.md"] {
         fs::write(file(name), name).unwrap();
     }
     let output =
