@@ -58,7 +58,8 @@ pub(crate) struct Inbox<K, M> {
     /// The span whose trace the reconciles continue: that of the last change, or else of a message. Kept for retries, timers
     /// and background tasks, until the actor is passivated.
     pub trace_parent: Option<Arc<str>>,
-    messages: BTreeMap<Place, Received<K, M>>,
+    // The map has room for at least eleven entries, and most inboxes hold one message. So the messages are boxed.
+    messages: BTreeMap<Place, Box<Received<K, M>>>,
     places: BTreeMap<K, Place>,
 }
 
@@ -104,7 +105,7 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
     /// Adds a message at `place`, or at the place of an earlier message from the same sender.
     fn insert(&mut self, received: Received<K, M>, place: Place) {
         let place = *self.places.entry(received.from.clone()).or_insert(place);
-        self.messages.insert(place, received);
+        self.messages.insert(place, Box::new(received));
     }
 
     /// Removes and returns the first message.
@@ -112,10 +113,10 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
         let (_, received) = self.messages.pop_first()?;
         self.places.remove(&received.from);
         if self.messages.is_empty() {
-            // An emptied map keeps room for eleven entries, which is more than the rest of the actor needs.
+            // An emptied map would keep its memory.
             (self.messages, self.places) = (BTreeMap::new(), BTreeMap::new());
         }
-        Some(received)
+        Some(*received)
     }
 
     /// Puts a message back at the front, unless its sender has sent a later one. Urgent messages still come before all

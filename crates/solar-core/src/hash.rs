@@ -1,7 +1,6 @@
 //! SHA-256 hashes of texts and JSON payloads.
 
 use std::fmt;
-use std::fmt::Write as _;
 
 use serde::Serialize;
 use serde_json::Value;
@@ -50,11 +49,8 @@ impl PayloadHash {
 
     /// Returns 64 lower-case hex characters.
     pub fn to_hex(self) -> String {
-        self.0.iter().fold(String::with_capacity(64), |mut hex, byte| {
-            // Writing to a String cannot fail.
-            let _ = write!(hex, "{byte:02x}");
-            hex
-        })
+        let digits = self.0.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
+        digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect()
     }
 }
 

@@ -12,6 +12,7 @@ use crate::object::{ControllerRef, Meta, NameParts, ObjectName};
 pub struct Interner {
     names: HashSet<Arc<NameParts>>,
     texts: HashSet<Arc<str>>,
+    bytes: HashSet<Arc<[u8]>>,
     finalizers: HashSet<Arc<[Box<str>]>>,
     controllers: HashSet<Arc<ControllerRef>>,
     coordinates: HashSet<Arc<Coordinates>>,
@@ -55,10 +56,15 @@ impl Interner {
         share(&mut self.texts, text);
     }
 
+    /// Shares `bytes` with equal ones.
+    pub fn bytes(&mut self, bytes: &mut Arc<[u8]>) {
+        share(&mut self.bytes, bytes);
+    }
+
     /// Returns the number of values, including unused ones.
     pub fn kept(&self) -> usize {
-        let Self { names, texts, finalizers, controllers, coordinates, .. } = self;
-        names.len() + texts.len() + finalizers.len() + controllers.len() + coordinates.len()
+        let Self { names, texts, bytes, finalizers, controllers, coordinates, .. } = self;
+        names.len() + texts.len() + bytes.len() + finalizers.len() + controllers.len() + coordinates.len()
     }
 
     /// Notes a change of the cache. Drops unused values once there were half as many changes as values remained after
@@ -68,6 +74,7 @@ impl Interner {
         if self.changes > self.remained / 2 + 8 {
             drop_unused(&mut self.names);
             drop_unused(&mut self.texts);
+            drop_unused(&mut self.bytes);
             drop_unused(&mut self.finalizers);
             drop_unused(&mut self.controllers);
             drop_unused(&mut self.coordinates);

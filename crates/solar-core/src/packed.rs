@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::marker::PhantomData;
+use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
@@ -12,7 +13,7 @@ use crate::{render_artifact, summary};
 
 /// A value as bytes. Packed values are equal if and only if their values are.
 pub struct Packed<T> {
-    bytes: Box<[u8]>,
+    pub(crate) bytes: Arc<[u8]>,
     of: PhantomData<fn() -> T>,
 }
 

@@ -85,7 +85,9 @@ impl Payloads {
     }
 
     /// Keeps an object that was part of another response.
-    pub fn keep<K: Namespaced>(&self, object: K) -> Arc<K> {
+    pub fn keep<K: Namespaced>(&self, mut object: K) -> Arc<K> {
+        // They need about as much memory as the rest of the object.
+        object.meta_mut().managed_fields = None;
         let name = ObjectName::new(object.namespace().unwrap_or_default(), object.name_any());
         let object = Arc::new(object);
         self.lock().put((std::any::type_name::<K>(), name), object.clone());

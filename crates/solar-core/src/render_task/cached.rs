@@ -128,6 +128,10 @@ impl CachedObject for CachedRenderTask {
             with.text(host);
             with.text(secret);
         }
+        if self.type_ == api::RenderTaskType::Release {
+            // The tasks for a shared chart have equal statuses if they finish in the same second.
+            with.bytes(&mut self.status.bytes);
+        }
         with.name(&mut self.artifact);
         self.registry.iter_mut().for_each(|name| with.name(name));
         self.push_secret.iter_mut().for_each(|name| with.name(name));

@@ -1,6 +1,6 @@
 //! Sends the condition `Accepted` to ReleaseBindings.
 
-use std::collections::BTreeMap;
+use std::collections::HashMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -52,8 +52,9 @@ impl Acceptance {
 ///
 /// If a binding does not show its condition, the condition is sent again after one second, then with backoff, because
 /// another client may overwrite the status.
+// A small hash map needs less memory than a tree. Nothing depends on its order.
 #[derive(Debug, Default)]
-pub struct SentAcceptances(BTreeMap<ObjectName, Sent>);
+pub struct SentAcceptances(HashMap<ObjectName, Sent>);
 
 #[derive(Debug, Default)]
 struct Sent {
