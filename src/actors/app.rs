@@ -19,7 +19,7 @@ use solar_core::last_secrets::LastSecrets;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
-use solar_core::render_artifact::ArtifactOptions;
+use solar_core::render_artifact::{ArtifactOptions, FormerHosts};
 use solar_core::target::{CachedTarget, Predecessors, TargetOptions};
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
@@ -203,6 +203,8 @@ pub struct App {
     pub(super) secret_reads: SecretReads,
     /// The last Secret of each Registry.
     pub(super) last_secrets: std::sync::Mutex<LastSecrets>,
+    /// The results of comparisons with earlier hostnames of Registries.
+    pub(super) former_hosts: std::sync::Mutex<FormerHosts>,
     /// The last bootstrap versions of deleted Targets.
     pub(super) predecessors: std::sync::Mutex<Predecessors>,
     /// The actors of all objects.
@@ -318,6 +320,7 @@ impl App {
             additions: Additions::default(),
             secret_reads: SecretReads::default(),
             last_secrets: std::sync::Mutex::default(),
+            former_hosts: std::sync::Mutex::default(),
             predecessors: std::sync::Mutex::default(),
             observed: Observed::default(),
             leadership,

@@ -513,7 +513,7 @@ mod tests {
         let cleanups = table!(CleanupFailure:
             CleanupFailure::Access(AccessError::Api(_)) = AccessError::Api(api(Problem::Conflict)).into() => ("AuthFailed", None, CleanupProblem::Other),
             CleanupFailure::Access(_) = AccessError::RegistryNotFound(one()).into() => ("AuthFailed", None, CleanupProblem::NoCredentials),
-            CleanupFailure::Untag(UntagError::Unsupported { .. }) = UntagError::Unsupported { status: 405, code: None }.into() => ("DeleteFailed", None, CleanupProblem::Refused),
+            CleanupFailure::Untag(UntagError::Unsupported { .. }) = UntagError::Unsupported { status: 405, code: None, detail: None }.into() => ("DeleteFailed", None, CleanupProblem::Refused),
             CleanupFailure::Untag(_) = failed.into() => ("DeleteFailed", Some(seconds(90)), CleanupProblem::Other),
             CleanupFailure::OtherHost { .. } = CleanupFailure::OtherHost { other: one(), cause: text() } => ("DeleteFailed", None, CleanupProblem::Other),
             CleanupFailure::TimedOut(_) = CleanupFailure::TimedOut(seconds(30)) => ("DeleteFailed", None, CleanupProblem::Other),
@@ -546,7 +546,7 @@ mod tests {
             RegistryFailure::Login(OciError { kind: OciErrorKind::Throttled { .. }, .. }) = RegistryFailure::Login(throttled_registry()) => ("Unreachable", slow(wait)),
             RegistryFailure::Login(_) = RegistryFailure::Login(forbidden()) => ("LoginFailed", slow(None)),
             RegistryFailure::Push(_) = RegistryFailure::Push(forbidden()) => ("PushFailed", slow(None)),
-            RegistryFailure::Deletion(UntagError::Unsupported { .. }) = RegistryFailure::Deletion(UntagError::Unsupported { status: 405, code: None }) => ("DeletionUnsupported", None),
+            RegistryFailure::Deletion(UntagError::Unsupported { .. }) = RegistryFailure::Deletion(UntagError::Unsupported { status: 405, code: None, detail: None }) => ("DeletionUnsupported", None),
             RegistryFailure::Deletion(_) = RegistryFailure::Deletion(UntagError::Failed(forbidden())) => ("DeletionFailed", slow(None)),
         );
         for (failure, (reason, retry)) in failures {

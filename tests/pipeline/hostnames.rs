@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use oci_embedded::{Access, Behaviour, Fault, Hosts, RegistryOperation, RegistryStore};
+use oci_registry::{Artifact, Credentials, Endpoint, Reference};
 use serde_json::{Value, json};
 
 use crate::scene::{
@@ -219,6 +220,10 @@ fn a_registry_that_moves_to_another_port_needs_no_manual_cleanup() {
         assert_eq!(artifacts_at(&sim, REGISTRY), 2);
         sim.until("the old artifacts are gone", |sim| artifacts_at(sim, REGISTRY) == 0).await;
         assert_eq!((release_tags(&sim.store), sim.tags().len()), (1, 2), "the charts in use stay");
+        sim.until("users are told", |sim| {
+            sim.server.objects("Event").any(|it| it["reason"] == "HostnameClosed")
+        })
+        .await;
         assert!(is_ready(&sim, "one"));
         sim.shut_down().await;
     });
@@ -279,6 +284,81 @@ fn deleting_many_tags_compares_the_two_registries_only_once() {
         let accepted = |operation| sim.store.counts().get(&(operation, Some(202))).copied();
         assert_eq!(accepted(RegistryOperation::DeleteTag), Some(11 + 10), "releases and bootstraps");
         assert_eq!(accepted(RegistryOperation::StartUpload), Some(1));
+        sim.shut_down().await;
+    });
+}
+
+/// Copies all charts, as a mirror tool does.
+async fn mirror(from: &RegistryStore, to: &RegistryStore) {
+    let login = Credentials::Basic { username: "solar".into(), password: "solar-dev".into() };
+    let endpoint = Endpoint::anonymous(REGISTRY, true).with_credentials(login);
+    for (repository, tag) in from.all_tags().keys() {
+        let manifest = from.manifest(repository, &Reference::tag(tag)).unwrap();
+        let manifest: Value = serde_json::from_slice(&manifest).unwrap();
+        let blob = async |descriptor: &Value| {
+            let digest = descriptor["digest"].as_str().unwrap().parse().unwrap();
+            from.client("mirror").blob(&endpoint, repository, &digest, 1 << 20).await.unwrap().unwrap()
+        };
+        let annotations = serde_json::from_value(manifest["annotations"].clone()).unwrap_or_default();
+        let chart = Artifact::chart(
+            blob(&manifest["config"]).await,
+            blob(&manifest["layers"][0]).await,
+            &annotations,
+        );
+        to.client("mirror").push(&endpoint, repository, tag, &chart).await.unwrap();
+    }
+    assert_eq!(from.all_tags(), to.all_tags());
+}
+
+#[test]
+fn an_outage_of_the_old_registry_after_a_move_to_a_mirror_loses_and_orphans_no_tag() {
+    for (first_hour, outage) in [(Fault::None, 80), (Fault::status(503, ""), 20)] {
+        on_paused_time(move || async move {
+            let (sim, outside) = scene(true);
+            sim.server.install(secret_for("push", &[REGISTRY, OUTSIDE])).unwrap();
+            install_target(&sim, "one", "charts");
+            sim.until("it is ready", |sim| is_ready(sim, "one")).await;
+            mirror(&sim.store, &outside).await;
+            sim.store.set_faults(move |_| first_hour.clone());
+            sim.patch("registries", "fleet", "charts", json!({ "spec": { "hostname": OUTSIDE } })).await;
+            pass(Duration::from_hours(1)).await;
+            sim.store.set_faults(|_| Fault::Cut);
+            pass(Duration::from_mins(outage)).await;
+            assert!(is_ready(&sim, "one"));
+            assert_eq!(cleanup_failures(&sim, REGISTRY), 2, "{}", sim.describe());
+            sim.store.clear_faults();
+            // The condition gives this advice.
+            sim.server.install(registry_at(REGISTRY, "old", "push")).unwrap();
+            sim.until("the old registry is empty", |sim| sim.tags().is_empty()).await;
+            assert_eq!(outside.all_tags().len(), 3, "both copies, and the new bootstrap chart");
+            sim.shut_down().await;
+        });
+    }
+}
+
+#[test]
+fn a_read_only_proxy_cache_is_reported_and_bypassing_it_loses_and_orphans_no_tag() {
+    on_paused_time(|| async {
+        use RegistryOperation::{DeleteDigest, DeleteTag, PutManifest, StartUpload};
+        let (sim, store) = scene(false);
+        sim.server.install(secret_for("push", &[REGISTRY, OUTSIDE])).unwrap();
+        install_target(&sim, "one", "charts");
+        sim.until("it is ready", |sim| is_ready(sim, "one")).await;
+        let (tags, chart) = (sim.tags(), tag(&sim));
+        store.set_faults(|info| match info.operation {
+            StartUpload | PutManifest | DeleteTag | DeleteDigest if info.host == REGISTRY => {
+                Fault::status(405, "READ_ONLY")
+            }
+            _ => Fault::None,
+        });
+        sim.patch("targets", "fleet", "one", json!({ "spec": { "userdata": { "zone": "b" } } })).await;
+        pass(Duration::from_mins(10)).await;
+        let (.., message) = sim.condition("Target", "fleet", "one", "Ready").unwrap();
+        assert!(message.contains("read only"), "{message}");
+        assert_eq!(sim.tags(), tags);
+        sim.patch("registries", "fleet", "charts", json!({ "spec": { "hostname": OUTSIDE } })).await;
+        sim.until("it has moved", |sim| artifacts_at(sim, REGISTRY) == 0 && is_ready(sim, "one")).await;
+        assert_eq!((tag(&sim), sim.tags().len()), (chart, 2));
         sim.shut_down().await;
     });
 }

@@ -12,6 +12,7 @@ mod invalid_objects;
 mod jobs;
 mod large_targets;
 mod namespace_deletion;
+mod ordinary_days;
 mod orphans;
 mod packages;
 mod passivation;

@@ -27,7 +27,7 @@ struct Problem {
 
 const PAGE: &str = "look for a maintenance or login page at this address";
 
-const PROBLEMS: [Problem; 9] = [
+const PROBLEMS: [Problem; 11] = [
     Problem {
         name: "a maintenance page with 200",
         fault: |_| Fault::WebPage(200),
@@ -89,6 +89,24 @@ const PROBLEMS: [Problem; 9] = [
         target_says: "",
         cleanup_says: "registry refuses the deletion",
     },
+    Problem {
+        name: "deletion that is turned off",
+        fault: |info| match info.operation {
+            Op::DeleteTag | Op::DeleteDigest => Fault::status(405, "TURNED_OFF"),
+            _ => Fault::None,
+        },
+        target_says: "",
+        cleanup_says: "turned off",
+    },
+    Problem {
+        name: "a rule that makes tags immutable",
+        fault: |info| match info.operation {
+            Op::DeleteTag | Op::DeleteDigest => Fault::status(412, "IMMUTABLE_TAG"),
+            _ => Fault::None,
+        },
+        target_says: "",
+        cleanup_says: "immutable tag",
+    },
 ];
 
 fn ready_message(sim: &Simulation, target: &str) -> String {
@@ -98,7 +116,7 @@ fn ready_message(sim: &Simulation, target: &str) -> String {
 }
 
 /// The tags that the artifacts refer to.
-fn known_tags(sim: &Simulation) -> BTreeSet<String> {
+pub fn known_tags(sim: &Simulation) -> BTreeSet<String> {
     let artifacts = sim.server.objects("RenderArtifact");
     let text = |value: &serde_json::Value| value.as_str().unwrap_or_default().to_owned();
     artifacts.map(|it| format!("{}:{}", text(&it["spec"]["repository"]), text(&it["spec"]["tag"]))).collect()

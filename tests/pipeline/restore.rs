@@ -15,7 +15,7 @@ use crate::scene::{HERE, RELEASE, install_platform, install_target, is_ready, ob
 use crate::support::{Simulation, on_paused_time, options, start, test_servers};
 
 /// In alphabetical order, as Velero restores them.
-const KINDS: [&str; 10] = [
+pub const KINDS: [&str; 10] = [
     "Component",
     "ComponentVersion",
     "Profile",
@@ -170,7 +170,7 @@ fn charts_that_were_deleted_after_a_snapshot_are_pushed_again_within_minutes_of_
 }
 
 /// The parts of `object` that a backup contains.
-fn backed_up(object: &Value, with_finalizers: bool) -> Value {
+pub fn backed_up(object: &Value, with_finalizers: bool) -> Value {
     let mut kept = json!({ "apiVersion": object["apiVersion"], "kind": object["kind"] });
     for field in ["spec", "type", "data"] {
         if !object[field].is_null() {

@@ -162,6 +162,7 @@ fn installations(world: &World) -> Vec<Installation> {
     let installation = |target: &Value| Installation {
         namespace: name_of(target).0.to_owned(),
         uid: text(target, "/metadata/uid").to_owned(),
+        url: text(target, "/status/chartURL").to_owned(),
         charts: bootstrap_of(&tasks, target).map(charts_of).unwrap_or_default(),
     };
     let targets = objects(world, "Target");
@@ -199,6 +200,10 @@ pub fn may_delete(world: &World, host: &str, repository: &str, tag: &str) {
     let chart = (main_host(host).to_owned(), repository.to_owned(), tag.to_owned());
     // The Target may have been deleted since the last check.
     world.keeping.check(installations(world), world.now());
+    if world.keeping.is_needed_for_rollback(&chart) {
+        let what = format!("{host}/{repository}:{tag} is deleted, but is needed for a rollback");
+        world.broken.lock().unwrap().push(what);
+    }
     if let Some(replaced) = world.keeping.is_kept(&chart, world.now()) {
         let what = format!("{host}/{repository}:{tag} is deleted, but was in use until {replaced}");
         world.broken.lock().unwrap().push(what);

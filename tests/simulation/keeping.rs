@@ -1,4 +1,5 @@
 //! Replaced charts must stay in the registry for a while, because clusters only look for new versions every few minutes.
+//! The last bootstrap versions must stay for rollbacks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
@@ -12,6 +13,9 @@ const KEPT_FOR: Duration = Duration::from_secs(3_300);
 /// How long the controller needs after a user has deleted its objects. Meanwhile it is unknown which charts are in use.
 const DISTURBED_FOR: Duration = Duration::from_secs(60);
 
+/// The default of `--keep-bootstraps`.
+const KEPT_VERSIONS: i64 = 3;
+
 /// Host, repository and tag of a chart.
 pub type Chart = (String, String, String);
 
@@ -21,6 +25,8 @@ pub struct Installation {
     pub namespace: String,
     /// Uid of the Target.
     pub uid: String,
+    /// `status.chartURL`.
+    pub url: String,
     /// The bootstrap chart and the release charts in it.
     pub charts: BTreeSet<Chart>,
 }
@@ -35,6 +41,8 @@ struct State {
     clusters: BTreeMap<String, Cluster>,
     /// The namespaces in which a user has deleted objects of the controller, and until when that matters.
     disturbed: BTreeMap<String, Timestamp>,
+    /// Whether a registry has lost a chart. Incomplete versions need not be kept.
+    has_lost_chart: bool,
 }
 
 #[derive(Default)]
@@ -42,31 +50,73 @@ struct Cluster {
     namespace: String,
     installed: BTreeSet<Chart>,
     replaced: BTreeMap<Chart, Timestamp>,
+    versions: Versions,
+}
+
+/// The last bootstrap versions of a Target at its current address.
+#[derive(Default)]
+struct Versions {
+    address: String,
+    current: i64,
+    charts: BTreeMap<i64, BTreeSet<Chart>>,
+}
+
+impl Versions {
+    fn update(&mut self, url: &str, charts: Option<&BTreeSet<Chart>>) {
+        let (address, version) = url.rsplit_once(":v0.0.").unwrap_or(("", "0"));
+        let version: i64 = version.parse().unwrap();
+        if address == self.address && version == self.current {
+            return;
+        }
+        // A version that no check has seen may have had another address.
+        if address != self.address || version != self.current + 1 {
+            self.charts.clear();
+        }
+        self.charts.retain(|earlier, _| version - earlier <= KEPT_VERSIONS);
+        self.charts.extend(charts.map(|charts| (version, charts.clone())));
+        (self.address, self.current) = (address.to_owned(), version);
+    }
 }
 
 impl Keeping {
     /// Updates the charts in use. Targets that are not in `installations` are gone.
     pub fn check(&self, installations: Vec<Installation>, now: Timestamp) {
-        let State { clusters, disturbed } = &mut *self.0.lock().unwrap();
+        let State { clusters, disturbed, .. } = &mut *self.0.lock().unwrap();
         let mut before = std::mem::take(clusters);
-        for Installation { namespace, uid, charts } in installations {
-            let Cluster { installed, mut replaced, .. } = before.remove(&uid).unwrap_or_default();
-            if disturbed.get(&namespace).is_none_or(|until| *until < now) {
+        for Installation { namespace, uid, url, charts } in installations {
+            let Cluster { installed, mut replaced, mut versions, .. } =
+                before.remove(&uid).unwrap_or_default();
+            let is_undisturbed = disturbed.get(&namespace).is_none_or(|until| *until < now);
+            versions.update(&url, is_undisturbed.then_some(&charts));
+            if is_undisturbed {
                 replaced.extend(installed.difference(&charts).map(|chart| (chart.clone(), now)));
             }
             replaced.retain(|chart, _| !charts.contains(chart));
-            clusters.insert(uid, Cluster { namespace, installed: charts, replaced });
+            clusters.insert(uid, Cluster { namespace, installed: charts, replaced, versions });
         }
     }
 
     /// Forgets the replaced charts of a namespace, in which a user deletes objects of the controller.
     pub fn forget(&self, namespace: &str, now: Timestamp) {
-        let State { clusters, disturbed } = &mut *self.0.lock().unwrap();
+        let State { clusters, disturbed, .. } = &mut *self.0.lock().unwrap();
         disturbed.insert(namespace.to_owned(), now.checked_add(DISTURBED_FOR).unwrap());
-        clusters
-            .values_mut()
-            .filter(|cluster| cluster.namespace == namespace)
-            .for_each(|it| it.replaced.clear());
+        for cluster in clusters.values_mut().filter(|cluster| cluster.namespace == namespace) {
+            cluster.replaced.clear();
+            cluster.versions.charts.clear();
+        }
+    }
+
+    /// Notes that a registry has lost a chart.
+    pub fn lose_chart(&self) {
+        self.0.lock().unwrap().has_lost_chart = true;
+    }
+
+    /// Returns whether one of the last bootstrap versions of a Target uses `chart`.
+    pub fn is_needed_for_rollback(&self, chart: &Chart) -> bool {
+        let state = self.0.lock().unwrap();
+        let mut earlier =
+            state.clusters.values().flat_map(|it| it.versions.charts.range(..it.versions.current));
+        !state.has_lost_chart && earlier.any(|(_, charts)| charts.contains(chart))
     }
 
     /// Returns when `chart` was replaced, if it must still be kept.

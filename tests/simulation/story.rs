@@ -538,6 +538,7 @@ impl Story {
         let Some((store, lies)) = self.rng.choice(tags) else { return };
         self.world.trace.line(format_args!("{lies:?} is lost"));
         store.remove_tag(&lies.0, &lies.1);
+        self.world.keeping.lose_chart();
         self.world.deletions.note(lies, self.world.now(), TAG_CHECKS);
     }
 
@@ -762,6 +763,22 @@ impl Story {
         let idle_finalizers = invariants::idle_finalizers(&self.world);
         assert!(idle_finalizers.is_empty(), "finalizers without reason: {idle_finalizers:?}");
         self.world.trace.line(format_args!("{}", invariants::describe(&self.world)));
+        if self.seed % 20 == 2 {
+            self.outlast_the_grace_period().await;
+        }
+    }
+
+    /// Changes all Releases four times, and waits until only the last bootstrap versions keep replaced charts. The rest of
+    /// a run is usually too short for this.
+    async fn outlast_the_grace_period(&mut self) {
+        for round in 0..4 {
+            for name in self.world.names("Release") {
+                self.request("PATCH", "Release", &name, &json!({ "spec": { "values": { "round": round } } }))
+                    .await;
+            }
+            self.wait(Duration::from_secs(60)).await;
+        }
+        self.wait(Options::default().target.stale_grace).await;
     }
 
     fn requests(&self) -> u64 {

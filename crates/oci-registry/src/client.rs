@@ -8,6 +8,7 @@ use http::{HeaderMap, Method, header};
 use super::auth::{Access, AuthorizationCache};
 use super::call::{Call, Message, SMALL_BODY};
 use super::error::{OciError, Operation};
+use super::redact::redact;
 use super::response::ErrorBody;
 use super::retry::Jitter;
 use super::same_registry::Comparisons;
@@ -185,7 +186,9 @@ impl RegistryClient {
         match response.status().as_u16() {
             401 | 403 => Err(call.status_error(&response)),
             status @ (200..=299 | 400..=499) => {
-                Ok(DeleteOutcome { status, code: ErrorBody::parse(response.body()).map(|body| body.code) })
+                let body = ErrorBody::parse(response.body());
+                let detail = body.as_ref().and_then(|body| redact(&body.message, &endpoint.credentials));
+                Ok(DeleteOutcome { status, code: body.map(|body| body.code), detail })
             }
             _ => Err(call.status_error(&response)),
         }

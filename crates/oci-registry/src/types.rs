@@ -58,6 +58,8 @@ pub struct DeleteOutcome {
     pub status: u16,
     /// The error code of the registry, such as `UNSUPPORTED`.
     pub code: Option<String>,
+    /// The error message of the registry, shortened and redacted.
+    pub detail: Option<String>,
 }
 
 impl DeleteOutcome {

@@ -85,12 +85,14 @@ pub enum UntagOutcome {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UntagError {
     /// The registry supports deletion neither by tag nor by digest.
-    #[error("registry does not support deletion ({status}{})", code.as_ref().map(|c| format!(" {c}")).unwrap_or_default())]
+    #[error("registry does not support deletion ({status}{}){}", suffix(" ", code.as_deref()), suffix(": ", detail.as_deref()))]
     Unsupported {
         /// Status of the response.
         status: u16,
         /// Error code of the response.
         code: Option<String>,
+        /// The error message of the registry, shortened and redacted.
+        detail: Option<String>,
     },
     /// The registry refused a DELETE, or the placeholder manifest, because the tag may be immutable.
     #[error("registry refuses the deletion: {source}")]
@@ -105,20 +107,24 @@ pub enum UntagError {
         found: Digest,
     },
     /// The placeholder manifest was deleted, but the tag still exists.
-    #[error("tag is still there with {found} after its manifest was deleted ({status})")]
+    #[error("tag is still there with {found} after its manifest was deleted ({status}){}", suffix(": ", detail.as_deref()))]
     StillPresent {
         /// The current digest.
         found: Digest,
         /// Status of the DELETE.
         status: u16,
+        /// The error message of the registry, shortened and redacted.
+        detail: Option<String>,
     },
     /// The response to the probe is ambiguous.
-    #[error("registry answered {status}{} to the deletion of an absent digest", code.as_ref().map(|c| format!(" {c}")).unwrap_or_default())]
+    #[error("registry answered {status}{} to the deletion of an absent digest{}", suffix(" ", code.as_deref()), suffix(": ", detail.as_deref()))]
     Inconclusive {
         /// Status of the response.
         status: u16,
         /// Error code of the response.
         code: Option<String>,
+        /// The error message of the registry, shortened and redacted.
+        detail: Option<String>,
     },
     /// A request failed.
     #[error(transparent)]
@@ -217,21 +223,21 @@ impl Attempt<'_> {
     /// overwritten.
     async fn probe(&self, progress: &mut UntagProgress) -> Result<(), UntagError> {
         let absent = Reference::Digest(Digest::impossible());
-        let DeleteOutcome { status, code } = match self.delete(&absent, progress).await {
+        let DeleteOutcome { status, code, detail } = match self.delete(&absent, progress).await {
             Err(UntagError::Refused { source }) => return Err(Self::refused_probe(source)),
             answer => answer?,
         };
         match (status, says_unsupported(code.as_deref())) {
             (404, _) => Ok(()),
-            (405, _) | (400, true) => Err(UntagError::Unsupported { status, code }),
-            _ => Err(UntagError::Inconclusive { status, code }),
+            (405, _) | (400, true) => Err(UntagError::Unsupported { status, code, detail }),
+            _ => Err(UntagError::Inconclusive { status, code, detail }),
         }
     }
 
     fn refused_probe(source: OciError) -> UntagError {
         match &source.kind {
             OciErrorKind::Forbidden { code } if says_unsupported(code.as_deref()) => {
-                UntagError::Unsupported { status: 403, code: code.clone() }
+                UntagError::Unsupported { status: 403, code: code.clone(), detail: source.detail }
             }
             _ => UntagError::Refused { source },
         }
@@ -254,7 +260,9 @@ impl Attempt<'_> {
         match self.check().await? {
             TagState::Absent => Ok(UntagOutcome::Deleted),
             TagState::Overwritten { found, expected } => Ok(UntagOutcome::Overwritten { found, expected }),
-            TagState::Ours(found) => Err(UntagError::StillPresent { found, status: answer.status }),
+            TagState::Ours(found) => {
+                Err(UntagError::StillPresent { found, status: answer.status, detail: answer.detail })
+            }
         }
     }
 
@@ -293,4 +301,8 @@ impl Attempt<'_> {
 
 fn says_unsupported(code: Option<&str>) -> bool {
     matches!(code, Some("UNSUPPORTED" | "DENIED"))
+}
+
+fn suffix(separator: &str, text: Option<&str>) -> String {
+    text.map(|text| format!("{separator}{text}")).unwrap_or_default()
 }

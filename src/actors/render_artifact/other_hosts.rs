@@ -1,13 +1,16 @@
 //! Determines whether a tag that should be deleted is still needed under another hostname.
 
 use oci_registry::{Endpoint, Reference, SameRegistryError, UntagError};
+use solar_core::event::NewEvent;
 use solar_core::object::ObjectName;
-use solar_core::render_artifact::{self, CachedRenderArtifact};
+use solar_core::render_artifact::{self, CachedRenderArtifact, Comparison};
 
 use super::credentials::endpoint;
+use super::own::lock;
 use crate::actors::access;
 use crate::actors::app::App;
 use crate::actors::error::CleanupFailure;
+use crate::adapters::kubernetes::Regarding;
 
 /// Returns the artifact on another host for which the tag of `artifact`, reachable at `here`, has to stay. Asks the
 /// registries of all artifacts with the same repository and tag; if none needs the tag, but one does not answer, that is
@@ -51,14 +54,28 @@ pub(super) async fn after_change(app: &App, artifact: &CachedRenderArtifact) -> 
     }
     let repository = &artifact.coordinates.repository;
     let same = app.registry.is_same_registry(&today, &former, repository, None, &nonce(app, artifact)).await;
-    let is_same = match same {
-        Ok(is_same) => is_same,
+    let comparison = match same {
+        Ok(true) => Comparison::Same,
+        Ok(false) => Comparison::Different,
         Err(SameRegistryError::Failed(error)) if error.host == former.host && error.is_unanswered() => {
-            render_artifact::is_given_up(artifact, app.clock.wall()) && has_chart(app, &today, artifact).await
+            Comparison::Unanswered
         }
-        Err(_) => false,
+        Err(_) => Comparison::Failed,
     };
-    is_same.then_some(today)
+    let key = [&*artifact.meta.name.namespace, &former.host, &today.host];
+    let is_closed = lock(&app.former_hosts).record(key, comparison, app.now());
+    if is_closed && artifact.meta.terminating && has_chart(app, &today, artifact).await {
+        let note = format!(
+            "{} has not responded for an hour, and {} has the same chart, so both count as one registry. If they are \
+             not, delete {} by hand",
+            former.host, today.host, artifact.coordinates
+        );
+        tracing::warn!(artifact = %artifact.meta.name, note, "an earlier hostname counts as closed");
+        let event = NewEvent { warning: true, reason: "HostnameClosed", note };
+        app.events.emit(Regarding::new("RenderArtifact", &artifact.meta), event);
+        return Some(today);
+    }
+    (comparison == Comparison::Same).then_some(today)
 }
 
 /// Returns whether the tag at `endpoint` holds the chart that was pushed for `artifact`.

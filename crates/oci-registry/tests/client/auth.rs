@@ -27,7 +27,7 @@ async fn all_operations(rig: &Rig) -> Result<(), OciError> {
     assert_eq!(registry.head(endpoint, REPOSITORY, &tag).await?.as_ref(), Some(artifact.digest()));
     assert_eq!(registry.tags(endpoint, REPOSITORY).await?, ["v1"]);
     let deleted = registry.delete(endpoint, REPOSITORY, &tag).await?;
-    assert_eq!(deleted, DeleteOutcome { status: 202, code: None });
+    assert_eq!(deleted, DeleteOutcome { status: 202, code: None, detail: None });
     assert_eq!(registry.head(endpoint, REPOSITORY, &tag).await?, None);
     Ok(())
 }

@@ -96,8 +96,12 @@ async fn deleting_a_tag_keeps_a_tag_with_the_same_content() {
         exercise_tags(&registry, &endpoint).await;
         let by_tag = registry.delete(&endpoint, REPOSITORY, &Reference::tag("sibling")).await;
         let wanted = match generation {
-            Generation::Two => DeleteOutcome { status: 400, code: Some("DIGEST_INVALID".into()) },
-            Generation::Three => DeleteOutcome { status: 202, code: None },
+            Generation::Two => DeleteOutcome {
+                status: 400,
+                code: Some("DIGEST_INVALID".into()),
+                detail: Some("provided digest did not match uploaded content".into()),
+            },
+            Generation::Three => DeleteOutcome { status: 202, code: None, detail: None },
         };
         assert_eq!(by_tag, Ok(wanted));
     }
@@ -108,7 +112,11 @@ async fn without_support_for_deletion_tags_are_kept() {
     for (_, server) in registries(RegistryBuilder::without_deletion) {
         let (registry, endpoint) = (http_client(patient()), plain(&server));
         let artifact = chart("content");
-        let unsupported = UntagError::Unsupported { status: 405, code: Some("UNSUPPORTED".into()) };
+        let unsupported = UntagError::Unsupported {
+            status: 405,
+            code: Some("UNSUPPORTED".into()),
+            detail: Some("The operation is unsupported.".into()),
+        };
         // The second time, the tag was pushed again.
         for _ in 0..2 {
             for tag in ["v1", "sibling"] {

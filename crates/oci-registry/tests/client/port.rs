@@ -51,7 +51,14 @@ async fn absent_tags_and_repositories_are_not_errors() {
             assert_eq!(rig.registry.head(&rig.endpoint, REPOSITORY, &reference).await, Ok(None));
             assert_eq!(rig.registry.manifest(&rig.endpoint, REPOSITORY, &reference).await, Ok(None));
             let deleted = rig.registry.delete(&rig.endpoint, REPOSITORY, &reference).await;
-            assert_eq!(deleted, Ok(DeleteOutcome { status: 404, code: Some("MANIFEST_UNKNOWN".into()) }));
+            assert_eq!(
+                deleted,
+                Ok(DeleteOutcome {
+                    status: 404,
+                    code: Some("MANIFEST_UNKNOWN".into()),
+                    detail: Some("manifest unknown".into())
+                })
+            );
         }
         assert_eq!(rig.registry.blob(&rig.endpoint, REPOSITORY, &absent, 1024).await, Ok(None));
         assert_eq!(rig.registry.tags(&rig.endpoint, REPOSITORY).await, Ok(vec![]));

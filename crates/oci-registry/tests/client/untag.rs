@@ -202,8 +202,8 @@ async fn missing_support_for_deletion_is_detected_before_the_push() {
         for (behaviour, status, code) in &table {
             let scene = Scene::new(front, behaviour.clone()).await;
             let error = scene.untag(&mut UntagProgress::default()).await.expect_err("no deletion");
-            let code = code.map(str::to_owned);
-            assert_eq!(error, UntagError::Unsupported { status: *status, code });
+            let (code, detail) = (code.map(str::to_owned), code.map(str::to_lowercase));
+            assert_eq!(error, UntagError::Unsupported { status: *status, code, detail });
             assert!(error.to_string().starts_with("registry does not support deletion"), "{error}");
             assert!(error.is_definite_refusal());
             assert_eq!(scene.steps(), ["HEAD tag", "DELETE tag", "HEAD tag", "DELETE absent digest"]);
@@ -219,7 +219,8 @@ async fn an_ambiguous_response_to_the_probe_ends_the_attempt_before_the_push() {
             let behaviour = Behaviour::deletion_refused(status, code);
             let scene = Scene::new(front, behaviour).await;
             let error = scene.untag(&mut UntagProgress::default()).await.expect_err("an ambiguous response");
-            assert_eq!(error, UntagError::Inconclusive { status, code: Some(code.to_owned()) });
+            let detail = Some(code.to_lowercase().replace('_', " "));
+            assert_eq!(error, UntagError::Inconclusive { status, code: Some(code.to_owned()), detail });
             assert!(!error.is_definite_refusal());
             assert_eq!(scene.tag().as_deref(), Some(scene.chart.digest().as_str()));
         }
@@ -294,7 +295,7 @@ async fn a_tag_that_still_exists_after_the_last_step_is_an_error() {
         });
         let error = scene.untag(&mut UntagProgress::default()).await.expect_err("still there");
         let found = Artifact::marker(REPOSITORY, TAG).digest().clone();
-        assert_eq!(error, UntagError::StillPresent { found, status: 202 });
+        assert_eq!(error, UntagError::StillPresent { found, status: 202, detail: Some("ignored".into()) });
     }
 }
 

@@ -6,6 +6,7 @@
 //! [`ArtifactStep::Wait`].
 
 mod cached;
+mod former_hosts;
 mod memory;
 mod next;
 mod requests;
@@ -15,6 +16,7 @@ mod view;
 
 pub(crate) use cached::PULLABLE;
 pub use cached::{CachedRenderArtifact, RENDER_ARTIFACT};
+pub use former_hosts::{Comparison, FormerHosts};
 pub use memory::{
     ArtifactMemory, ArtifactOptions, Cleanup, CleanupProblem, TagCheck, Ticket, UNANSWERED_WRITE, Written,
 };
@@ -23,5 +25,5 @@ pub use requests::{
     BindDecision, BindingChange, Owner, PushDecision, PushRequest, UnbindDecision, bind, not_marked_replaced,
     open_push, pin, release, unbind,
 };
-pub use same_tag::{duplicate, is_given_up, on_other_hosts, others};
+pub use same_tag::{duplicate, on_other_hosts, others};
 pub use view::{Bindings, View};

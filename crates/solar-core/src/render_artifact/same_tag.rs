@@ -5,17 +5,10 @@
 
 use std::sync::Arc;
 
-use jiff::{SignedDuration, Timestamp};
-use solar_api::conditions::oci_cleanup;
-
 use crate::cache::Cache;
-use crate::condition;
 use crate::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::table::IndexKey;
-
-/// How long the tag cannot be deleted before an earlier hostname that does not respond counts as closed.
-const CLOSED_AFTER: SignedDuration = SignedDuration::from_hours(1);
 
 /// Returns the other artifacts of the namespace with the same repository and tag, on any host.
 pub fn others<'w>(
@@ -65,12 +58,4 @@ pub fn on_other_hosts(cache: &Cache, artifact: &CachedRenderArtifact) -> Vec<Arc
 /// registry, its cleanup may delete this tag.
 pub fn is_deleted_elsewhere(cache: &Cache, artifact: &CachedRenderArtifact) -> bool {
     others(cache, artifact).any(|other| other.meta.terminating)
-}
-
-/// Returns whether an earlier hostname of the registry counts as closed if it does not respond: the tag could not be deleted
-/// for an hour.
-pub fn is_given_up(artifact: &CachedRenderArtifact, now: Timestamp) -> bool {
-    let conditions = artifact.status.get().conditions;
-    let failed = condition::find(&conditions, oci_cleanup::TYPE);
-    failed.is_some_and(|failed| now.duration_since(failed.last_transition_time.0) >= CLOSED_AFTER)
 }

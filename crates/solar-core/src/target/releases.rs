@@ -8,6 +8,7 @@ use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::acceptance::Acceptance;
 use super::owned::Owned;
+use super::version;
 use super::view::View;
 use crate::component_version::CachedComponentVersion;
 use crate::condition::{self, Status, Wanted};
@@ -218,9 +219,12 @@ fn removed(
         accepted.iter().map(|bound| (bound.unique_name(), bound)).collect();
     // A chart that waits for the registry has waited for this delay already.
     let Some(installed) = owned.planned() else {
-        let was_emptied = accepted.is_empty() && view.target.status.get().chart_url.is_some();
+        let has_chart = view.target.status.get().chart_url.is_some();
+        let was_emptied = accepted.is_empty() && has_chart;
+        // The version comes from a restored task, which was deleted because it arrived before the bindings.
+        let was_restored = !has_chart && version::stored(view) > 0 && view.memory.given.is_none();
         let was_rebuilt = view.memory.history.is_some_and(|highest| highest > 0);
-        return if was_emptied || was_rebuilt { vec!["".into()] } else { Vec::new() };
+        return if was_emptied || was_restored || was_rebuilt { vec!["".into()] } else { Vec::new() };
     };
     let removed = installed.iter().filter(|installed| {
         let successor = accepted.get(&*installed.name);

@@ -17,6 +17,7 @@ use super::plan::{
 use super::status;
 use crate::backoff::FailedCheck;
 use crate::cache::Cache;
+use crate::grant;
 use crate::moment::Moment;
 use crate::object::ObjectName;
 use crate::pending::PostponedWrite;
@@ -86,6 +87,8 @@ pub struct TargetState {
     recent: BTreeMap<RecentAction, Moment>,
     /// Since when releases and pull secrets of the current charts have been missing.
     missing: BTreeMap<Missing, Moment>,
+    /// The number of ReleaseBindings at the last reconcile before the first bootstrap chart.
+    bindings: usize,
     /// The write of a status that only shows progress.
     progress: PostponedWrite,
     /// The `Accepted` conditions that were sent to ReleaseBindings.
@@ -103,6 +106,7 @@ impl TargetState {
         wall: Timestamp,
     ) -> TargetPlan {
         self.drop_outdated(cache, target, now);
+        self.wait_for_further_bindings(cache, target);
         let mut plan = decide(cache, target, &self.input(cache, target, now, wall), options, wall);
         self.postpone_progress(&mut plan, target, now);
         self.drop_unneeded(&plan, now);
@@ -111,6 +115,23 @@ impl TargetState {
             self.missing.entry(missing.clone()).or_insert(now);
         }
         plan
+    }
+
+    /// Restarts the removal delay when a Target without a bootstrap chart gets another ReleaseBinding. A restore may create
+    /// the bindings one by one, long after the Target.
+    fn wait_for_further_bindings(&mut self, cache: &Cache, target: &CachedTarget) {
+        if target.status.get().chart_url.is_some() {
+            return;
+        }
+        let name = &target.meta.name;
+        let granted = cache.release_bindings.by(&IndexKey::Target(name.clone())).filter(|binding| {
+            grant::allowed(cache, "ReleaseBinding", &binding.meta.name.namespace, "Target", &name.namespace)
+        });
+        let bindings = granted.count();
+        if bindings > self.bindings {
+            self.missing.clear();
+        }
+        self.bindings = bindings;
     }
 
     /// Removes the status write if it can wait. When thousands of Targets roll out, nobody reads states that last for

@@ -12,6 +12,7 @@ mod conditions;
 mod content;
 mod credentials;
 mod dependencies;
+mod former_hosts;
 mod grants;
 mod hosts;
 mod interner;
