@@ -165,9 +165,9 @@ fn a_slow_restore_in_any_order_uninstalls_nothing() {
     }
 }
 
-/// Without its RenderBinding a tag is deleted, and then pushed again.
+/// The Target binds its charts again before their cleanup begins.
 #[test]
-fn repeated_pruning_of_generated_objects_ends_with_the_same_tags_and_digests() {
+fn repeated_pruning_of_generated_objects_deletes_no_tag() {
     on_paused_time(|| async {
         let sim = ready().await;
         let tags = sim.store.all_tags();
@@ -182,6 +182,7 @@ fn repeated_pruning_of_generated_objects_ends_with_the_same_tags_and_digests() {
             pass(MINUTE * 3).await;
             assert_installs(&sim, &RELEASES);
             assert_eq!(sim.store.all_tags(), tags);
+            assert_eq!(sim.store.count(RegistryOperation::DeleteTag), 0, "seed {seed}");
         }
         sim.shut_down().await;
     });

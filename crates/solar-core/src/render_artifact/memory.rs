@@ -149,6 +149,10 @@ pub struct ArtifactMemory {
     pub known_since: Option<(Box<str>, Moment)>,
     /// Whether the artifact has been bound since then by an existing owner.
     pub seen_bound: bool,
+    /// A binding of a live Target that has not asked to unbind. No cleanup begins while it is set.
+    pub last_binding: Option<Arc<CachedRenderBinding>>,
+    /// Until when the artifact waits for the Target of `last_binding`, after another client has deleted all bindings.
+    pub rebind_until: Option<Moment>,
     /// Since when there has been a binding whose Target does not exist.
     pub lost_since: Option<Moment>,
     /// Whether the bindings were read from the API server in this reconcile, and no request has been served since.
@@ -196,6 +200,7 @@ impl ArtifactMemory {
         if self.known_since.as_ref().map(|(uid, _)| uid) != uid {
             self.known_since = uid.map(|uid| (uid.clone(), now));
             self.seen_bound = false;
+            self.last_binding = None;
             self.cleanup = Cleanup::default();
             self.checked = None;
             self.check_at = None;

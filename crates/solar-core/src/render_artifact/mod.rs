@@ -9,6 +9,7 @@ mod cached;
 mod former_hosts;
 mod memory;
 mod next;
+mod pruning;
 mod requests;
 mod same_tag;
 mod triggers;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::memory::{ArtifactMemory, ArtifactOptions};
+use super::pruning::{remember_binding, wait_for_owner};
 use super::requests::pin;
 use super::same_tag::{duplicate, is_deleted_elsewhere};
 use super::view::View;
@@ -68,6 +69,7 @@ pub fn next(
     // A binding without a Target does not count: a restored backup may contain it before its owner.
     memory.seen_bound =
         memory.seen_bound || view.bindings.values().any(|binding| !cache.is_orphaned(binding));
+    remember_binding(cache, view, memory);
     // This comes first, because the tag may only be deleted if no other client has pushed to it.
     if let Some(is_overwritten) = unrecorded_overwrite(view, memory) {
         return ArtifactStep::SetOverwritten(is_overwritten);
@@ -186,6 +188,9 @@ fn plan_live(
     if let Some(wait) = wait_for_writes(memory, now) {
         return wait;
     }
+    if let Some(until) = wait_for_owner(cache, artifact, memory, now) {
+        return ArtifactStep::Wait(Some(until));
+    }
     let since = memory.known_since.as_ref().map_or(now, |(_, since)| *since);
     // Some backups lack the status, and may take a while to restore the bindings.
     let is_restored = artifact.status.get().digest.is_none();
@@ -269,6 +274,9 @@ fn terminating(
     memory.announced = None;
     if let Some(wait) = wait_for_writes(memory, now) {
         return wait;
+    }
+    if let Some(until) = wait_for_owner(cache, artifact, memory, now) {
+        return ArtifactStep::Wait(Some(until));
     }
     if let Some(fault) = oci_name::impossible(
         &artifact.coordinates.base_url,

@@ -78,9 +78,11 @@ pub fn bind(
         if let Some(with) = other_coordinates(existing, coordinates) {
             return BindDecision::Collision { with };
         }
-        let others = view.bindings.values().any(|binding| !binding.meta.terminating);
+        // A binding that another client has just deleted still counts: no cleanup has begun since.
+        let is_held =
+            memory.last_binding.is_some() || view.bindings.values().any(|binding| !binding.meta.terminating);
         if existing.meta.terminating
-            && (!others || memory.is_cleaning_up())
+            && (!is_held || memory.is_cleaning_up())
             && let Some(wait) = cleaned_up(existing, memory, registry, now)
         {
             return wait;
@@ -182,6 +184,7 @@ pub struct UnbindDecision {
 /// none is left. Bindings that another uid controls stay.
 pub fn unbind(view: &View<'_>, memory: &mut ArtifactMemory, owner: &Owner, now: Moment) -> UnbindDecision {
     memory.notice(view.artifact.as_deref(), now);
+    memory.last_binding.take_if(|binding| belongs_to(binding, owner));
     let leaving = view.bindings.of_owner(&owner.target);
     let leaving = leaving.filter(|binding| belongs_to(binding, owner) || has_no_owner(binding));
     let decision = release(view, leaving.cloned().collect());

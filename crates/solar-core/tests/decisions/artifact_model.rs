@@ -54,6 +54,8 @@ enum Action {
     Collect,
     /// A user deletes the artifact.
     Delete,
+    /// Another client deletes all bindings.
+    Prune,
     /// Another client creates a binding for a Target.
     Restore(usize),
     /// Time passes without faults or results of background tasks.
@@ -785,6 +787,7 @@ impl Model {
                     self.store_artifact(Some(artifact));
                 }
             }
+            Action::Prune => self.store_bindings(Bindings::clear),
             Action::Restore(target) => self.restore(TARGETS[target]),
             Action::Calm => {
                 for action in CALM {
@@ -863,6 +866,7 @@ fn action() -> impl Strategy<Value = Action> {
         1 => target().prop_map(Action::MakeTarget),
         1 => Just(Action::Collect),
         1 => Just(Action::Delete),
+        1 => Just(Action::Prune),
         1 => target().prop_map(Action::Restore),
         4 => Just(Action::Calm),
         12 => Just(Action::Reconcile),

@@ -20,7 +20,7 @@ use crate::artifacts::{
     OPTIONS, a_binding, an_artifact, cache, coordinates, next, owner, push, registry, seconds, summarized,
     terminating, trusting, view,
 };
-use crate::support::at;
+use crate::support::{at, edit, target};
 
 fn bind_with(cache: &Cache, memory: &mut ArtifactMemory, owner: &Owner) -> BindDecision {
     let view = view(cache, memory);
@@ -503,6 +503,48 @@ fn a_later_write_without_a_response_never_shortens_the_wait() {
     memory.close_ticket(1, Written::Unanswered(seconds(10)));
     assert_eq!(memory.under_way_until, Some(seconds(50)));
     assert!(memory.write_under_way(seconds(49)) && !memory.write_under_way(seconds(50)));
+}
+
+// ---- Pruning ----
+
+#[test]
+fn an_artifact_waits_for_a_live_target_whose_binding_another_client_has_deleted() {
+    type Change = fn(&mut CachedTarget);
+    let names_chart: Change =
+        |it| edit(&mut it.status, |status| status.chart_url = an_artifact().status.unwrap().chart_url);
+    // The Target, whether it has asked to unbind, and the ends of the waits at 10, 129 and 130 seconds.
+    let rows: [(&str, Change, bool, &[Option<u64>]); 6] = [
+        ("live", |_| {}, false, &[Some(130), Some(130), None]),
+        ("suspended", |it| it.suspended = true, false, &[Some(130), Some(130), Some(250)]),
+        ("chart in its status", names_chart, false, &[Some(130), Some(130), Some(250)]),
+        ("unbound", |_| {}, true, &[None]),
+        ("terminating", |it| it.meta.terminating = true, false, &[None]),
+        ("created again", |it| it.meta.uid = "other".into(), false, &[None]),
+    ];
+    for (case, change, unbinds, waits) in rows {
+        for (artifact, deletion) in
+            [(an_artifact(), ArtifactStep::DeleteSelf), (terminating(), ArtifactStep::DeleteTag)]
+        {
+            let bound = cache(Some(&an_artifact()), &[a_binding("berlin", "charts")]);
+            let mut memory = confirmed();
+            next(&bound, &mut memory, seconds(0));
+            if unbinds {
+                let seen = view(&bound, &mut memory);
+                render_artifact::unbind(&seen, &mut memory, &owner("berlin"), seconds(1));
+            }
+            let mut berlin = CachedTarget::from(&target("edge", "berlin", "charts"));
+            change(&mut berlin);
+            let mut pruned = cache(Some(&artifact), &[]);
+            pruned.insert(berlin);
+            for (now, until) in [10, 129, 130].into_iter().zip(waits) {
+                let wanted = until.map_or(deletion.clone(), |until| ArtifactStep::Wait(Some(seconds(until))));
+                assert_eq!(next(&pruned, &mut memory, seconds(now)), wanted, "{case} at {now}");
+                let decision = bind_with(&pruned, &mut memory, &owner("berlin"));
+                let is_refused = matches!(decision, BindDecision::Terminating { .. });
+                assert_eq!(is_refused, wanted == ArtifactStep::DeleteTag, "{case} at {now}");
+            }
+        }
+    }
 }
 
 // ---- Steps ----
