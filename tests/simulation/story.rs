@@ -72,7 +72,7 @@ pub fn run(seed: u64, keep: Keep) -> Result<Report, String> {
 }
 
 fn on_this_thread(seed: u64, keep: Keep) -> Report {
-    let runtime = Builder::new_current_thread().enable_all().start_paused(true).build().unwrap();
+    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
     let runtime = Arc::new(runtime);
     let mut story = {
         let _inside = runtime.enter();
