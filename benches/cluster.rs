@@ -25,6 +25,7 @@ use futures::stream::{self, StreamExt as _};
 use http::Request;
 use oci_registry::{Artifact, Credentials, Endpoint, HttpOptions, RegistryClient, Timeouts};
 use serde_json::{Value, json};
+use solar_controller::adapters::kubernetes::Cluster;
 use test_bed::{EXAMPLE_USERS, Generation, Registry};
 
 use crate::program::Program;
@@ -38,6 +39,8 @@ const RELEASES: [(&str, &str); 3] =
 const AT_ONCE: usize = 50;
 /// How long to observe the idle process; long enough for actors to be passivated.
 const IDLE_TIME: Duration = Duration::from_secs(30);
+/// How often to read the metrics. Each read takes CPU time from the measured processes.
+const POLL: Duration = Duration::from_millis(250);
 
 fn main() {
     let sizes: Vec<usize> = std::env::args().filter_map(|argument| argument.parse().ok()).collect();
@@ -48,8 +51,8 @@ fn main() {
         rows.extend(sizes.iter().filter_map(|targets| run(*kind, *targets)));
     }
     println!(
-        "\n| servers | Targets | all ready | simple client | requests per Target | CPU time | memory | changed Release |\n\
-         | --- | --- | --- | --- | --- | --- | --- | --- |\n{}",
+        "\n| servers | Targets | all ready | simple client | ratio | requests per Target | CPU time | memory | changed Release |\n\
+         | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n{}",
         rows.join("\n")
     );
 }
@@ -89,7 +92,7 @@ fn all_idle(program: &Program) -> bool {
 fn until_idle(cluster: &TestCluster, program: &Program) {
     let mut idle_since = None;
     while idle_since.is_none_or(|since: Instant| since.elapsed() < Duration::from_secs(1)) {
-        cluster.pause(Duration::from_millis(50));
+        cluster.pause(POLL);
         idle_since = if all_idle(program) { idle_since.or_else(|| Some(Instant::now())) } else { None };
     }
 }
@@ -146,6 +149,9 @@ enum Write {
 }
 
 async fn send_all(cluster: &TestCluster, writes: impl Iterator<Item = Write>) {
+    // Like the controller, this user is subject to RBAC and to API Priority and Fairness.
+    let found = Cluster::find(Some(&cluster.kubeconfig("simple")), None).await;
+    let client = &found.and_then(Cluster::client).expect("a client");
     let sent = stream::iter(writes).for_each_concurrent(AT_ONCE, |write| async move {
         let (request, body) = match &write {
             Write::Create(path, object) => {
@@ -156,25 +162,33 @@ async fn send_all(cluster: &TestCluster, writes: impl Iterator<Item = Write>) {
             }
         };
         let request = request.body(body.to_string().into_bytes()).expect("a request");
-        cluster.client.request::<Value>(request).await.expect("the API server takes it");
+        client.request::<Value>(request).await.expect("the API server takes it");
     });
     sent.await;
 }
 
 /// How many Targets are ready with at least this version of the bootstrap chart.
-fn ready(cluster: &TestCluster, version: i64) -> usize {
+fn ready(cluster: &TestCluster, version: usize) -> usize {
     let targets = cluster.list("targets");
     let is_ready = |target: &&Value| {
-        test_cluster::is_ready(target) && target["status"]["bootstrapVersion"].as_i64() >= Some(version)
+        test_cluster::is_ready(target)
+            && target["status"]["bootstrapVersion"].as_u64() >= Some(version as u64)
     };
     targets.iter().filter(is_ready).count()
 }
 
-fn until_ready(cluster: &TestCluster, program: &Program, targets: usize, version: i64) {
+/// Waits until all Targets are ready with this version, and returns when the controller first reported it.
+fn until_ready(cluster: &TestCluster, program: &Program, targets: usize, version: usize) -> Instant {
     // Lists would cost the API server as much as many writes. So the controller's metrics are polled first.
-    let all = targets as f64;
-    while total(program, "solar_targets{ready=\"True\"") < all || ready(cluster, version) < targets {
-        cluster.pause(Duration::from_millis(50));
+    loop {
+        cluster.pause(POLL);
+        let now = Instant::now();
+        if total(program, "solar_targets{ready=\"True\"") >= targets as f64
+            && total(program, PUSHES) >= (targets * version) as f64
+            && ready(cluster, version) == targets
+        {
+            return now;
+        }
     }
 }
 
@@ -187,6 +201,7 @@ fn since(now: &BTreeMap<String, f64>, before: &BTreeMap<String, f64>) -> String 
 }
 
 const API: &str = "solar_api_requests_total{";
+const PUSHES: &str = "solar_oci_requests_total{operation=\"push_manifest\"";
 const OCI: &str = "solar_oci_requests_total{";
 
 /// Measures one fleet, and returns its row of the table.
@@ -209,8 +224,7 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     let alone = ["--leader-elect=false", "--stale-grace=1h", "--keep-bootstraps=3"];
     let began = Instant::now();
     let mut program = cluster.run("run", &alone);
-    until_ready(&cluster, &program, targets, 1);
-    let took = began.elapsed();
+    let took = until_ready(&cluster, &program, targets, 1) - began;
     until_idle(&cluster, &program);
     let (cpu, memory) = spent(&program);
     let each = targets as f64;
@@ -223,17 +237,16 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     let by_kind = counted(&program, API, &["verb", "kind"]);
     say("  by verb and kind", since(&by_kind, &BTreeMap::new()));
     say("registry requests", since(&counted(&program, OCI, &["operation", "code"]), &BTreeMap::new()));
-    let pushes = total(&program, "solar_oci_requests_total{operation=\"push_manifest\"");
+    let pushes = total(&program, PUSHES);
     say("manifests pushed, and different charts", format!("{pushes:.0} {}", targets + RELEASES.len()));
     let idle_since = Instant::now();
     let bare = bare_client(&cluster, pushes);
     say("a simple client makes the same writes in, s", format!("{:.2}", bare.as_secs_f64()));
-    say(
-        "the controller takes this many times as long",
-        format!("{:.2}", took.as_secs_f64() / bare.as_secs_f64()),
-    );
+    let ratio = took.div_duration_f64(bare);
     cluster.pause(IDLE_TIME.saturating_sub(idle_since.elapsed()));
-    let row = format!("| {kind:?} | {targets} | {took:.1?} | {bare:.1?} | {requests:.1} | {cpu:.1}s |");
+    let row = format!(
+        "| {kind:?} | {targets} | {took:.1?} | {bare:.1?} | {ratio:.2} | {requests:.1} | {cpu:.1}s |"
+    );
     let memory = spent(&program).1;
     say("resident after at least 30 s without work, MiB", format!("{memory:.0}"));
 
@@ -242,8 +255,7 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     let rendered = total(&program, "solar_renders_total{");
     let (began, cpu) = (Instant::now(), spent(&program).0);
     cluster.patch(&cluster.fleet("releases/one"), &json!({ "spec": { "values": { "a": 2 } } }));
-    until_ready(&cluster, &program, targets, 2);
-    let changed = began.elapsed();
+    let changed = until_ready(&cluster, &program, targets, 2) - began;
     say("one changed Release, until all are ready, s", format!("{:.2}", changed.as_secs_f64()));
     until_idle(&cluster, &program);
     say("  CPU, s", format!("{:.2}", spent(&program).0 - cpu));

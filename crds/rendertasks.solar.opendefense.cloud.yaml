@@ -374,8 +374,6 @@ spec:
             type: object
             x-kubernetes-map-type: atomic
             x-kubernetes-validations:
-            - message: "spec is immutable: delete the RenderTask and create another one"
-              rule: self == oldSelf
             - message: "spec.release is required with type release and spec.bootstrap with type bootstrap: set exactly the one that spec.type names"
               rule: "self.type == 'release' ? has(self.release) && !has(self.bootstrap) : has(self.bootstrap) && !has(self.release)"
           status:
@@ -450,6 +448,12 @@ spec:
         - spec
         title: RenderTask
         type: object
+        x-kubernetes-validations:
+        - fieldPath: .spec
+          message: "spec is immutable: delete the RenderTask and create another one"
+          rule: >-
+            has(self.status) && has(self.status.digest) && !(has(oldSelf.status) &&
+            has(oldSelf.status.digest)) || self.spec == oldSelf.spec
     selectableFields:
     - jsonPath: .spec.ownerName
     served: true

@@ -171,6 +171,10 @@ impl RenderJob for ChartJob {
     }
 
     fn admission(&self, admission: Admission) {
+        // The task assumes that its job is admitted, so this message would only cost a reconcile.
+        if matches!(admission, Admission::Admitted) {
+            return;
+        }
         let _in_trace = self.span.enter();
         self.tell("admissions", RenderTaskMessage::Admission(admission));
     }
@@ -329,7 +333,10 @@ impl Push {
         };
         self.job.begins("waits until its RenderArtifact allows the push", false);
         let (reply, answer) = oneshot::channel();
-        self.ask(JOB, ArtifactMessage::OpenPush { request, held: self.job.ticket.clone(), reply })?;
+        self.ask(
+            JOB,
+            ArtifactMessage::OpenPush { request: request.into(), held: self.job.ticket.clone(), reply },
+        )?;
         let held = |retry_after| Err(JobEnd::Outcome(JobOutcome::PushDenied { retry_after }));
         match answer.await {
             Ok(PushDecision::Granted { .. }) => Ok(true),

@@ -117,7 +117,7 @@ fn view<'a>(app: &App, cache: &'a Cache, task: &CachedRenderTask, fingerprint: &
 fn is_bound(cache: &Cache, task: &CachedRenderTask) -> bool {
     let Some(owner) = task.controller.as_ref().filter(|_| is_owned_by_target(task)) else {
         // A task that lost its owner reference waits until the Target has restored it.
-        return task.controller.is_some() || *task.owner_kind != *"Target";
+        return task.controller.is_some() || !task.owner_kind.is_target();
     };
     let target = task.meta.name.sibling(&*owner.name);
     cache
@@ -143,7 +143,7 @@ fn handle_messages(ctx: &Context<RenderTaskKind>) {
                 memory.core.submitted = false;
                 memory.core.refused_until = Some(now + retry_after);
             }
-            RenderTaskMessage::Admission(Admission::Admitted) => memory.core.refused_until = None,
+            RenderTaskMessage::Admission(Admission::Admitted) => {}
             // This message may have replaced one that said that the pool is full. Either way no job was admitted.
             RenderTaskMessage::Admission(Admission::SlotFree) => {
                 memory.core.submitted = false;
@@ -171,6 +171,7 @@ fn submit(
     let mut memory = ctx.memory();
     if is_sent {
         memory.core.submitted = true;
+        memory.core.refused_until = None;
     } else {
         memory.core.refused_until = Some(now + RESUBMIT);
     }
@@ -218,7 +219,12 @@ async fn save_status(
         log_change("RenderTask", &ctx.key.object, before, now, message);
         let mut cached = CachedRenderTask::from(&written);
         cached.seen_created = task.seen_created;
-        ctx.app.payloads.keep(written);
+        if status.digest.is_some() {
+            // Finished tasks would displace the Releases that other Targets still need.
+            ctx.app.payloads.forget::<RenderTask>(&ctx.key.object);
+        } else {
+            ctx.app.payloads.keep(written);
+        }
         let since = ctx.app.now();
         ctx.memory().pending = Some(PendingWrite::Present { object: Arc::new(cached), since });
         if let Some(event) = event {

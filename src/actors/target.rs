@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::api::ObjectMeta;
-use object_actors::{Action, Context, Reconciler, Undelivered};
+use object_actors::{Action, Context, Reconciler, Restore, Undelivered};
 use serde_json::json;
 use solar_api::names::{
     REGISTRY_REF_FINALIZER, RENDER_REQUEST_ANNOTATION, TARGET_FINALIZER, TRACE_PARENT_ANNOTATION,
@@ -65,7 +65,7 @@ impl Reconciler for TargetKind {
             // The refusal has to be written to the status.
             return Ok(Action::requeue(Duration::ZERO));
         }
-        let next_check = ctx.memory().core.next_check(ctx.app.now());
+        let next_check = next_check(ctx);
         Ok([plan.wake_after, next_check, told].into_iter().flatten().min().into())
     }
 
@@ -78,6 +78,18 @@ impl Reconciler for TargetKind {
         is_gone
             || (pending_writes::has_caught_up(app, &key.object, &mut memory.pending)
                 && memory.core.is_dispensable())
+    }
+
+    fn compact(memory: Self::Memory) -> Restore<Self::Memory> {
+        let Some(version) = memory.core.only_version().filter(|_| memory.pending.is_none()) else {
+            return Box::new(|| memory);
+        };
+        let uid = memory.uid;
+        Box::new(move || {
+            let mut core = TargetState::default();
+            core.assign_version(version);
+            ObjectMemory { pending: None, uid, core }
+        })
     }
 }
 
@@ -99,6 +111,15 @@ fn current(ctx: &Context<TargetKind>) -> Option<Arc<CachedTarget>> {
         while ctx.next_message().is_some() {}
     }
     target
+}
+
+/// Returns when to check the effect of recent actions.
+fn next_check(ctx: &Context<TargetKind>) -> Option<Duration> {
+    let backlog = |artifact: &Arc<str>| {
+        let key = ActorKey::new(RENDER_ARTIFACT, ctx.key.object.sibling(artifact.clone()));
+        ctx.app.actors.snapshot(&key).map_or(0, |actor| actor.messages)
+    };
+    ctx.memory().core.next_check(ctx.app.now(), backlog)
 }
 
 /// Stores the result of a look-up of earlier bootstrap versions.
@@ -307,9 +328,9 @@ fn bind(
     }
     let message = ArtifactMessage::Bind {
         owner: owner(target),
-        coordinates: request.coordinates.clone(),
+        coordinates: ctx.app.cache.read().shared_coordinates(&request.coordinates),
         registry: request.registry.clone(),
-        render_task: request.render_task.to_string(),
+        render_task: request.render_task.clone(),
     };
     ask(ctx, &request.artifact, message).map(|()| Done::Now)
 }

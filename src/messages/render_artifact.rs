@@ -9,6 +9,8 @@ use solar_core::render_binding::Replaced;
 use tokio::sync::oneshot;
 
 /// A message to the actor of a RenderArtifact, from actors of Targets, jobs and the render pool.
+///
+/// Keep it small: the inbox of a shared chart may hold one for every Target.
 #[derive(Debug)]
 pub enum ArtifactMessage {
     /// A Target wants to use the artifact. Answered by [`BindAnswered`](super::target::TargetMessage::BindAnswered).
@@ -16,11 +18,11 @@ pub enum ArtifactMessage {
         /// The Target.
         owner: Owner,
         /// Where the chart is stored.
-        coordinates: Coordinates,
+        coordinates: Arc<Coordinates>,
         /// The Registry that the Target refers to.
         registry: ObjectName,
         /// The RenderTask that will push the chart.
-        render_task: String,
+        render_task: Arc<str>,
     },
     /// A Target no longer uses the artifact. Answered by
     /// [`TargetMessage::Unbound`](super::target::TargetMessage::Unbound).
@@ -38,7 +40,7 @@ pub enum ArtifactMessage {
     /// A job requests a push ticket.
     OpenPush {
         /// The chart and the RenderTask.
-        request: PushRequest,
+        request: Box<PushRequest>,
         /// Where a granted ticket is stored.
         held: HeldTicket,
         /// Receives the answer, unless the job has ended.

@@ -148,7 +148,7 @@ fn an_abandoned_ticket_ends_without_any_message() {
             tag: tag(&sim).unwrap().into(),
         };
         let request = PushRequest { coordinates, owner: None, digest: None };
-        let asked = ArtifactMessage::OpenPush { request, held: held.clone(), reply };
+        let asked = ArtifactMessage::OpenPush { request: request.into(), held: held.clone(), reply };
         let key = ActorKey::new(RENDER_ARTIFACT, name);
         assert!(
             sim.running

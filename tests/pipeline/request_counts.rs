@@ -6,6 +6,9 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultRule, Verb};
 use oci_embedded::RegistryOperation;
 use serde_json::json;
+use solar_core::actor::ActorKey;
+use solar_core::object::ObjectName;
+use solar_core::target::TARGET;
 
 use crate::support::{Simulation, on_paused_time, options, start};
 
@@ -178,6 +181,29 @@ fn a_chart_that_many_targets_share_is_pushed_once() {
         );
         let charts = sim.tags().len() as u64;
         assert_eq!(sim.store.count(RegistryOperation::PutManifest), charts, "one push for each chart");
+        sim.shut_down().await;
+    });
+}
+
+/// Otherwise the number of reconciles would grow with the square of the number of Targets.
+#[test]
+fn targets_that_wait_for_a_shared_chart_do_not_reconcile_every_ten_seconds() {
+    on_paused_time(|| async {
+        let sim = Simulation::new();
+        install_platform(&sim);
+        sim.until("the examples are ready", Simulation::all_ready).await;
+        let slow = FaultRule::new(Fault::Delay(Duration::from_secs(5)));
+        sim.server.add_fault(slow.verb(Verb::Create).resource("renderbindings"));
+        for number in 0..200 {
+            let name = format!("target-{number:03}");
+            sim.server.install(binding(&name, "one")).unwrap();
+            sim.server.install(target(&name)).unwrap();
+        }
+        tokio::time::sleep(Duration::from_secs(70)).await;
+        let last = ActorKey::new(TARGET, ObjectName::new("fleet", "target-199"));
+        let mut reconciles = sim.running.app.actors.history(&last);
+        reconciles.retain(|past| past.started.elapsed() < Duration::from_secs(60));
+        assert_eq!(reconciles.len(), 1, "{reconciles:#?}");
         sim.shut_down().await;
     });
 }

@@ -58,7 +58,8 @@ impl AuditedApiServer {
             "rules": [{ "level": "Metadata" }],
         });
         std::fs::write(&policy, text.to_string()).unwrap();
-        let builder = builder.with_controllers();
+        // A rotation of the log would hide requests.
+        let builder = builder.with_controllers().flag("--audit-log-maxsize=10000");
         let builder = builder.flag(&format!("--audit-policy-file={}", policy.display()));
         let processes = builder.flag(&format!("--audit-log-path={}", audit.display())).start()?;
         Some(Arc::new(Self { processes, audit }))

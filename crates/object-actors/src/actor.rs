@@ -8,15 +8,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use actix::fut::{ActorFutureExt as _, wrap_future};
-use actix::{Actor, Addr, AsyncContext as _, Handler, Message, Supervised, Supervisor};
+use actix::{Actor, Addr, AsyncContext as _, Handler, Message, Recipient, Supervised, Supervisor};
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
-use crate::actors::{Actors, Address, Application, Kind, Remains};
+use crate::actors::{Actors, Address, Application, Kind, Queued, Remains};
+use crate::gauge::StateGauge;
 use crate::history::{PastReconcile, SUCCESS};
 use crate::inbox::{Received, ReconcileReason, Snapshot};
-use crate::limiter::{Granted, Permit};
-use crate::reconciler::{Action, BackgroundTask, CellOf, Context, KeyOf, Reconciler};
+use crate::limiter::{Granted, Permit, Ticket};
+use crate::reconciler::{Action, BackgroundTask, CellOf, Context, KeyOf, Reconciler, Restore};
 use crate::retry::{Failure, Retry, backoff};
 use crate::spawner::{Begun, Died, TaskHandle};
 use crate::status_edits::{EditPace, ShownStatus};
@@ -36,6 +37,10 @@ const SOON_RETRIES: u32 = 5;
 const DIED: &str = "died";
 /// Delay after an aborted reconcile, until it has dropped everything that it holds.
 const STILL_RUNNING: Duration = Duration::from_millis(10);
+
+/// While more actors than this wait or reconcile, an actor that finds nothing to do is passivated at once. Otherwise all
+/// objects would have a running actor for some seconds after the start of a program.
+const CROWDED: usize = 1_000;
 
 /// Makes the actor read its inbox. There is never more than one in flight.
 #[derive(Clone, Copy, Debug, Message)]
@@ -58,11 +63,8 @@ impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
     fn notify(&self, reason: Option<ReconcileReason>) {
         let mut inbox = self.cell.inbox();
         inbox.reason = inbox.reason.or(reason);
-        // Messages only continue what the actor works on. Otherwise answers of an actor that many share would mix up their
-        // traces.
-        let is_change = matches!(reason, Some(ReconcileReason::Change | ReconcileReason::RelatedChange));
-        if is_change || (reason.is_some() && inbox.trace_parent.is_none()) {
-            inbox.trace_parent = R::App::trace_parent().or(inbox.trace_parent.take());
+        if let Some(reason) = reason {
+            reason.continue_trace(&mut inbox.trace_parent, R::App::trace_parent);
         }
         if !std::mem::replace(&mut inbox.is_notified, true) {
             // The mailbox always has room for it. It is closed only during shutdown.
@@ -92,6 +94,10 @@ impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
         }
     }
 
+    fn recipient(&self) -> Recipient<Granted> {
+        self.addr.clone().recipient()
+    }
+
     fn snapshot(&self) -> Snapshot {
         let messages = self.cell.inbox().len();
         Snapshot { messages, ..self.cell.snapshot().clone() }
@@ -100,7 +106,7 @@ impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
 
 /// The state that the next actor of the same key continues with.
 struct Passivated<S> {
-    memory: S,
+    memory: Restore<S>,
     // Reseeding it would repeat the same jitter in each actor.
     rng: fastrand::Rng,
     /// Kept while the watch may still show the actor's own writes, which must not be mistaken for edits.
@@ -112,15 +118,16 @@ fn start<R: Reconciler>(
     app: Arc<R::App>,
     key: &KeyOf<R>,
     remains: Option<Remains>,
+    queued: Option<Queued>,
 ) -> Box<dyn Address<KeyOf<R>>> {
     let remains = remains.and_then(|remains| remains.downcast::<Passivated<R::Memory>>().ok());
-    let Passivated { memory, rng, status } = remains.map_or_else(
-        || Passivated { memory: R::Memory::default(), rng: app.rng(key), status: None },
-        |remains| *remains,
+    let (memory, rng, status) = remains.map_or_else(
+        || (R::Memory::default(), app.rng(key), None),
+        |remains| ((remains.memory)(), remains.rng, remains.status),
     );
     let cell = Arc::new(CellOf::<R>::new(memory, status.map_or_else(ShownStatus::default, |status| *status)));
     let now = Instant::now();
-    let actor = ObjectActor::<R> {
+    let mut actor = ObjectActor::<R> {
         key: key.clone(),
         app,
         actors: actors.clone(),
@@ -129,15 +136,22 @@ fn start<R: Reconciler>(
         is_background_running: false,
         phase: Phase::Idle,
         has_reconciled: false,
+        ticket: None,
         is_task_running: false,
         failures: 0,
         rng,
         next_timer: None,
         collects_until: now,
-        idle_since: now,
+        stays_until: now + actors.passivate_after(),
         edits: EditPace::default(),
-        gauge: StateGauge::new::<R>(),
+        gauge: StateGauge::new(R::App::METRICS.actors, R::KIND, "idle"),
     };
+    if let Some(queued) = queued {
+        *cell.snapshot() = queued.snapshot();
+        let mut inbox = cell.inbox();
+        (inbox.reason, inbox.trace_parent) = (Some(queued.reason), queued.trace_parent);
+        (actor.phase, actor.ticket, actor.gauge) = (Phase::Queued, Some(queued.ticket), queued.gauge);
+    }
     actors.postpone_passivation(key);
     let addr = Supervisor::start_in_arbiter(actors.arbiter(key), move |_| AnyActor(Box::new(actor)));
     Box::new(Handle::<R> { addr, cell })
@@ -171,6 +185,8 @@ struct ObjectActor<R: Reconciler> {
     phase: Phase,
     /// Whether the actor has reconciled since it was started.
     has_reconciled: bool,
+    /// Its place while it is queued behind begun work.
+    ticket: Option<Ticket>,
     /// Whether the actor awaits the task of a reconcile.
     is_task_running: bool,
     /// Consecutive failed reconciles.
@@ -179,7 +195,8 @@ struct ObjectActor<R: Reconciler> {
     next_timer: Option<Instant>,
     /// Changes are collected until this time.
     collects_until: Instant,
-    idle_since: Instant,
+    /// The actor is not passivated before this time.
+    stays_until: Instant,
     edits: EditPace,
     gauge: StateGauge,
 }
@@ -293,6 +310,10 @@ impl<R: Reconciler> ObjectActor<R> {
     }
 
     fn reconcile_if_needed(&mut self, ctx: &mut ActorContext) {
+        if let Some(ticket) = self.ticket.filter(|_| self.continues_work()) {
+            self.actors.limiter().promote(R::KIND, ticket);
+            self.ticket = None;
+        }
         if self.phase != Phase::Idle {
             return;
         }
@@ -301,10 +322,15 @@ impl<R: Reconciler> ObjectActor<R> {
             return;
         }
         self.phase = Phase::Queued;
-        let is_new = !self.has_reconciled;
-        if let Some(permit) = self.actors.limiter().enter(R::KIND, is_new, || ctx.address().recipient()) {
-            self.reconcile(ctx, permit);
+        match self.actors.limiter().enter(R::KIND, !self.continues_work(), || ctx.address().recipient()) {
+            Ok(permit) => self.reconcile(ctx, permit),
+            Err(ticket) => self.ticket = ticket,
         }
+    }
+
+    /// Returns whether the next reconcile continues work that this actor or another one has begun.
+    fn continues_work(&self) -> bool {
+        self.has_reconciled || self.cell.inbox().senders().any(|sender| self.actors.has_kind_of(sender))
     }
 
     /// Returns whether the next reconcile should wait for more changes. A timer then starts it.
@@ -350,7 +376,7 @@ impl<R: Reconciler> ObjectActor<R> {
             return;
         }
         self.phase = Phase::Reconciling;
-        self.has_reconciled = true;
+        let is_first = !std::mem::replace(&mut self.has_reconciled, true);
         let (reason, trace_parent) = {
             let mut inbox = self.cell.inbox();
             (inbox.reason.take().unwrap_or(ReconcileReason::Message), inbox.trace_parent.clone())
@@ -386,7 +412,15 @@ impl<R: Reconciler> ObjectActor<R> {
             (context, result)
         });
         match self.actors.spawner().begin(&self.key, task.instrument(span)) {
-            Begun::Ended(ended) => self.ended(ctx, start, ended, permit),
+            Begun::Ended(ended) => {
+                self.ended(ctx, start, ended, permit);
+                let is_needed_soon =
+                    self.next_timer.is_some_and(|at| at <= Instant::now() + self.actors.passivate_after());
+                if is_first && !is_needed_soon && self.actors.busy() > CROWDED {
+                    self.stays_until = start.at;
+                    self.passivate_if_idle();
+                }
+            }
             Begun::Running(task) => {
                 self.is_task_running = true;
                 Self::await_task(ctx, task, move |actor, ctx, ended| {
@@ -411,8 +445,9 @@ impl<R: Reconciler> ObjectActor<R> {
             PastReconcile { reason: start.reason, started: start.at, took, result, writes },
         );
         self.phase = Phase::Idle;
-        self.idle_since = Instant::now();
-        self.collects_until = self.idle_since + R::debounce(&self.app, &self.key);
+        let now = Instant::now();
+        self.stays_until = now + self.actors.passivate_after();
+        self.collects_until = now + R::debounce(&self.app, &self.key);
         match ended {
             Err(died) => {
                 let is_bug = matches!(died, Died::Panicked(_));
@@ -512,7 +547,7 @@ impl<R: Reconciler> ObjectActor<R> {
     fn passivate_if_idle(&mut self) {
         let now = Instant::now();
         let is_idle = self.phase == Phase::Idle
-            && now >= self.idle_since + self.actors.passivate_after()
+            && now >= self.stays_until
             && self.failures == 0
             && self.found.is_none()
             && !self.is_background_running
@@ -534,7 +569,7 @@ impl<R: Reconciler> ObjectActor<R> {
             }
             let status = std::mem::take(&mut *self.cell.status());
             Some(Some(Box::new(Passivated {
-                memory: std::mem::take(&mut *self.cell.memory()),
+                memory: R::compact(std::mem::take(&mut *self.cell.memory())),
                 rng: self.rng.clone(),
                 status: status.is_behind().then(|| Box::new(status)),
             })))
@@ -562,39 +597,4 @@ impl<R: Reconciler> ObjectActor<R> {
 
 fn count_result<R: Reconciler>(result: &'static str) {
     metrics::counter!(R::App::METRICS.reconciles, "kind" => R::KIND, "result" => result).increment(1);
-}
-
-/// The contribution of one actor to the gauge of actors by state.
-struct StateGauge {
-    name: &'static str,
-    kind: &'static str,
-    state: &'static str,
-}
-
-impl StateGauge {
-    /// Starts with an idle actor.
-    fn new<R: Reconciler>() -> Self {
-        let gauge = Self { name: R::App::METRICS.actors, kind: R::KIND, state: "idle" };
-        gauge.add(1.0);
-        gauge
-    }
-
-    /// Moves the actor to `state`.
-    fn set(&mut self, state: &'static str) {
-        if self.state != state {
-            self.add(-1.0);
-            self.state = state;
-            self.add(1.0);
-        }
-    }
-
-    fn add(&self, number: f64) {
-        metrics::gauge!(self.name, "kind" => self.kind, "state" => self.state).increment(number);
-    }
-}
-
-impl Drop for StateGauge {
-    fn drop(&mut self) {
-        self.add(-1.0);
-    }
 }

@@ -1,5 +1,5 @@
 //! The directory: at most one actor for each key. A message or change starts the actor if it does not exist or was
-//! passivated.
+//! passivated. If a change has to wait for a permit, the actor only starts when it is next.
 //!
 //! The entry of a key is locked while a message is added to the actor's inbox, and while an idle actor removes its
 //! entry. This ensures that no message goes to an actor that is about to end.
@@ -12,16 +12,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use actix::Recipient;
 use actix_rt::ArbiterHandle;
 use dashmap::DashMap;
 use dashmap::mapref::entry::Entry;
+use dashmap::mapref::one::RefMut;
 use thiserror::Error;
 use tokio::time::Instant;
 
 use crate::background::{BackgroundLimits, ResourceUse};
+use crate::gauge::StateGauge;
 use crate::history::{History, PastReconcile};
 use crate::inbox::{ReconcileReason, Snapshot};
-use crate::limiter::{Limiter, LimiterState};
+use crate::limiter::{Granted, Limiter, LimiterState, Ticket};
 use crate::spawner::Spawner;
 use crate::timers::{Alarm, Timers};
 
@@ -118,6 +121,8 @@ pub(crate) trait Address<K>: Send + Sync {
     fn receive(&self, from: K, message: &mut dyn Any) -> bool;
     /// Records the version in which the watch shows a changed status.
     fn show_status(&self, version: &str);
+    /// Returns the address for its permit.
+    fn recipient(&self) -> Recipient<Granted>;
     fn snapshot(&self) -> Snapshot;
 }
 
@@ -128,6 +133,7 @@ type Start<A> = fn(
     Arc<A>,
     &<A as Application>::Key,
     Option<Remains>,
+    Option<Queued>,
 ) -> Box<dyn Address<<A as Application>::Key>>;
 
 /// A kind of actors: see `Kind::of`.
@@ -142,7 +148,44 @@ const SHARDS: usize = 128;
 
 enum Place<K> {
     Running(Box<dyn Address<K>>),
-    Passivated(Remains),
+    Passivated(Option<Remains>),
+    Queued(Box<(Queued, Option<Remains>)>),
+}
+
+impl<K> Place<K> {
+    /// Returns `None` for a passivated actor.
+    fn snapshot(&self) -> Option<Snapshot> {
+        match self {
+            Self::Running(actor) => Some(actor.snapshot()),
+            Self::Queued(queued) => Some(queued.0.snapshot()),
+            Self::Passivated(_) => None,
+        }
+    }
+
+    /// Takes what a new actor starts with. The caller must replace the place.
+    fn take(&mut self) -> (Option<Remains>, Option<Queued>) {
+        match std::mem::replace(self, Self::Passivated(None)) {
+            Self::Running(_) => (None, None),
+            Self::Passivated(remains) => (remains, None),
+            Self::Queued(queued) => (queued.1, Some(queued.0)),
+        }
+    }
+}
+
+/// An actor that waits for a permit and is not started yet. At the start of a program, every object has one, and a running
+/// actor needs several times as much memory.
+pub(crate) struct Queued {
+    pub reason: ReconcileReason,
+    pub trace_parent: Option<Arc<str>>,
+    pub ticket: Ticket,
+    pub gauge: StateGauge,
+    since: Instant,
+}
+
+impl Queued {
+    pub fn snapshot(&self) -> Snapshot {
+        Snapshot { state: "queued", since: self.since, ..Snapshot::default() }
+    }
 }
 
 /// All actors of an application. Clones share them.
@@ -220,7 +263,25 @@ impl<A: Application> Actors<A> {
     pub fn wake(&self, key: &A::Key, reason: ReconcileReason) {
         Self::count_wake(key, reason);
         // No actor depends on changes of kinds that do not run here.
-        let _ = self.reach(key, |actor| actor.notify(Some(reason)));
+        let Some(mut place) = self.place(key) else { return };
+        if let Place::Queued(queued) = &mut *place {
+            reason.continue_trace(&mut queued.0.trace_parent, A::trace_parent);
+        } else if matches!(*place, Place::Passivated(_))
+            && let Some(queued) = self.queue(key, reason)
+        {
+            *place = Place::Queued(Box::new((queued, place.take().0)));
+        } else if let Some(actor) = self.started(key, &mut place) {
+            actor.notify(Some(reason));
+        }
+    }
+
+    /// Queues the actor of `key` without starting it. Returns `None` if it does not have to wait.
+    fn queue(&self, key: &A::Key, reason: ReconcileReason) -> Option<Queued> {
+        let (kind, key, actors) = (A::kind(key), key.clone(), Arc::downgrade(&self.0));
+        let start = move || Self(actors.upgrade()?).reach(&key, |actor| actor.recipient());
+        let ticket = self.0.limiter.queue_unstarted(kind, start)?;
+        let gauge = StateGauge::new(A::METRICS.actors, kind, "queued");
+        Some(Queued { reason, trace_parent: A::trace_parent(), ticket, gauge, since: Instant::now() })
     }
 
     /// Adds a message to the inbox of the actor of `to`. It replaces an earlier message from the same sender.
@@ -278,22 +339,19 @@ impl<A: Application> Actors<A> {
         self.0.places.iter().map(|place| place.key().clone()).collect()
     }
 
-    /// Calls `f` with every running actor, in no particular order. Messages to the next few of them have to wait
+    /// Calls `f` with every running or queued actor, in no particular order. Messages to the next few of them have to wait
     /// meanwhile, so `f` must be quick, and must not use this directory.
     pub fn for_each(&self, mut f: impl FnMut(&A::Key, Snapshot)) {
         for place in &self.0.places {
-            if let Place::Running(actor) = place.value() {
-                f(place.key(), actor.snapshot());
+            if let Some(snapshot) = place.snapshot() {
+                f(place.key(), snapshot);
             }
         }
     }
 
-    /// Returns a snapshot of the actor of `key`, if it is running.
+    /// Returns a snapshot of the actor of `key`, if it is running or queued.
     pub fn snapshot(&self, key: &A::Key) -> Option<Snapshot> {
-        match self.0.places.get(key)?.value() {
-            Place::Running(actor) => Some(actor.snapshot()),
-            Place::Passivated(_) => None,
-        }
+        self.0.places.get(key)?.snapshot()
     }
 
     /// Returns the last reconciles of `key`, the latest first: up to 16, and fewer if many actors are busy. They survive
@@ -312,9 +370,9 @@ impl<A: Application> Actors<A> {
         self.0.background.resource_use(resource)
     }
 
-    /// Returns the keys of all running actors, sorted.
+    /// Returns the keys of all running and queued actors, sorted.
     pub fn keys(&self) -> Vec<A::Key> {
-        let running = self.0.places.iter().filter(|place| matches!(place.value(), Place::Running(_)));
+        let running = self.0.places.iter().filter(|place| !matches!(place.value(), Place::Passivated(_)));
         let mut keys: Vec<_> = running.map(|place| place.key().clone()).collect();
         keys.sort();
         keys
@@ -334,30 +392,25 @@ impl<A: Application> Actors<A> {
     /// Finds or starts the actor of `key`, and calls `with` while its entry is locked. Returns `None` if its kind does
     /// not run.
     fn reach<T>(&self, key: &A::Key, with: impl FnOnce(&dyn Address<A::Key>) -> T) -> Option<T> {
-        let start = self.0.kinds.get(A::kind(key))?;
-        let start = |remains| {
-            let app = self.0.app.upgrade().filter(|_| !self.0.is_stopped.load(Ordering::Acquire))?;
-            Some(start(self, app, key, remains))
-        };
-        match self.0.places.entry(key.clone()) {
-            Entry::Vacant(vacant) => {
-                let actor = start(None)?;
-                let result = with(actor.as_ref());
-                vacant.insert(Place::Running(actor));
-                Some(result)
-            }
-            Entry::Occupied(mut occupied) => {
-                let place = occupied.get_mut();
-                if let Place::Passivated(remains) = place {
-                    let remains = std::mem::replace(remains, Box::new(()));
-                    *place = Place::Running(start(Some(remains))?);
-                }
-                match place {
-                    Place::Running(actor) => Some(with(actor.as_ref())),
-                    Place::Passivated(_) => None,
-                }
-            }
+        self.started(key, &mut *self.place(key)?).map(with)
+    }
+
+    /// Locks the entry of `key`, which is created if necessary. Returns `None` if its kind does not run.
+    fn place(&self, key: &A::Key) -> Option<RefMut<'_, A::Key, Place<A::Key>>> {
+        let entry = self.0.places.entry(key.clone());
+        let runs = self.has_kind_of(key) && !self.0.is_stopped.load(Ordering::Acquire);
+        runs.then(|| entry.or_insert(Place::Passivated(None)))
+    }
+
+    /// Returns the actor in `place`, which is started if necessary.
+    fn started<'p>(&self, key: &A::Key, place: &'p mut Place<A::Key>) -> Option<&'p dyn Address<A::Key>> {
+        if let Place::Running(actor) = place {
+            return Some(&**actor);
         }
+        let (start, app) = (self.0.kinds.get(A::kind(key))?, self.0.app.upgrade()?);
+        let (remains, queued) = place.take();
+        *place = Place::Running(start(self, app, key, remains, queued));
+        self.started(key, place)
     }
 
     /// Asks the actor of `key` whether it can be passivated. If not, it is asked again later.
@@ -385,16 +438,21 @@ impl<A: Application> Actors<A> {
         // Dropping its address ends the actor.
         drop(match remains {
             None => occupied.remove(),
-            Some(remains) => occupied.insert(Place::Passivated(remains)),
+            remains => occupied.insert(Place::Passivated(remains)),
         });
     }
 
     /// Shrinks the map if most of its memory belongs to removed entries.
     fn shrink(&self) {
         let places = &self.0.places;
-        if places.capacity() > 4 * places.len() + 1_000 {
+        if places.capacity() > 5 * places.len() / 2 + 1_000 {
             places.shrink_to_fit();
         }
+    }
+
+    /// Returns whether `key` can have an actor here.
+    pub(crate) fn has_kind_of(&self, key: &A::Key) -> bool {
+        self.0.kinds.contains_key(A::kind(key))
     }
 
     pub(crate) fn set_timer(&self, key: &A::Key, at: Option<Instant>) {

@@ -25,6 +25,14 @@ pub enum ReconcileReason {
 }
 
 impl ReconcileReason {
+    /// Updates the span whose trace an actor continues. Only a change replaces it. Otherwise the answers of a shared actor
+    /// would mix up the traces of its clients.
+    pub(crate) fn continue_trace(self, parent: &mut Option<Arc<str>>, current: fn() -> Option<Arc<str>>) {
+        if matches!(self, Self::Change | Self::RelatedChange) || parent.is_none() {
+            *parent = current().or(parent.take());
+        }
+    }
+
     /// Returns the label for metrics and dumps. The labels are older than the variants, and dashboards depend on them.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -82,6 +90,11 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
     /// Returns the number of messages.
     pub fn len(&self) -> usize {
         self.messages.len()
+    }
+
+    /// Returns the senders of the messages.
+    pub fn senders(&self) -> impl Iterator<Item = &K> {
+        self.places.keys()
     }
 
     /// Returns whether there is no message, no reason to reconcile and no notification in flight.

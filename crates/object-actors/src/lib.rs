@@ -3,6 +3,7 @@
 mod actor;
 mod actors;
 mod background;
+mod gauge;
 mod history;
 mod inbox;
 mod limiter;
@@ -19,7 +20,7 @@ pub use background::ResourceUse;
 pub use history::PastReconcile;
 pub use inbox::{Received, ReconcileReason, Snapshot};
 pub use limiter::LimiterState;
-pub use reconciler::{Action, Context, Reconciler};
+pub use reconciler::{Action, Context, Reconciler, Restore};
 pub use retry::{Failure, Retry, backoff};
 pub use spawner::{Died, PollHook, Spawner, TaskHandle, Verdict};
 pub use supervision::{Handling, guard};

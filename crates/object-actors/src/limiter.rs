@@ -3,18 +3,35 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use actix::prelude::SendError;
 use actix::{Message, Recipient};
 
 /// Gives an actor the permit to reconcile.
-#[derive(Debug, Message)]
+#[derive(Message)]
 #[rtype(result = "()")]
 pub(crate) struct Granted(pub Permit);
+
+/// An entry of a queue.
+enum Waiter {
+    Running(Recipient<Granted>),
+    /// Starts the actor when it is next. Returns `None` during shutdown.
+    Unstarted(Box<dyn FnOnce() -> Option<Recipient<Granted>> + Send>),
+}
+
+impl Waiter {
+    /// Sends `permit` to the actor, or returns it if the actor has ended.
+    fn grant(self, permit: Permit) -> Result<(), Permit> {
+        let actor = match self {
+            Self::Running(actor) => Some(actor),
+            Self::Unstarted(start) => start(),
+        };
+        let Some(actor) = actor else { return Err(permit) };
+        actor.try_send(Granted(permit)).map_err(|error| error.into_inner().0)
+    }
+}
 
 /// Limits concurrent reconciles to `limit`. The kind with the shortest queue is served first, and a fifth of the limit is
 /// reserved for kinds without a running reconcile. So ten thousand actors of one kind do not delay the single actor of
 /// another, and the work that they trigger for other kinds is finished before they trigger more.
-#[derive(Debug)]
 pub(crate) struct Limiter {
     state: Mutex<State>,
 }
@@ -32,7 +49,6 @@ pub struct LimiterState {
     pub limited: usize,
 }
 
-#[derive(Debug)]
 struct State {
     /// 0 means no limit.
     limit: usize,
@@ -44,14 +60,19 @@ struct State {
     queues: BTreeMap<&'static str, Queue>,
     /// How many were served since the last time that the longest queue was next.
     since_longest: u32,
+    /// The last ticket that was issued.
+    last_ticket: Ticket,
 }
 
-/// The waiting actors of one kind. Actors that have reconciled since their last start are served first, so that begun work
-/// ends soon.
-#[derive(Debug, Default)]
+/// The place of a new actor in its queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Ticket(u64);
+
+/// The waiting actors of one kind. Actors that continue begun work are served first, so that it ends soon.
+#[derive(Default)]
 struct Queue {
-    begun: VecDeque<Recipient<Granted>>,
-    new: VecDeque<Recipient<Granted>>,
+    begun: VecDeque<Waiter>,
+    new: BTreeMap<Ticket, Waiter>,
     /// How many were served since the last new one.
     since_new: u32,
 }
@@ -65,10 +86,16 @@ impl Queue {
         self.begun.len() + self.new.len()
     }
 
-    fn pop(&mut self) -> Option<Recipient<Granted>> {
+    /// Returns the length that decides which kind is next. Begun work does not wait longer because of the new actors
+    /// behind it.
+    fn urgent_len(&self) -> usize {
+        if self.begun.is_empty() { self.new.len() } else { self.begun.len() }
+    }
+
+    fn pop(&mut self) -> Option<Waiter> {
         let is_new = !self.new.is_empty() && (self.begun.is_empty() || self.since_new >= TURN_AFTER);
         self.since_new = if is_new { 0 } else { self.since_new + 1 };
-        if is_new { self.new.pop_front() } else { self.begun.pop_front() }
+        if is_new { self.new.pop_first().map(|(_, actor)| actor) } else { self.begun.pop_front() }
     }
 }
 
@@ -76,26 +103,55 @@ impl Limiter {
     /// Creates a limiter that admits no kind yet.
     pub fn new(limit: usize) -> Arc<Self> {
         let (running, open, queues) = (BTreeMap::new(), BTreeSet::new(), BTreeMap::new());
-        let state = State { limit, running, is_closed: false, open, queues, since_longest: 0 };
+        let state = State {
+            limit,
+            running,
+            is_closed: false,
+            open,
+            queues,
+            since_longest: 0,
+            last_ticket: Ticket(0),
+        };
         Arc::new(Self { state: Mutex::new(state) })
     }
 
-    /// Returns a permit if one is free. Otherwise the actor is queued and gets [`Granted`] later. `is_new`: it has not
-    /// reconciled yet.
+    /// Returns a permit if one is free. Otherwise the actor is queued and gets [`Granted`] later. `is_new`: it
+    /// begins new work, and gets a ticket for [`Self::promote`].
     pub fn enter(
         self: &Arc<Self>,
         kind: &'static str,
         is_new: bool,
         actor: impl FnOnce() -> Recipient<Granted>,
-    ) -> Option<Permit> {
+    ) -> Result<Permit, Option<Ticket>> {
         let mut state = self.lock();
         // While an actor of this kind is queued, no permit is free for it: a returned permit is passed on at once.
         if state.may_start(kind) {
-            return Some(Permit::new(self, &mut state, kind));
+            return Ok(Permit::new(self, &mut state, kind));
         }
-        let queue = state.queues.entry(kind).or_default();
-        if is_new { &mut queue.new } else { &mut queue.begun }.push_back(actor());
-        None
+        let actor = Waiter::Running(actor());
+        if is_new {
+            return Err(Some(state.push_new(kind, actor)));
+        }
+        state.queues.entry(kind).or_default().begun.push_back(actor);
+        Err(None)
+    }
+
+    /// Queues an actor that does not run yet, unless a permit is free. `start` is called when the actor is next.
+    pub fn queue_unstarted(
+        &self,
+        kind: &'static str,
+        start: impl FnOnce() -> Option<Recipient<Granted>> + Send + 'static,
+    ) -> Option<Ticket> {
+        let mut state = self.lock();
+        let has_to_wait = !state.is_closed && !state.may_start(kind);
+        has_to_wait.then(|| state.push_new(kind, Waiter::Unstarted(Box::new(start))))
+    }
+
+    /// Moves a new actor to the actors that continue begun work, if it is still queued.
+    pub fn promote(&self, kind: &str, ticket: Ticket) {
+        if let Some(queue) = self.lock().queues.get_mut(kind) {
+            queue.begun.extend(queue.new.remove(&ticket));
+        }
     }
 
     /// Admits actors of these kinds.
@@ -142,9 +198,7 @@ impl Limiter {
                 state.next().map(|(kind, actor)| (actor, Permit::new(self, &mut state, kind)))
             };
             let Some((actor, permit)) = next else { return };
-            if let Err(SendError::Full(Granted(permit)) | SendError::Closed(Granted(permit))) =
-                actor.try_send(Granted(permit))
-            {
+            if let Err(permit) = actor.grant(permit) {
                 // The actor has ended. Dropping the permit here would recurse for every such actor.
                 permit.return_quietly();
             }
@@ -157,6 +211,12 @@ impl Limiter {
 }
 
 impl State {
+    fn push_new(&mut self, kind: &'static str, actor: Waiter) -> Ticket {
+        self.last_ticket.0 += 1;
+        self.queues.entry(kind).or_default().new.insert(self.last_ticket, actor);
+        self.last_ticket
+    }
+
     fn running(&self) -> usize {
         self.running.values().sum()
     }
@@ -175,11 +235,14 @@ impl State {
     }
 
     /// Removes the next actor of a kind that may start, usually from the shortest queue.
-    fn next(&mut self) -> Option<(&'static str, Recipient<Granted>)> {
+    fn next(&mut self) -> Option<(&'static str, Waiter)> {
         let ready = self.queues.iter().filter(|(kind, _)| self.may_start(kind));
-        let ready = ready.map(|(kind, queue)| (queue.len(), *kind));
         let is_turn = self.since_longest >= TURN_AFTER;
-        let (_, kind) = if is_turn { ready.max() } else { ready.min() }?;
+        let (&kind, _) = if is_turn {
+            ready.max_by_key(|(_, queue)| queue.len())
+        } else {
+            ready.min_by_key(|(_, queue)| queue.urgent_len())
+        }?;
         self.since_longest = if is_turn { 0 } else { self.since_longest + 1 };
         let queue = self.queues.get_mut(kind)?;
         let actor = queue.pop();
@@ -196,8 +259,7 @@ impl State {
     }
 }
 
-/// The permission to run one reconcile. Dropping it lets the next actor start.
-#[derive(Debug)]
+/// The permission to run one reconcile. Dropping it lets the next actor start, which locks the directory.
 pub(crate) struct Permit {
     kind: &'static str,
     /// `None` once the permit is returned.

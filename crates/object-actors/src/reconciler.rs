@@ -13,6 +13,9 @@ use crate::retry::Failure;
 pub(crate) type KeyOf<R> = <<R as Reconciler>::App as Application>::Key;
 pub(crate) type CellOf<R> = Cell<KeyOf<R>, <R as Reconciler>::Message, <R as Reconciler>::Memory>;
 
+/// Rebuilds the memory of a passivated actor.
+pub type Restore<M> = Box<dyn FnOnce() -> M + Send + Sync>;
+
 /// Reconciles the objects of one kind. Each object has an actor of its own.
 pub trait Reconciler: Sized + Send + Sync + 'static {
     /// The kind, as [`Application::kind`] returns it for the keys of these actors.
@@ -43,6 +46,12 @@ pub trait Reconciler: Sized + Send + Sync + 'static {
     fn may_forget(app: &Self::App, key: &KeyOf<Self>, memory: &mut Self::Memory) -> bool {
         let _ = (app, key, memory);
         false
+    }
+
+    /// Stores a memory that must survive passivation. Override it if most of the memory is usually empty: the function
+    /// only needs room for the values that it captures. It runs under a lock of the directory, so it must not send messages.
+    fn compact(memory: Self::Memory) -> Restore<Self::Memory> {
+        Box::new(|| memory)
     }
 
     /// Returns whether `message` is handled before all others.

@@ -107,7 +107,7 @@ impl<K: Clone + Ord + Hash> Due<K> {
             taken.push((key, alarm));
         }
         // Releases memory after thousands of timers have been removed.
-        let wanted = 2 * self.times.len();
+        let wanted = 5 * self.times.len() / 4;
         if self.times.capacity() > 2 * wanted + 1_000 {
             self.times.shrink_to(wanted);
         }

@@ -12,6 +12,8 @@ pub fn count_write() {
 }
 
 /// Runs `reconcile` and returns its output with the number of writes.
-pub(crate) async fn counted<T>(reconcile: impl Future<Output = T>) -> (T, u16) {
-    WRITES.scope(Cell::new(0), async { (reconcile.await, WRITES.get().get()) }).await
+pub(crate) fn counted<T>(reconcile: impl Future<Output = T>) -> impl Future<Output = (T, u16)> {
+    // The future has several kilobytes, and each wrapper would copy it.
+    let reconcile = Box::pin(reconcile);
+    WRITES.scope(Cell::new(0), async { (reconcile.await, WRITES.get().get()) })
 }

@@ -33,11 +33,14 @@ use crate::shared::{JsonObject, LocalReference, ObjectReference};
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
-#[serde(rename_all = "camelCase")]
-#[x_kube(
-    validation = Rule::new("self == oldSelf")
+// Comparing the specs would be a quarter of the cost of writing a result. A request that adds the digest writes the
+// status, so it cannot change the spec.
+#[kube(
+    validation = Rule::new("has(self.status) && has(self.status.digest) && !(has(oldSelf.status) && has(oldSelf.status.digest)) || self.spec == oldSelf.spec")
+        .field_path(".spec")
         .message("spec is immutable: delete the RenderTask and create another one")
 )]
+#[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("self.type == 'release' ? has(self.release) && !has(self.bootstrap) : has(self.bootstrap) && !has(self.release)")
         .message("spec.release is required with type release and spec.bootstrap with type bootstrap: set exactly the one that spec.type names")

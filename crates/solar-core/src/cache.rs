@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::sync::Arc;
 
+use crate::coordinates::Coordinates;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName};
 use crate::render_binding::CachedRenderBinding;
@@ -103,6 +104,11 @@ impl Cache {
         self.interner.kept()
     }
 
+    /// Returns `coordinates`, without a copy if a cached object has the same ones.
+    pub fn shared_coordinates(&self, coordinates: &Coordinates) -> Arc<Coordinates> {
+        self.interner.find_coordinates(coordinates).unwrap_or_else(|| Arc::new(coordinates.clone()))
+    }
+
     /// Returns the orphaned RenderBindings of `artifact`, by name. The cost grows with their number, not with the
     /// number of bindings.
     pub fn orphaned_bindings(
@@ -129,7 +135,7 @@ impl Cache {
 
     /// Returns whether the Target that owns `binding` does not exist, or is a newer one of the same name.
     pub fn is_orphaned(&self, binding: &CachedRenderBinding) -> bool {
-        if binding.owner_kind.as_ref() != "Target" {
+        if !binding.owner_kind.is_target() {
             return false;
         }
         match (self.targets.get(&binding.owner), &binding.controller) {

@@ -5,7 +5,7 @@ use std::hash::Hash;
 use std::sync::Arc;
 
 use crate::coordinates::Coordinates;
-use crate::object::{ControllerRef, Meta, NameParts, ObjectName};
+use crate::object::{ControllerRef, Meta, NameParts, ObjectName, SharedList};
 
 /// The shared values. Unused ones are dropped lazily, on a later change of the cache.
 #[derive(Debug, Default)]
@@ -13,7 +13,8 @@ pub struct Interner {
     names: HashSet<Arc<NameParts>>,
     texts: HashSet<Arc<str>>,
     bytes: HashSet<Arc<[u8]>>,
-    finalizers: HashSet<Arc<[Box<str>]>>,
+    finalizers: HashSet<SharedList<Box<str>>>,
+    pull_secrets: HashSet<SharedList<(Box<str>, Box<str>)>>,
     controllers: HashSet<Arc<ControllerRef>>,
     coordinates: HashSet<Arc<Coordinates>>,
     /// The number of values that remained after the last cleanup, and the changes since then.
@@ -51,6 +52,16 @@ impl Interner {
         share(&mut self.coordinates, coordinates);
     }
 
+    /// Returns the shared value that equals `coordinates`.
+    pub(crate) fn find_coordinates(&self, coordinates: &Coordinates) -> Option<Arc<Coordinates>> {
+        self.coordinates.get(coordinates).cloned()
+    }
+
+    /// Shares a list of hosts and their Secrets with equal ones.
+    pub fn pull_secrets(&mut self, secrets: &mut SharedList<(Box<str>, Box<str>)>) {
+        share(&mut self.pull_secrets, secrets);
+    }
+
     /// Shares `text` with equal ones.
     pub fn text(&mut self, text: &mut Arc<str>) {
         share(&mut self.texts, text);
@@ -63,8 +74,14 @@ impl Interner {
 
     /// Returns the number of values, including unused ones.
     pub fn kept(&self) -> usize {
-        let Self { names, texts, bytes, finalizers, controllers, coordinates, .. } = self;
-        names.len() + texts.len() + bytes.len() + finalizers.len() + controllers.len() + coordinates.len()
+        let Self { names, texts, bytes, finalizers, pull_secrets, controllers, coordinates, .. } = self;
+        names.len()
+            + texts.len()
+            + bytes.len()
+            + finalizers.len()
+            + pull_secrets.len()
+            + controllers.len()
+            + coordinates.len()
     }
 
     /// Notes a change of the cache. Drops unused values once there were half as many changes as values remained after
@@ -76,6 +93,7 @@ impl Interner {
             drop_unused(&mut self.texts);
             drop_unused(&mut self.bytes);
             drop_unused(&mut self.finalizers);
+            drop_unused(&mut self.pull_secrets);
             drop_unused(&mut self.controllers);
             drop_unused(&mut self.coordinates);
             (self.remained, self.changes) = (self.kept(), 0);

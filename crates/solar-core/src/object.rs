@@ -97,6 +97,9 @@ impl fmt::Debug for ObjectName {
     }
 }
 
+/// A list that many cached objects share. It takes one word in each of them, where `Arc<[T]>` would take two.
+pub type SharedList<T> = Arc<Vec<T>>;
+
 /// The metadata of a cached object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Meta {
@@ -111,7 +114,7 @@ pub struct Meta {
     /// Whether deletion was requested.
     pub terminating: bool,
     /// The finalizers, in the order of the object.
-    pub finalizers: Arc<[Box<str>]>,
+    pub finalizers: SharedList<Box<str>>,
 }
 
 /// Identifies one version of an object's spec. Changes of status, labels, annotations and finalizers do not matter.
@@ -140,7 +143,7 @@ impl Meta {
             resource_version: object.resource_version.as_deref().unwrap_or_default().into(),
             generation: object.generation.unwrap_or_default(),
             terminating: object.deletion_timestamp.is_some(),
-            finalizers: object.finalizers.iter().flatten().map(|f| f.as_str().into()).collect(),
+            finalizers: Arc::new(object.finalizers.iter().flatten().map(|f| f.as_str().into()).collect()),
         }
     }
 
@@ -153,6 +156,28 @@ impl Meta {
     /// Returns whether the object has `finalizer`.
     pub fn has_finalizer(&self, finalizer: &str) -> bool {
         self.finalizers.iter().any(|held| held.as_ref() == finalizer)
+    }
+}
+
+/// The kind in `spec.ownerKind` of a RenderTask or RenderBinding.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OwnerKind {
+    /// A Target.
+    Target,
+    /// A kind that this controller does not manage.
+    Other,
+}
+
+impl OwnerKind {
+    /// Returns whether the owner is a Target.
+    pub fn is_target(self) -> bool {
+        self == Self::Target
+    }
+}
+
+impl From<&str> for OwnerKind {
+    fn from(kind: &str) -> Self {
+        if kind == "Target" { Self::Target } else { Self::Other }
     }
 }
 

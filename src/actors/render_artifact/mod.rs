@@ -16,7 +16,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use either::Either;
-use object_actors::{Action, Context, Reconciler};
+use object_actors::{Action, Context, Reconciler, Restore};
+use oci_registry::UntagProgress;
 use solar_api::conditions::oci_cleanup;
 use solar_api::names::{REGISTRY_REF_FINALIZER, RENDER_ARTIFACT_FINALIZER};
 use solar_api::{Registry, RenderArtifact, RenderArtifactStatus, Target};
@@ -39,7 +40,7 @@ use crate::messages::render_artifact::ArtifactMessage;
 use api::{bindings_of, confirm, read, repin, stays};
 use credentials::{cleanup_fingerprint, other_registries};
 pub use memory::{Finding, Memory, RenderArtifactKind};
-use own::{emit, keep_artifact, keep_or_forget_artifact, known, with_view, write_status};
+use own::{emit, keep_artifact, keep_or_forget_artifact, known, lock, with_view, write_status};
 
 /// How often to check whether a job or the pool still holds the open ticket.
 const TICKET_CHECK: Duration = Duration::from_secs(30);
@@ -97,6 +98,19 @@ impl Reconciler for RenderArtifactKind {
             && memory.core.own_bindings.is_empty()
             && memory.waiting.is_empty()
             && memory.unserved.is_empty()
+    }
+
+    fn compact(memory: Memory) -> Restore<Memory> {
+        // `progress_uid` only matters with progress, and `held` only with an open ticket.
+        let Memory { core, progress, progress_uid: _, held: _, waiting, unserved, owed_condition } = &memory;
+        let is_settled = *lock(progress) == UntagProgress::default()
+            && waiting.is_empty()
+            && unserved.is_empty()
+            && owed_condition.is_none();
+        match core.compact().filter(|_| is_settled) {
+            Some(core) => Box::new(move || Memory { core: core(), ..Memory::default() }),
+            None => Box::new(|| memory),
+        }
     }
 }
 

@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use either::Either;
+use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use kube::Client;
 use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
 use kube::core::Status;
@@ -106,7 +108,7 @@ impl Api {
             return Ok(None);
         }
         let api = self.of::<K>(name);
-        let got = self.run::<K, _>("get", name.to_string(), api.get(&name.name)).await;
+        let got = self.run::<K, _>("get", name.to_string(), api.get(&name.name).boxed()).await;
         absent(got)
     }
 
@@ -159,7 +161,7 @@ impl Api {
         let mut params = params.limit(PAGE);
         let mut found = Vec::new();
         loop {
-            let page = self.run::<K, _>("list", what.to_owned(), api.list(&params)).await?;
+            let page = self.run::<K, _>("list", what.to_owned(), api.list(&params).boxed()).await?;
             found.extend(page.items);
             match page.metadata.continue_.filter(|token| !token.is_empty()) {
                 Some(token) => params = params.continue_token(&token),
@@ -176,14 +178,14 @@ impl Api {
         );
         let api = self.of::<K>(&name);
         let params = PostParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PostParams::default() };
-        self.run::<K, _>("create", name.to_string(), api.create(&params, object)).await
+        self.run::<K, _>("create", name.to_string(), api.create(&params, object).boxed()).await
     }
 
     /// Applies `patch` to the object.
     pub async fn patch<K: Namespaced>(&self, name: &ObjectName, patch: &Patch<Value>) -> Result<K, ApiError> {
         let api = self.of::<K>(name);
         let params = patch_params();
-        self.run::<K, _>("patch", name.to_string(), api.patch(&name.name, &params, patch)).await
+        self.run::<K, _>("patch", name.to_string(), api.patch(&name.name, &params, patch).boxed()).await
     }
 
     /// Merges `change` into the object if the precondition holds.
@@ -210,8 +212,9 @@ impl Api {
         let body = Patch::Merge(with_preconditions(expect, json!({ "status": change })));
         let api = self.of::<K>(name);
         let params = patch_params();
-        let written =
-            self.run::<K, _>("patch", name.to_string(), api.patch_status(&name.name, &params, &body)).await?;
+        let written = self
+            .run::<K, _>("patch", name.to_string(), api.patch_status(&name.name, &params, &body).boxed())
+            .await?;
         Ok(Some(written))
     }
 
@@ -231,14 +234,15 @@ impl Api {
             ..DeleteParams::background()
         };
         let api = self.of::<K>(name);
-        absent(self.run::<K, _>("delete", name.to_string(), api.delete(&name.name, &params)).await)
+        absent(self.run::<K, _>("delete", name.to_string(), api.delete(&name.name, &params).boxed()).await)
     }
 
+    /// Sends `request`. It is boxed, because every reconcile would otherwise reserve room for several copies of it.
     async fn run<K: Namespaced, T>(
         &self,
         verb: &'static str,
         name: String,
-        request: impl Future<Output = Result<T, kube::Error>> + Send,
+        request: BoxFuture<'_, Result<T, kube::Error>>,
     ) -> Result<T, ApiError> {
         let kind = kind_name::<K>();
         // The semaphore is never closed.

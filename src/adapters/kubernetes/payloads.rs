@@ -94,6 +94,14 @@ impl Payloads {
         object
     }
 
+    /// Drops an object whose payload is not needed any more.
+    pub fn forget<K: Namespaced>(&self, name: &ObjectName) {
+        let mut kept = self.lock();
+        if let Some((_, size)) = kept.objects.pop(&(std::any::type_name::<K>(), name.clone())) {
+            kept.files -= size;
+        }
+    }
+
     fn kept<K: Namespaced>(&self, name: &ObjectName, revision: &Revision) -> Option<Arc<K>> {
         let (kept, _) = self.lock().objects.get(&(std::any::type_name::<K>(), name.clone()))?.clone();
         let kept = kept.downcast::<K>().ok()?;

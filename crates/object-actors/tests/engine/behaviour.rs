@@ -408,3 +408,71 @@ fn no_message_is_lost_between_an_actor_that_ends_and_the_next_one() {
         bank.until("the actors end", |bank| bank.actors.keys().is_empty()).await;
     });
 }
+
+#[test]
+fn a_queued_actor_only_starts_when_it_is_next_and_then_has_its_memory() {
+    on_paused_time(|| async {
+        let mut options = Options::default();
+        options.settings.max_concurrent_reconciles = 1;
+        let bank = Bank::open(options);
+        bank.tell(&red(0), Order::Add(7));
+        pass(seconds(30)).await;
+        bank.tell(&blue("slow"), Order::Take(seconds(60)));
+        pass(seconds(1)).await;
+        bank.take_log();
+        // Each running actor holds a reference.
+        let references = Arc::strong_count(&bank.app);
+        for number in [0, 1, 0, 2] {
+            bank.actors.wake(&red(number), ReconcileReason::Change);
+        }
+        pass(seconds(30)).await;
+        assert_eq!(Arc::strong_count(&bank.app), references);
+        let shown = bank.actors.snapshot(&red(0)).unwrap();
+        assert_eq!((shown.state, shown.since.elapsed()), ("queued", seconds(30)));
+        assert_eq!((bank.actors.keys().len(), bank.actors.busy()), (4, 4));
+        pass(seconds(30)).await;
+        assert_eq!(bank.take_log(), ["Red 0 reconciles", "Red 1 reconciles", "Red 2 reconciles"]);
+        assert_eq!(bank.sum(&red(0)), Some(7));
+        assert_eq!(bank.actors.history(&red(1))[0].reason, ReconcileReason::Change);
+    });
+}
+
+#[test]
+fn a_message_from_another_actor_moves_a_queued_actor_ahead_of_new_work() {
+    on_paused_time(|| async {
+        let mut options = Options::default();
+        options.settings.max_concurrent_reconciles = 1;
+        let bank = Bank::closed(options);
+        for key in (0..5).map(red).chain((0..2).map(blue)) {
+            bank.actors.wake(&key, ReconcileReason::Change);
+        }
+        bank.tell_from(blue("busy"), &red(4), Order::Take(seconds(1)));
+        pass(seconds(1)).await;
+        bank.actors.open(["Red", "Blue"]);
+        pass(seconds(5)).await;
+        let log = bank.take_log();
+        assert_eq!(log[..2], ["Red 4 reconciles", "Blue 0 reconciles"]);
+        assert_eq!(log.len(), 7, "{log:?}");
+    });
+}
+
+#[test]
+fn actors_that_find_nothing_to_do_make_room_while_thousands_wait() {
+    on_paused_time(|| async {
+        let bank = Bank::closed(Options { never_yields: true, ..Options::default() });
+        bank.tell(&red("saves"), Order::Add(7));
+        bank.tell(&red("soon"), Order::Requeue(seconds(5)));
+        pass(seconds(1)).await;
+        for number in 0..3_000 {
+            bank.actors.wake(&red(number), ReconcileReason::Change);
+        }
+        bank.actors.open(["Red"]);
+        pass(seconds(1)).await;
+        assert_eq!(bank.take_times("reconciles").len(), 3_002);
+        let running = bank.actors.keys();
+        assert!(running.len() < 1_100 && running.contains(&red("soon")), "{}", running.len());
+        bank.tell(&red("saves"), Order::Add(1));
+        pass(seconds(1)).await;
+        assert_eq!(bank.sum(&red("saves")), Some(8));
+    });
+}

@@ -68,6 +68,8 @@ pub struct App {
     /// Whether accounts forget their sums when they are passivated.
     pub forgets: bool,
     pub debounce: Duration,
+    /// Whether a reconcile can end in its first poll.
+    never_yields: bool,
     began: Instant,
 }
 
@@ -184,7 +186,9 @@ impl<C: Colour> Reconciler for Account<C> {
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, Told> {
         ctx.app.note(&ctx.key, "reconciles");
         // Ends the reconcile's first poll, so that it becomes a task.
-        tokio::task::yield_now().await;
+        if !ctx.app.never_yields {
+            tokio::task::yield_now().await;
+        }
         *ctx.memory() += ctx.found.take().unwrap_or(0);
         let mut action = Action::await_change();
         while let Some(received) = ctx.next_message() {
@@ -237,6 +241,7 @@ pub struct Options {
     pub spawner: Spawner,
     pub forgets: bool,
     pub debounce: Duration,
+    pub never_yields: bool,
     /// Where the actors live; the system's own arbiter if none is named.
     pub arbiters: Vec<ArbiterHandle>,
 }
@@ -266,7 +271,7 @@ impl Bank {
     /// Starts a bank in which nothing may reconcile yet.
     pub fn closed(options: Options) -> Self {
         let kinds = [Kind::of::<Account<Red>>(), Kind::of::<Account<Blue>>()];
-        let Options { settings, spawner, forgets, debounce, mut arbiters } = options;
+        let Options { settings, spawner, forgets, debounce, never_yields, mut arbiters } = options;
         if arbiters.is_empty() {
             arbiters.push(System::current().arbiter().clone());
         }
@@ -276,6 +281,7 @@ impl Bank {
             sums: Mutex::default(),
             forgets,
             debounce,
+            never_yields,
             began: Instant::now(),
         });
         let timers = app.actors.clone().run_timers();

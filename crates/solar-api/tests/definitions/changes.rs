@@ -45,6 +45,12 @@ pub fn on_change() -> Vec<OnChange> {
             json!({ "spec": { "registryRef": { "name": "r" } } }),
             "spec: Invalid value: spec is immutable: delete the RenderTask and create another one",
         ),
+        (
+            "RenderTask",
+            json!({}),
+            json!({ "spec": { "tag": "v2" }, "status": { "digest": "sha256:0" } }),
+            "spec: Invalid value: spec is immutable: delete the RenderTask and create another one",
+        ),
         immutable(
             "baseURL",
             json!("other"),

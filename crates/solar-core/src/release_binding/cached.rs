@@ -32,8 +32,9 @@ pub struct CachedReleaseBinding {
     pub controller: Option<Arc<ControllerRef>>,
     /// When it was created, in seconds since 1970.
     pub created: i64,
-    /// Conditions as stored.
-    pub conditions: Packed<Vec<Condition>>,
+    /// Conditions without the name of the Target, so that the bindings of a Release can share them. Read them with
+    /// [`CachedObject::conditions`].
+    pub shared_conditions: Packed<Vec<Condition>>,
     /// [`condition::content_hash`] of the condition `Accepted`; 0 if there is none.
     pub accepted: u64,
 }
@@ -43,21 +44,36 @@ impl From<&api::ReleaseBinding> for CachedReleaseBinding {
         let meta = Meta::of(&binding.metadata);
         let conditions = binding.status.iter().flat_map(|status| &status.conditions);
         let accepted = conditions.clone().find(|condition| condition.type_ == accepted::TYPE);
+        let target = ObjectName::referred(&binding.spec.target_ref, &meta.name.namespace);
+        let name = target.to_string();
+        let without_target = |condition: &Condition| Condition {
+            message: swap(&condition.message, &name),
+            ..condition.clone()
+        };
         Self {
             created: binding.metadata.creation_timestamp.as_ref().map_or(0, |at| at.0.as_second()),
             accepted: accepted.map_or(0, condition::content_hash),
-            target: ObjectName::referred(&binding.spec.target_ref, &meta.name.namespace),
             former_targets: Box::default(),
             release: meta.name.sibling(binding.spec.release_ref.name.as_str()),
             controller: ControllerRef::of(&binding.metadata).map(Arc::new),
-            conditions: binding
-                .status
-                .as_ref()
-                .map(|status| Packed::of(&status.conditions))
-                .unwrap_or_default(),
+            shared_conditions: Packed::of(&conditions.map(without_target).collect()),
+            target,
             meta,
         }
     }
+}
+
+/// Exchanges the words `name` and `{}` in `message`. A second call restores the message, whatever it contains.
+fn swap(message: &str, name: &str) -> String {
+    if name.contains(' ') {
+        return message.to_owned();
+    }
+    let words = message.split(' ').map(|word| match word {
+        "{}" => name,
+        word if word == name => "{}",
+        word => word,
+    });
+    words.collect::<Vec<_>>().join(" ")
 }
 
 impl CachedReleaseBinding {
@@ -69,7 +85,7 @@ impl CachedReleaseBinding {
 
     /// Returns whether the Target has been found since the last edit, according to the stored conditions.
     pub(super) fn has_found_target(&self) -> bool {
-        let conditions = self.conditions.get();
+        let conditions = self.shared_conditions.get();
         condition::find(&conditions, target_resolved::TYPE).is_some_and(|resolved| {
             resolved.status == Status::True.as_str()
                 && resolved.observed_generation == Some(self.meta.generation)
@@ -79,11 +95,16 @@ impl CachedReleaseBinding {
 
 impl CachedObject for CachedReleaseBinding {
     fn conditions(&self) -> Vec<Condition> {
-        self.conditions.get()
+        let (mut conditions, name) = (self.shared_conditions.get(), self.target.to_string());
+        for condition in &mut conditions {
+            condition.message = swap(&condition.message, &name);
+        }
+        conditions
     }
     fn share(&mut self, with: &mut Interner) {
         with.name(&mut self.target);
         with.name(&mut self.release);
+        with.bytes(&mut self.shared_conditions.bytes);
         self.controller.iter_mut().for_each(|controller| with.controller(controller));
     }
     fn index(&self) -> Vec<IndexKey> {

@@ -12,7 +12,7 @@ impl Triggers for CachedReleaseBinding {
     const STATUS_OWNER: Option<ActorKind> = Some(RELEASE_BINDING);
 
     fn has_same_status(&self, other: &Self) -> bool {
-        self.conditions == other.conditions
+        self.shared_conditions == other.shared_conditions
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {

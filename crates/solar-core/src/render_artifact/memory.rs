@@ -118,7 +118,7 @@ pub struct Cleanup {
     clippy::struct_excessive_bools,
     reason = "each is a mark of its own, set and cleared for its own reason"
 )]
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct ArtifactMemory {
     /// The artifact as this actor last wrote or read it, until the watch has caught up.
     pub own_artifact: Option<PendingWrite<CachedRenderArtifact>>,
@@ -187,6 +187,24 @@ impl ArtifactMemory {
     /// Creates the memory of a new actor. Requests of a previous one may take effect until `quiet_until`.
     pub fn new(quiet_until: Moment) -> Self {
         Self { quiet_until, ..Self::default() }
+    }
+
+    /// Returns a small function that rebuilds this memory, if it only contains what every bound, idle artifact needs.
+    pub fn compact(&self) -> Option<impl Fn() -> Self + use<>> {
+        let Self { last_ticket, quiet_until, started, trusted, seen_bound, check_at, .. } = *self;
+        let (known_since, last_binding) = (self.known_since.clone(), self.last_binding.clone());
+        let restore = move || Self {
+            last_ticket,
+            quiet_until,
+            started,
+            trusted,
+            known_since: known_since.clone(),
+            seen_bound,
+            last_binding: last_binding.clone(),
+            check_at,
+            ..Self::default()
+        };
+        (restore() == *self).then_some(restore)
     }
 
     /// Updates what depends on the identity of `artifact`.

@@ -164,7 +164,8 @@ pub fn not_marked_replaced(
 ) -> Vec<Arc<CachedRenderBinding>> {
     let bindings = view.bindings.of_owner(&owner.target).filter(|binding| !binding.meta.terminating);
     let not_marked_replaced = bindings.filter(|binding| {
-        has_no_owner(binding) || (belongs_to(binding, owner) && binding.replaced != Some(replaced))
+        has_no_owner(binding)
+            || (belongs_to(binding, owner) && binding.replaced.as_deref() != Some(&replaced))
     });
     not_marked_replaced.cloned().collect()
 }
@@ -318,5 +319,5 @@ fn belongs_to(binding: &CachedRenderBinding, owner: &Owner) -> bool {
 
 /// Returns whether `binding` has lost its owner reference in a restored backup, so that only its spec names the Target.
 fn has_no_owner(binding: &CachedRenderBinding) -> bool {
-    binding.controller.is_none() && *binding.owner_kind == *"Target"
+    binding.controller.is_none() && binding.owner_kind.is_target()
 }

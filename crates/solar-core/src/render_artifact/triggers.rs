@@ -31,7 +31,7 @@ impl Triggers for CachedRenderArtifact {
         let digest = |artifact: &Self| artifact.status.get().digest;
         if has_changed || old.and_then(digest) != new.and_then(digest) {
             let bindings = cache.render_bindings.by(&IndexKey::Artifact(name.clone()));
-            for binding in bindings.filter(|binding| *binding.owner_kind == *"Target") {
+            for binding in bindings.filter(|binding| binding.owner_kind.is_target()) {
                 add(to, TARGET, &binding.owner);
             }
             for task in cache.render_tasks.by(&IndexKey::Artifact(name)) {

@@ -6,7 +6,7 @@ use solar_api as api;
 
 use super::replaced::Replaced;
 use crate::interner::Interner;
-use crate::object::{ControllerRef, Meta, ObjectName};
+use crate::object::{ControllerRef, Meta, ObjectName, OwnerKind};
 use crate::table::{CachedObject, IndexKey};
 
 /// A RenderBinding.
@@ -19,13 +19,13 @@ pub struct CachedRenderBinding {
     /// The artifact, in the binding's namespace.
     pub artifact: ObjectName,
     /// Kind of the owner, from the spec.
-    pub owner_kind: Arc<str>,
+    pub owner_kind: OwnerKind,
     /// The owner, from the spec.
     pub owner: ObjectName,
     /// The Registry that the owner resolves.
     pub registry: Option<ObjectName>,
-    /// Whether the owner has replaced the chart, and since when.
-    pub replaced: Option<Replaced>,
+    /// Whether the owner has replaced the chart, and since when. Boxed, because most charts are current.
+    pub replaced: Option<Box<Replaced>>,
 }
 
 impl From<&api::RenderBinding> for CachedRenderBinding {
@@ -39,7 +39,7 @@ impl From<&api::RenderBinding> for CachedRenderBinding {
             owner_kind: spec.owner_kind.as_str().into(),
             owner: ObjectName::new(spec.owner_namespace.as_str(), spec.owner_name.as_str()),
             registry: spec.registry_ref.as_ref().map(|reference| ObjectName::referred(reference, namespace)),
-            replaced: Replaced::of(&binding.metadata),
+            replaced: Replaced::of(&binding.metadata).map(Box::new),
             meta,
         }
     }
@@ -49,7 +49,6 @@ impl CachedObject for CachedRenderBinding {
     fn share(&mut self, with: &mut Interner) {
         self.controller.iter_mut().for_each(|controller| with.controller(controller));
         with.name(&mut self.artifact);
-        with.text(&mut self.owner_kind);
         with.name(&mut self.owner);
         self.registry.iter_mut().for_each(|name| with.name(name));
     }

@@ -12,13 +12,13 @@ impl Triggers for CachedRenderBinding {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         let metas = (old.map(|b| &b.meta), new.map(|b| &b.meta));
         // Owner and replacement decide how long the artifact is kept, but are not part of the spec.
-        let held = |binding: &Self| (binding.controller.clone(), binding.replaced);
+        let held = |binding: &Self| (binding.controller.clone(), binding.replaced.clone());
         if !has_changed(metas.0, metas.1) && old.map(held) == new.map(held) {
             return;
         }
         for binding in old.iter().chain(&new) {
             add(to, RENDER_ARTIFACT, &binding.artifact);
-            if *binding.owner_kind == *"Target" {
+            if binding.owner_kind.is_target() {
                 add(to, TARGET, &binding.owner);
             }
             // Whether a task may push depends only on the binding of its own Target. A Target may have thousands of

@@ -9,7 +9,7 @@ use crate::actor::ActorKind;
 use crate::coordinates::Coordinates;
 use crate::hash::PayloadHash;
 use crate::interner::Interner;
-use crate::object::{ControllerRef, Meta, ObjectName, annotation};
+use crate::object::{ControllerRef, Meta, ObjectName, OwnerKind, SharedList, annotation};
 use crate::packed::Packed;
 use crate::table::{CachedObject, IndexKey};
 use crate::{content, names};
@@ -34,7 +34,7 @@ pub struct CachedRenderTask {
     /// The controller among the owner references.
     pub controller: Option<Arc<ControllerRef>>,
     /// `spec.ownerKind`.
-    pub owner_kind: Arc<str>,
+    pub owner_kind: OwnerKind,
     /// The owner in `spec.ownerNamespace` and `spec.ownerName`.
     pub owner: ObjectName,
     /// Whether it renders a release chart or a bootstrap chart.
@@ -47,7 +47,7 @@ pub struct CachedRenderTask {
     /// The releases in a bootstrap chart, by unique name.
     pub installs: Box<[InstalledRelease]>,
     /// The hosts from which a release chart pulls with a Secret of the target cluster, and the names of these Secrets.
-    pub pull_secrets: Box<[(Arc<str>, Arc<str>)]>,
+    pub pull_secrets: SharedList<(Box<str>, Box<str>)>,
     /// The Registry whose credentials are used to push.
     pub registry: Option<ObjectName>,
     /// The Secret that is used to push if the task names no Registry.
@@ -96,7 +96,9 @@ impl From<&api::RenderTask> for CachedRenderTask {
             coordinates: Arc::new(coordinates),
             content: content::of_task(spec),
             installs: installs.collect(),
-            pull_secrets: secrets.filter_map(|(host, secret)| Some((host.into(), secret?.into()))).collect(),
+            pull_secrets: Arc::new(
+                secrets.filter_map(|(host, secret)| Some((host.into(), secret?.into()))).collect(),
+            ),
             registry: spec.registry_ref.as_ref().map(|reference| ObjectName::referred(reference, namespace)),
             push_secret: spec.push_secret_ref.as_ref().map(|secret| meta.name.sibling(secret.name.as_str())),
             plain_http: spec.plain_http,
@@ -117,17 +119,13 @@ impl CachedObject for CachedRenderTask {
     }
     fn share(&mut self, with: &mut Interner) {
         self.controller.iter_mut().for_each(|controller| with.controller(controller));
-        with.text(&mut self.owner_kind);
         with.name(&mut self.owner);
         with.coordinates(&mut self.coordinates);
         for release in &mut self.installs {
             with.text(&mut release.name);
             with.text(&mut release.repository);
         }
-        for (host, secret) in &mut self.pull_secrets {
-            with.text(host);
-            with.text(secret);
-        }
+        with.pull_secrets(&mut self.pull_secrets);
         if self.type_ == api::RenderTaskType::Release {
             // The tasks for a shared chart have equal statuses if they finish in the same second.
             with.bytes(&mut self.status.bytes);

@@ -577,7 +577,7 @@ fn rank(condition: &Condition) -> usize {
 /// Returns whether `task` has no owner reference, and the Target that its spec names does not exist. While a backup is
 /// being restored, the Target may follow.
 pub fn is_lost(cache: &Cache, task: &CachedRenderTask) -> bool {
-    task.controller.is_none() && *task.owner_kind == *"Target" && cache.targets.get(&task.owner).is_none()
+    task.controller.is_none() && task.owner_kind.is_target() && cache.targets.get(&task.owner).is_none()
 }
 
 /// Returns whether a Target controls `task` by its owner reference.

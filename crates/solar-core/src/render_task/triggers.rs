@@ -23,7 +23,7 @@ impl Triggers for CachedRenderTask {
                 add(to, RENDER_TASK, &task.meta.name);
             }
             let is_news = has_changed || old.map(|t| &t.status) != new.map(|t| &t.status);
-            if *task.owner_kind == *"Target" && is_news {
+            if task.owner_kind.is_target() && is_news {
                 add(to, TARGET, &task.owner);
             }
         }

@@ -149,7 +149,11 @@ impl<'a> OldChart<'a> {
                 let version = lies_at
                     .filter(|lies_at| *lies_at.repository == *bootstraps)
                     .and_then(|lies_at| layout::parse_bootstrap_tag(&lies_at.tag));
-                let replaced = binding.replaced.unwrap_or(Replaced { at: view.now, last_version: 0 });
+                let replaced = binding
+                    .replaced
+                    .as_deref()
+                    .copied()
+                    .unwrap_or(Replaced { at: view.now, last_version: 0 });
                 let grace = remaining_grace(view, replaced);
                 Self { binding, artifact, version, replaced, grace }
             })

@@ -14,7 +14,7 @@ use super::view::View;
 use crate::condition;
 use crate::coordinates::Coordinates;
 use crate::layout;
-use crate::object::{ControllerRef, ObjectName};
+use crate::object::{ControllerRef, ObjectName, OwnerKind};
 use crate::render_binding::CachedRenderBinding;
 use crate::render_task::{CachedRenderTask, InstalledRelease};
 use crate::table::IndexKey;
@@ -42,14 +42,14 @@ impl Owned {
         let key = IndexKey::Owner(view.name().clone());
         let (mut tasks, mut orphans) = (Vec::new(), Vec::new());
         for task in view.cache.render_tasks.by(&key) {
-            match relation(view, task.controller.as_deref(), &task.owner_kind, &task.meta.name) {
+            match relation(view, task.controller.as_deref(), task.owner_kind, &task.meta.name) {
                 Relation::Owned | Relation::NoOwner => tasks.push(task.clone()),
                 Relation::Predecessor => orphans.push(task.clone()),
                 Relation::OtherOwner => {}
             }
         }
         let related = view.cache.render_bindings.by(&key).map(|binding| {
-            (binding, relation(view, binding.controller.as_deref(), &binding.owner_kind, &binding.meta.name))
+            (binding, relation(view, binding.controller.as_deref(), binding.owner_kind, &binding.meta.name))
         });
         let related = related.filter(|(_, relation)| matches!(relation, Relation::Owned | Relation::NoOwner));
         let (mut bindings, mut held) = (Vec::new(), BTreeMap::new());
@@ -162,7 +162,7 @@ pub(super) fn is_orphan(view: &View<'_>, task: &CachedRenderTask) -> bool {
 }
 
 fn task_relation(view: &View<'_>, task: &CachedRenderTask) -> Relation {
-    match relation(view, task.controller.as_deref(), &task.owner_kind, &task.meta.name) {
+    match relation(view, task.controller.as_deref(), task.owner_kind, &task.meta.name) {
         Relation::NoOwner if task.owner != *view.name() => Relation::OtherOwner,
         relation => relation,
     }
@@ -182,7 +182,7 @@ enum Relation {
 fn relation(
     view: &View<'_>,
     controller: Option<&ControllerRef>,
-    owner_kind: &str,
+    owner_kind: OwnerKind,
     object: &ObjectName,
 ) -> Relation {
     let target = &view.target.meta;
@@ -190,7 +190,7 @@ fn relation(
     let is_near = object.namespace == target.name.namespace;
     match controller {
         _ if !is_near => Relation::OtherOwner,
-        None if owner_kind == KIND => Relation::NoOwner,
+        None if owner_kind.is_target() => Relation::NoOwner,
         Some(controller) if controller.kind.as_ref() != KIND => Relation::OtherOwner,
         Some(controller) if controller.uid == target.uid => Relation::Owned,
         Some(controller) if *controller.name == *target.name.name => Relation::Predecessor,

@@ -149,7 +149,7 @@ pub(super) fn plan(
         let mut drops_secret = false;
         // All hosts are examined, so that their delays begin together.
         let awaited = unmatched.filter_map(|(host, resource)| {
-            let used = last.iter().flat_map(|task| &task.pull_secrets).find(|(it, _)| **it == **host);
+            let used = last.iter().flat_map(|task| task.pull_secrets.iter()).find(|(it, _)| **it == **host);
             drops_secret |= used.is_some();
             let ungranted =
                 used.and_then(|(_, secret)| secrets.ungranted.get(&(host.clone(), Some((&**secret).into()))));

@@ -253,7 +253,7 @@ fn has_waited(
         if successor.binding.meta.generation == 1 {
             return false;
         }
-        let conditions = successor.binding.conditions.get();
+        let conditions = successor.binding.shared_conditions.get();
         let accepted = condition::find(&conditions, accepted::TYPE);
         let accepted = accepted.filter(|accepted| accepted.status == Status::True.as_str());
         accepted.is_some_and(|accepted| is_old(accepted.last_transition_time.0.as_second()))

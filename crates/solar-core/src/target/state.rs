@@ -26,6 +26,10 @@ use crate::table::IndexKey;
 
 /// How long to wait before repeating an action whose effect is not visible yet.
 pub const REPEAT_AFTER: Duration = Duration::from_secs(10);
+/// How long a RenderArtifact may need for each message in its inbox.
+const WAIT_PER_MESSAGE: Duration = Duration::from_millis(200);
+/// The longest wait for a RenderArtifact before a request is repeated.
+const LONGEST_WAIT: Duration = Duration::from_mins(5);
 
 /// An action with an effect that becomes visible later: in the cache, or as an answer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +50,22 @@ pub enum RecentAction {
     RequestRender(Box<str>, Box<str>),
     /// Add `registry-ref` to this Registry.
     Protect(ObjectName),
+}
+
+impl RecentAction {
+    /// Returns the RenderArtifact to which this action sends a request.
+    fn receiver(&self) -> Option<&Arc<str>> {
+        match self {
+            Self::Bind(artifact, _) | Self::Unbind(artifact) | Self::MarkReplaced(artifact) => Some(artifact),
+            _ => None,
+        }
+    }
+}
+
+/// Returns when to repeat a request to an inbox with `backlog` messages. With a fixed delay, the number of reconciles would
+/// grow with the square of the number of Targets that share a chart.
+fn repeat_after(backlog: usize) -> Duration {
+    (WAIT_PER_MESSAGE * u32::try_from(backlog).unwrap_or(u32::MAX)).clamp(REPEAT_AFTER, LONGEST_WAIT)
 }
 
 /// The result of a look-up of earlier bootstrap versions.
@@ -243,12 +263,7 @@ impl TargetState {
 
     /// Notes that a request did not reach the RenderArtifact `artifact`.
     pub fn undelivered(&mut self, artifact: &str) {
-        self.recent.retain(|action, _| match action {
-            RecentAction::Bind(asked, _)
-            | RecentAction::Unbind(asked)
-            | RecentAction::MarkReplaced(asked) => **asked != *artifact,
-            _ => true,
-        });
+        self.recent.retain(|action, _| action.receiver().is_none_or(|asked| **asked != *artifact));
     }
 
     /// Notes the bootstrap version that is about to be created.
@@ -299,15 +314,16 @@ impl TargetState {
         self.failed_lookup.as_ref().is_none_or(|failed| now >= failed.retry_at)
     }
 
-    /// Returns when to reconcile again because of recent actions or a failed look-up.
-    pub fn next_check(&self, now: Moment) -> Option<Duration> {
+    /// Returns when to reconcile again because of recent actions or a failed look-up. `backlog` returns the number of
+    /// messages in the inbox of a RenderArtifact.
+    pub fn next_check(&self, now: Moment, backlog: impl Fn(&Arc<str>) -> usize) -> Option<Duration> {
         // A binding can be deleted before any watch shows it. Then only time ends the trust in the answer.
         let is_trusted = |(answer, _): &(BindAnswer, Moment)| *answer == BindAnswer::Bound;
-        let awaits_effect = !self.recent.is_empty() || self.answers.values().any(is_trusted);
-        let repeat = awaits_effect.then_some(REPEAT_AFTER);
+        let distrust = self.answers.values().any(is_trusted).then_some(REPEAT_AFTER);
+        let repeats = self.recent.keys().map(|action| repeat_after(action.receiver().map_or(0, &backlog)));
         // If its time has come, the look-up is running or not needed. A wait of zero would cause a busy loop.
         let lookup = self.failed_lookup.as_ref().map(|failed| failed.retry_at.duration_since(now));
-        repeat.into_iter().chain(lookup.filter(|wait| !wait.is_zero())).min()
+        repeats.chain(distrust).chain(lookup.filter(|wait| !wait.is_zero())).min()
     }
 
     /// Returns whether an empty state would lead to the same steps. Frees the memory of empty maps.
@@ -316,8 +332,16 @@ impl TargetState {
         free_if_empty(&mut self.answers);
         free_if_empty(&mut self.refused);
         free_if_empty(&mut self.recent);
-        self.given.is_none()
-            && self.missing.is_empty()
+        self.given.is_none() && self.is_settled()
+    }
+
+    /// Returns the assigned version if nothing else in the state matters.
+    pub fn only_version(&self) -> Option<AssignedVersion> {
+        self.given.filter(|_| self.is_settled())
+    }
+
+    fn is_settled(&self) -> bool {
+        self.missing.is_empty()
             && self.failed_lookup.is_none()
             && self.answers.is_empty()
             && self.refused.is_empty()

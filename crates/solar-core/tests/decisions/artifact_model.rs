@@ -581,7 +581,8 @@ impl Model {
                     .iter()
                     .filter(|f| ***f != *RENDER_ARTIFACT_FINALIZER)
                     .cloned()
-                    .collect();
+                    .collect::<Vec<_>>()
+                    .into();
             }),
         }
     }

@@ -20,7 +20,7 @@ use solar_core::render_artifact::{
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
 use solar_core::target::CachedTarget;
 
-use crate::support::{at, meta, target};
+use crate::support::{at, meta, moment, target};
 
 const HOST: &str = "registry.example.com";
 const REPOSITORY: &str = "edge/edge/release-web";
@@ -544,4 +544,24 @@ fn a_pending_write_counts_until_the_watch_is_newer() {
         None,
         "a pending deletion counts until the watch shows it"
     );
+}
+
+#[test]
+fn a_memory_is_compacted_only_if_nothing_is_lost() {
+    let idle = || ArtifactMemory {
+        last_ticket: 2,
+        started: true,
+        trusted: true,
+        known_since: Some(("uid".into(), moment(1))),
+        seen_bound: true,
+        check_at: Some(moment(900)),
+        ..ArtifactMemory::new(moment(30))
+    };
+    for (memory, expected) in [
+        (idle(), Some(idle())),
+        (ArtifactMemory { under_way_until: Some(moment(40)), ..idle() }, None),
+        (ArtifactMemory { in_doubt: true, ..idle() }, None),
+    ] {
+        assert_eq!(memory.compact().map(|restore| restore()), expected);
+    }
 }

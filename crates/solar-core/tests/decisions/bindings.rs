@@ -46,7 +46,7 @@ fn a_release_binding_says_whether_target_and_release_resolve() {
     going.meta.terminating = true;
     cache.insert(going.clone());
     assert_eq!(says(&cache), [FOUND, lost], "it accepts no new finalizer");
-    going.meta.finalizers = [RELEASE_REF_FINALIZER.into()].into();
+    going.meta.finalizers = vec![RELEASE_REF_FINALIZER.into()].into();
     cache.insert(going);
     assert_eq!(says(&cache), [FOUND, "ReleaseResolved True Resolved"], "it counts until it is gone");
 }
@@ -72,7 +72,7 @@ fn a_registry_binding_says_whether_target_and_registry_resolve() {
     going.meta.terminating = true;
     cache.insert(going.clone());
     assert_eq!(says(&cache), [FOUND, lost], "it accepts no new finalizer");
-    going.meta.finalizers = [REGISTRY_REF_FINALIZER.into()].into();
+    going.meta.finalizers = vec![REGISTRY_REF_FINALIZER.into()].into();
     cache.insert(going);
     assert_eq!(says(&cache), [FOUND, "RegistryResolved True Resolved"]);
 }

@@ -85,7 +85,7 @@ fn apply(cache: &mut Cache, change: &Change) {
 fn stray(cache: &Cache, of: &CachedRenderBinding) -> bool {
     let uid = cache.targets.get(&of.owner).map(|owner| &owner.meta.uid);
     let held = of.controller.as_ref().map(|controller| &controller.uid);
-    &*of.owner_kind == "Target" && (uid.is_none() || held.is_some() && held != uid)
+    of.owner_kind.is_target() && (uid.is_none() || held.is_some() && held != uid)
 }
 
 type Listed = Vec<Arc<CachedRenderBinding>>;

@@ -6,6 +6,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use proptest::prelude::*;
 use solar_api as api;
 use solar_core::packed::{Pack, Packed};
+use solar_core::release_binding::CachedReleaseBinding;
+use solar_core::table::CachedObject as _;
 
 use crate::support::at;
 
@@ -46,7 +48,36 @@ fn comes_back<T: Pack + PartialEq + Debug>(value: T) -> Result<(), TestCaseError
     Ok(())
 }
 
+/// Returns a binding of the Target `fleet/{target}` with this condition.
+fn binding(target: &str, condition: &Condition) -> CachedReleaseBinding {
+    let binding = serde_json::json!({
+        "metadata": { "namespace": "fleet", "name": "binding" },
+        "spec": { "targetRef": { "name": target }, "releaseRef": { "name": "web" } },
+    });
+    let mut binding: api::ReleaseBinding = serde_json::from_value(binding).unwrap();
+    binding.status.get_or_insert_default().conditions.push(condition.clone());
+    (&binding).into()
+}
+
 proptest! {
+    #[test]
+    fn a_cached_binding_keeps_any_message(
+        condition in condition(),
+        target in "(a| |\\{\\}){0,2}",
+        message in "(fleet/|fleet/a| |\\{\\}){0,6}",
+    ) {
+        let condition = Condition { message, ..condition };
+        prop_assert_eq!(binding(&target, &condition).conditions(), [condition]);
+    }
+
+    #[test]
+    fn bindings_of_different_targets_can_share_their_conditions(condition in condition()) {
+        let [berlin, paris] = ["berlin", "paris"].map(|target| {
+            binding(target, &Condition { message: format!("Target fleet/{target} was found"), ..condition.clone() })
+        });
+        prop_assert_eq!(berlin.shared_conditions, paris.shared_conditions);
+    }
+
     #[test]
     fn packed_values_can_be_unpacked(
         conditions in conditions(),

@@ -531,7 +531,7 @@ fn a_profile_affects_itself_and_all_targets_that_it_selects_or_binds() {
     new.meta.generation = 2;
     assert_eq!(affected(&cache, Some(&old), Some(&new)), all);
     let mut fresh = old.clone();
-    fresh.meta.finalizers = [].into();
+    fresh.meta.finalizers = vec![].into();
     assert_eq!(affected(&cache, Some(&fresh), Some(&old)), all, "now bindings can be created");
     let unheld = a_release("web", false);
     assert_eq!(

@@ -7,12 +7,14 @@ use std::time::Duration;
 use solar_core::backoff::FailedCheck;
 use solar_core::cache::Cache;
 use solar_core::coordinates::Coordinates;
+use solar_core::hash::PayloadHash;
 use solar_core::moment::Moment;
 use solar_core::registry::CachedRegistry;
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
 use solar_core::render_task::CachedRenderTask;
 use solar_core::target::{
-    BindAnswer, HistoryLookUp, REPEAT_AFTER, RecentAction, TargetPlan, TargetState, TargetStep,
+    AssignedVersion, BindAnswer, HistoryLookUp, REPEAT_AFTER, RecentAction, TargetPlan, TargetState,
+    TargetStep,
 };
 
 use crate::model::{Model, name};
@@ -71,7 +73,7 @@ fn an_action_is_repeated_after_ten_seconds_unless_the_cache_shows_its_effect() {
     };
     let replace: Change = |cache, task| {
         for binding in cache.bindings_between(&task.owner, task.artifact()).cloned().collect::<Vec<_>>() {
-            let replaced = Some(Replaced { at: at(1), last_version: 1 });
+            let replaced = Some(Box::new(Replaced { at: at(1), last_version: 1 }));
             cache.insert(CachedRenderBinding { replaced, ..(*binding).clone() });
         }
     };
@@ -94,7 +96,7 @@ fn an_action_is_repeated_after_ten_seconds_unless_the_cache_shows_its_effect() {
         before(&mut cache, &task);
         plan(&mut state, &model, &cache, moment(10));
         assert!(!state.begin(action.clone(), moment(10)), "{action:?} may still take effect");
-        assert_eq!(state.next_check(moment(10)), Some(REPEAT_AFTER), "{action:?}");
+        assert_eq!(state.next_check(moment(10), |_| 0), Some(REPEAT_AFTER), "{action:?}");
         assert!(!state.is_dispensable(), "{action:?}");
 
         let mut late = TargetState::default();
@@ -119,13 +121,13 @@ fn a_binding_that_no_watch_shows_is_requested_again_after_ten_seconds() {
     let cache = model.cache();
     let mut state = TargetState::default();
     let artifact = binds(&plan(&mut state, &model, &cache, moment(0))).pop_first().unwrap();
-    assert_eq!(state.next_check(moment(0)), None);
+    assert_eq!(state.next_check(moment(0), |_| 0), None);
     state.answered(artifact.clone(), BindAnswer::Bound, moment(1));
     let mut is_requested = |now| binds(&plan(&mut state, &model, &cache, moment(now))).contains(&artifact);
     assert!(!is_requested(10));
     assert!(is_requested(11));
     state.answered(artifact, BindAnswer::Bound, moment(11));
-    assert_eq!(state.next_check(moment(11)), Some(REPEAT_AFTER));
+    assert_eq!(state.next_check(moment(11), |_| 0), Some(REPEAT_AFTER));
 }
 
 #[test]
@@ -210,11 +212,11 @@ fn a_failed_look_up_is_repeated_ever_later_and_at_once_in_other_surroundings() {
     let mut now = moment(0);
     for wait in [5, 10, 20, 40, 80, 160, 300, 300] {
         fail(&mut state, now);
-        assert_eq!(state.next_check(now), Some(Duration::from_secs(wait)));
+        assert_eq!(state.next_check(now, |_| 0), Some(Duration::from_secs(wait)));
         assert!(!state.may_look_up(now + Duration::from_secs(wait - 1)));
         now += Duration::from_secs(wait);
         assert!(state.may_look_up(now));
-        assert_eq!(state.next_check(now), None, "a wait of zero would be a busy loop");
+        assert_eq!(state.next_check(now, |_| 0), None, "a wait of zero would be a busy loop");
     }
     state.looked_up(None, "a".into(), now, 0.0);
     assert!(!state.is_dispensable(), "the number of failures counts");
@@ -223,7 +225,7 @@ fn a_failed_look_up_is_repeated_ever_later_and_at_once_in_other_surroundings() {
     assert!(state.may_look_up(now) && state.is_dispensable());
     let throttled = FailedCheck { cause: "429".into(), retry_after: Some(Duration::from_secs(600)) };
     state.looked_up(Some(Err(throttled)), "a".into(), now, 0.0);
-    assert_eq!(state.next_check(now), Some(Duration::from_secs(600)), "the registry asked for it");
+    assert_eq!(state.next_check(now, |_| 0), Some(Duration::from_secs(600)), "the registry asked for it");
 }
 
 #[test]
@@ -287,4 +289,36 @@ fn a_ready_chart_is_written_at_once_and_its_version_with_it() {
         model.render();
     }
     assert_eq!(written, [(1, true)]);
+}
+
+#[test]
+fn a_request_behind_many_others_is_repeated_later() {
+    let bind = |artifact: &str| RecentAction::Bind(artifact.into(), name("edge/reg"));
+    // The recent actions, the messages for the artifact `shared`, and the seconds until the next check.
+    for (actions, messages, seconds) in [
+        (vec![bind("shared")], 50, 10),
+        (vec![bind("shared")], 500, 100),
+        (vec![RecentAction::Unbind("shared".into())], 500, 100),
+        (vec![RecentAction::MarkReplaced("shared".into())], usize::MAX, 300),
+        (vec![bind("shared"), bind("own")], 500, 10),
+        (vec![bind("shared"), RecentAction::Create("task".into())], 500, 10),
+    ] {
+        let mut state = TargetState::default();
+        for action in &actions {
+            state.begin(action.clone(), moment(0));
+        }
+        let wait = state.next_check(moment(0), |artifact| if **artifact == *"shared" { messages } else { 0 });
+        assert_eq!(wait, Some(Duration::from_secs(seconds)), "{actions:?} behind {messages}");
+    }
+}
+
+#[test]
+fn a_state_is_reduced_to_its_version_only_if_nothing_is_pending() {
+    let version = AssignedVersion { version: 3, input: PayloadHash::of_bytes(b"input") };
+    let mut state = TargetState::default();
+    assert_eq!(state.only_version(), None);
+    state.assign_version(version);
+    assert_eq!(state.only_version(), Some(version));
+    state.refused(&"task".into(), "quota", moment(0));
+    assert_eq!(state.only_version(), None);
 }

@@ -305,7 +305,7 @@ fn a_deleted_artifact_affects_itself_its_targets_its_task_and_its_registry() {
 
 #[test]
 fn an_artifact_without_its_finalizer_or_with_another_registry_affects_itself() {
-    let protected = with(&artifact(), |artifact| artifact.meta.finalizers = ["f".into()].into());
+    let protected = with(&artifact(), |artifact| artifact.meta.finalizers = vec!["f".into()].into());
     let itself = artifact_actor();
     let found = affected(&rendered(), Some(&protected), Some(&artifact()));
     assert_eq!(found, [itself.as_str(), "RenderTask edge/task", "Target edge/berlin"]);
@@ -431,7 +431,7 @@ fn the_status_of_a_release_affects_no_actor_and_an_added_finalizer_only_its_prot
         edit(&mut release.status, |status| status.effective_unique_name = Some("web".into()));
     });
     assert_eq!(affected(&cache(), Some(&old), Some(&told)), NO_ACTOR);
-    let held = with(&old, |release| release.meta.finalizers = ["f".into()].into());
+    let held = with(&old, |release| release.meta.finalizers = vec!["f".into()].into());
     assert_eq!(affected(&cache(), Some(&old), Some(&held)), ["ReleaseProtection edge/web"]);
     let labelled = with(&old, |release| drop(release.labels.insert("tier".into(), "edge".into())));
     let found = affected(&cache(), Some(&old), Some(&labelled));
@@ -446,7 +446,7 @@ fn the_status_of_a_version_affects_no_actor_and_an_added_finalizer_only_its_prot
         edit(&mut version.status, |status| status.observed_recheck = Some("1".into()));
     });
     assert_eq!(affected(&cache(), Some(&old), Some(&told)), NO_ACTOR);
-    let held = with(&old, |version| version.meta.finalizers = ["f".into()].into());
+    let held = with(&old, |version| version.meta.finalizers = vec!["f".into()].into());
     assert_eq!(affected(&cache(), Some(&old), Some(&held)), ["ComponentVersionProtection edge/web-1"]);
     let bare = affected(&cache(), Some(&held), Some(&old));
     assert!(bare.contains(&"ComponentVersion edge/web-1".to_owned()), "without its finalizer: {bare:?}");
@@ -518,7 +518,7 @@ fn a_component_affects_its_protection_and_its_versions() {
     let wanted = ["ComponentProtection edge/web", "ComponentVersion edge/web-1"];
     assert_eq!(affected(&cache(), None, Some(&component)), wanted);
     assert_eq!(affected(&cache(), Some(&component), None), wanted);
-    let held = with(&component, |component| component.meta.finalizers = ["f".into()].into());
+    let held = with(&component, |component| component.meta.finalizers = vec!["f".into()].into());
     assert_eq!(affected(&cache(), Some(&component), Some(&held)), ["ComponentProtection edge/web"]);
 }
 
@@ -605,7 +605,7 @@ fn a_changed_status_wakes_only_the_actor_that_writes_it() {
         keeper(&berlin, |target| edit(&mut target.status, |status| status.conditions.push(condition()))),
         keeper(&web, |release| edit(&mut release.status, |status| status.conditions.push(condition()))),
         keeper(&release_bound, |binding| {
-            edit(&mut binding.conditions, |conditions| conditions.push(condition()));
+            edit(&mut binding.shared_conditions, |conditions| conditions.push(condition()));
         }),
         keeper(&registry_bound, |binding| {
             edit(&mut binding.conditions, |conditions| conditions.push(condition()));
