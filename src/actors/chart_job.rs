@@ -19,7 +19,7 @@ use solar_core::event::NewEvent;
 use solar_core::object::{ObjectName, Revision};
 use solar_core::registry::REGISTRY;
 use solar_core::render_artifact::{Owner, PushDecision, PushRequest, RENDER_ARTIFACT, Written};
-use solar_core::render_task::{CachedRenderTask, JobOutcome, RENDER_TASK, is_owned_by_target};
+use solar_core::render_task::{CachedRenderTask, JobOutcome, RENDER_TASK, TaskMemory, is_owned_by_target};
 use solar_render::RenderedChart;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -68,6 +68,8 @@ pub struct ChartJob {
     render_request: Option<Box<str>>,
     /// Whether to check the registry even if the tag is known to hold this chart, because a user asked for it.
     is_forced: bool,
+    /// Whether the pool may have refused an earlier job of the task.
+    was_refused: bool,
     content_key: String,
     /// The open ticket.
     ticket: HeldTicket,
@@ -79,7 +81,7 @@ pub struct ChartJob {
 
 impl ChartJob {
     /// Creates a job for the current state of `task`.
-    pub fn new(app: Arc<App>, task: &CachedRenderTask, is_forced: bool) -> Self {
+    pub fn new(app: Arc<App>, task: &CachedRenderTask, memory: &TaskMemory) -> Self {
         Self {
             app,
             submitter: ActorKey::new(RENDER_TASK, task.meta.name.clone()),
@@ -87,7 +89,8 @@ impl ChartJob {
             uid: task.meta.uid.clone(),
             generation: task.meta.generation,
             render_request: task.render_request.clone(),
-            is_forced,
+            is_forced: memory.again,
+            was_refused: memory.refused_until.is_some(),
             content_key: content_key(task),
             ticket: HeldTicket::default(),
             doing: Mutex::default(),
@@ -171,8 +174,8 @@ impl RenderJob for ChartJob {
     }
 
     fn admission(&self, admission: Admission) {
-        // The task assumes that its job is admitted, so this message would only cost a reconcile.
-        if matches!(admission, Admission::Admitted) {
+        // The task assumes that its job is admitted. The message is only worth a reconcile if it may replace an older one.
+        if matches!(admission, Admission::Admitted) && !self.was_refused {
             return;
         }
         let _in_trace = self.span.enter();

@@ -143,7 +143,7 @@ fn handle_messages(ctx: &Context<RenderTaskKind>) {
                 memory.core.submitted = false;
                 memory.core.refused_until = Some(now + retry_after);
             }
-            RenderTaskMessage::Admission(Admission::Admitted) => {}
+            RenderTaskMessage::Admission(Admission::Admitted) => memory.core.refused_until = None,
             // This message may have replaced one that said that the pool is full. Either way no job was admitted.
             RenderTaskMessage::Admission(Admission::SlotFree) => {
                 memory.core.submitted = false;
@@ -164,14 +164,12 @@ fn submit(
     task: &CachedRenderTask,
     message: fn(Arc<dyn RenderJob>) -> PoolMessage,
 ) {
-    let is_forced = ctx.memory().core.again;
-    let job = Arc::new(ChartJob::new(ctx.app.clone(), task, is_forced));
+    let job = Arc::new(ChartJob::new(ctx.app.clone(), task, &ctx.memory().core));
     let now = ctx.app.now();
     let is_sent = ctx.app.tell_pool(message(job));
     let mut memory = ctx.memory();
     if is_sent {
         memory.core.submitted = true;
-        memory.core.refused_until = None;
     } else {
         memory.core.refused_until = Some(now + RESUBMIT);
     }

@@ -328,9 +328,9 @@ impl<R: Reconciler> ObjectActor<R> {
         }
     }
 
-    /// Returns whether the next reconcile continues work that this actor or another one has begun.
+    /// Returns whether the next reconcile continues work that this actor or the sender of a message has begun.
     fn continues_work(&self) -> bool {
-        self.has_reconciled || self.cell.inbox().senders().any(|sender| self.actors.has_kind_of(sender))
+        self.has_reconciled || self.cell.inbox().len() > 0
     }
 
     /// Returns whether the next reconcile should wait for more changes. A timer then starts it.

@@ -145,6 +145,8 @@ pub struct Kind<A: Application> {
 
 /// The number of independent locks of the directory. [`Actors::for_each`] blocks messages to the actors behind one of them.
 const SHARDS: usize = 128;
+/// How often the memory of removed entries is released.
+const SHRINK_INTERVAL: Duration = Duration::from_secs(5);
 
 enum Place<K> {
     Running(Box<dyn Address<K>>),
@@ -248,6 +250,7 @@ impl<A: Application> Actors<A> {
 
     /// Wakes actors when their timers expire, forever. If it ends, stop the program, because nothing would be retried.
     pub async fn run_timers(self) {
+        let mut shrunk = Instant::now();
         loop {
             for (key, alarm) in self.0.timers.next_due().await {
                 match alarm {
@@ -255,7 +258,12 @@ impl<A: Application> Actors<A> {
                     Alarm::Passivate => self.offer_passivation(&key),
                 }
             }
-            self.shrink();
+            if shrunk.elapsed() >= SHRINK_INTERVAL {
+                // A map is only copied if half of its size is enough.
+                self.0.places.shrink_to_fit();
+                self.0.timers.shrink();
+                shrunk = Instant::now();
+            }
         }
     }
 
@@ -398,7 +406,7 @@ impl<A: Application> Actors<A> {
     /// Locks the entry of `key`, which is created if necessary. Returns `None` if its kind does not run.
     fn place(&self, key: &A::Key) -> Option<RefMut<'_, A::Key, Place<A::Key>>> {
         let entry = self.0.places.entry(key.clone());
-        let runs = self.has_kind_of(key) && !self.0.is_stopped.load(Ordering::Acquire);
+        let runs = self.0.kinds.contains_key(A::kind(key)) && !self.0.is_stopped.load(Ordering::Acquire);
         runs.then(|| entry.or_insert(Place::Passivated(None)))
     }
 
@@ -440,19 +448,6 @@ impl<A: Application> Actors<A> {
             None => occupied.remove(),
             remains => occupied.insert(Place::Passivated(remains)),
         });
-    }
-
-    /// Shrinks the map if most of its memory belongs to removed entries.
-    fn shrink(&self) {
-        let places = &self.0.places;
-        if places.capacity() > 5 * places.len() / 2 + 1_000 {
-            places.shrink_to_fit();
-        }
-    }
-
-    /// Returns whether `key` can have an actor here.
-    pub(crate) fn has_kind_of(&self, key: &A::Key) -> bool {
-        self.0.kinds.contains_key(A::kind(key))
     }
 
     pub(crate) fn set_timer(&self, key: &A::Key, at: Option<Instant>) {

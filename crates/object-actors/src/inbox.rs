@@ -92,11 +92,6 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
         self.messages.len()
     }
 
-    /// Returns the senders of the messages.
-    pub fn senders(&self) -> impl Iterator<Item = &K> {
-        self.places.keys()
-    }
-
     /// Returns whether there is no message, no reason to reconcile and no notification in flight.
     pub fn is_quiet(&self) -> bool {
         self.messages.is_empty() && self.reason.is_none() && !self.is_notified

@@ -58,8 +58,10 @@ struct State {
     /// The kinds that may reconcile.
     open: BTreeSet<&'static str>,
     queues: BTreeMap<&'static str, Queue>,
-    /// How many were served since the last time that the longest queue was next.
-    since_longest: u32,
+    /// How many were served since the last turn.
+    since_turn: u32,
+    /// The kind that had the last turn.
+    last_turn: &'static str,
     /// The last ticket that was issued.
     last_ticket: Ticket,
 }
@@ -77,8 +79,8 @@ struct Queue {
     since_new: u32,
 }
 
-/// After this many permits for others, the longest queue is served, and within a kind a new actor. So nothing waits
-/// forever.
+/// After this many permits for others, it is the turn of the next kind in the alphabet, and within a kind of a new actor.
+/// So nothing waits forever.
 const TURN_AFTER: u32 = 32;
 
 impl Queue {
@@ -109,7 +111,8 @@ impl Limiter {
             is_closed: false,
             open,
             queues,
-            since_longest: 0,
+            since_turn: 0,
+            last_turn: "",
             last_ticket: Ticket(0),
         };
         Arc::new(Self { state: Mutex::new(state) })
@@ -237,13 +240,14 @@ impl State {
     /// Removes the next actor of a kind that may start, usually from the shortest queue.
     fn next(&mut self) -> Option<(&'static str, Waiter)> {
         let ready = self.queues.iter().filter(|(kind, _)| self.may_start(kind));
-        let is_turn = self.since_longest >= TURN_AFTER;
+        let is_turn = self.since_turn >= TURN_AFTER;
         let (&kind, _) = if is_turn {
-            ready.max_by_key(|(_, queue)| queue.len())
+            ready.min_by_key(|(kind, _)| **kind <= self.last_turn)
         } else {
             ready.min_by_key(|(_, queue)| queue.urgent_len())
         }?;
-        self.since_longest = if is_turn { 0 } else { self.since_longest + 1 };
+        (self.since_turn, self.last_turn) =
+            if is_turn { (0, kind) } else { (self.since_turn + 1, self.last_turn) };
         let queue = self.queues.get_mut(kind)?;
         let actor = queue.pop();
         if queue.len() == 0 {

@@ -77,6 +77,11 @@ impl<K: Clone + Ord + Hash> Timers<K> {
         }
     }
 
+    /// Releases the memory of removed timers.
+    pub fn shrink(&self) {
+        self.lock().times.shrink_to_fit();
+    }
+
     fn lock(&self) -> MutexGuard<'_, Due<K>> {
         self.due.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -105,11 +110,6 @@ impl<K: Clone + Ord + Hash> Due<K> {
         while let Some((_, key, alarm)) = self.order.first().filter(|(at, ..)| *at <= now).cloned() {
             self.set(&key, alarm, None);
             taken.push((key, alarm));
-        }
-        // Releases memory after thousands of timers have been removed.
-        let wanted = 5 * self.times.len() / 4;
-        if self.times.capacity() > 2 * wanted + 1_000 {
-            self.times.shrink_to(wanted);
         }
         taken
     }

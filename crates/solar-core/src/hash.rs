@@ -7,6 +7,8 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use solar_api::JsonObject;
 
+const HEX: &[u8; 16] = b"0123456789abcdef";
+
 /// Returns the SHA-256 of `bytes` as 64 lower-case hex characters.
 pub fn sha256_hex(bytes: &[u8]) -> String {
     PayloadHash::of_bytes(bytes).to_hex()
@@ -26,7 +28,7 @@ pub fn is_hash8(text: &str) -> bool {
 
 /// The SHA-256 of a payload's canonical JSON. Equal payloads have equal hashes, whatever the order of their keys.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct PayloadHash([u8; 32]);
+pub struct PayloadHash(pub(crate) [u8; 32]);
 
 impl PayloadHash {
     /// Returns the hash of `bytes`.
@@ -49,8 +51,21 @@ impl PayloadHash {
 
     /// Returns 64 lower-case hex characters.
     pub fn to_hex(self) -> String {
-        let digits = self.0.iter().flat_map(|byte| [byte >> 4, byte & 0xf]);
-        digits.map(|digit| char::from(b"0123456789abcdef"[usize::from(digit)])).collect()
+        let mut hex = String::with_capacity(64);
+        for byte in self.0 {
+            hex.push(HEX[usize::from(byte >> 4)].into());
+            hex.push(HEX[usize::from(byte & 0xf)].into());
+        }
+        hex
+    }
+
+    /// Parses the result of [`Self::to_hex`], and nothing else.
+    pub(crate) fn from_hex(hex: &str) -> Option<Self> {
+        let mut hash = Self([0; 32]);
+        for (at, byte) in hash.0.iter_mut().enumerate() {
+            *byte = u8::from_str_radix(hex.get(2 * at..2 * at + 2)?, 16).ok()?;
+        }
+        (hash.to_hex() == hex).then_some(hash)
     }
 }
 

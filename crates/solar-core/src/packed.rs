@@ -9,6 +9,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api as api;
 use solar_api::conditions as words;
 
+use crate::hash::PayloadHash;
 use crate::{render_artifact, summary};
 
 /// A value as bytes. Packed values are equal if and only if their values are.
@@ -151,26 +152,38 @@ impl Pack for i32 {
     }
 }
 
+/// The start of a digest. Many texts end in one, which is stored in 32 bytes instead of 71.
+const SHA256: &str = "sha256:";
+
 impl Pack for String {
-    // Even numbers are twice the length of a text that follows; odd ones are the position in `KNOWN`.
+    // The first number is three times a position in `KNOWN`, or three times the length of the text that follows, plus 1.
+    // It is one more if a digest follows the text.
     fn write(&self, to: &mut Vec<u8>) {
         if let Some(place) = KNOWN.iter().position(|known| known == self) {
-            (2 * place as u64 + 1).write(to);
-        } else {
-            (2 * self.len() as u64).write(to);
-            to.extend_from_slice(self.as_bytes());
+            return (3 * place as u64).write(to);
         }
+        let (text, digest) =
+            match self.rsplit_once(SHA256).map(|(text, hex)| (text, PayloadHash::from_hex(hex))) {
+                Some((text, Some(digest))) => (text, Some(digest)),
+                _ => (self.as_str(), None),
+            };
+        (3 * text.len() as u64 + 1 + u64::from(digest.is_some())).write(to);
+        to.extend_from_slice(text.as_bytes());
+        to.extend(digest.iter().flat_map(|digest| digest.0));
     }
 
     fn read(from: &mut &[u8]) -> Option<Self> {
         let head = u64::read(from)?;
-        let number = usize::try_from(head / 2).ok()?;
-        if head % 2 == 1 {
+        let number = usize::try_from(head / 3).ok()?;
+        if head % 3 == 0 {
             return KNOWN.get(number).map(|known| (*known).to_owned());
         }
-        let (text, rest) = from.split_at_checked(number)?;
-        *from = rest;
-        std::str::from_utf8(text).ok().map(ToOwned::to_owned)
+        let text = std::str::from_utf8(from.split_off(..number)?).ok()?;
+        if head % 3 == 1 {
+            return Some(text.to_owned());
+        }
+        let digest = PayloadHash(from.split_off(..32)?.try_into().ok()?);
+        Some([text, SHA256, &digest.to_hex()].concat())
     }
 }
 

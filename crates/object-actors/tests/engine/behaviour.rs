@@ -172,10 +172,11 @@ fn begun_work_is_finished_before_new_work_begins() {
         let mut options = Options::default();
         options.settings.max_concurrent_reconciles = 1;
         let bank = Bank::open(options);
-        for number in 0..4 {
+        for number in 0..2 {
             bank.tell(&red(number), Order::Take(seconds(1)));
         }
         pass(Duration::from_millis(500)).await;
+        bank.actors.wake(&red(2), ReconcileReason::Change);
         for number in 0..40 {
             pass(seconds(1)).await;
             // While one of the first two reconciles, the other gets more to do.
@@ -183,7 +184,7 @@ fn begun_work_is_finished_before_new_work_begins() {
         }
         let log = bank.take_log();
         let third = log.iter().position(|line| line == "Red 2 reconciles");
-        assert_eq!(third, Some(34), "it waits for those that have begun, but not forever: {log:?}");
+        assert_eq!(third, Some(33), "it waits for those that have begun, but not forever: {log:?}");
     });
 }
 
@@ -438,7 +439,7 @@ fn a_queued_actor_only_starts_when_it_is_next_and_then_has_its_memory() {
 }
 
 #[test]
-fn a_message_from_another_actor_moves_a_queued_actor_ahead_of_new_work() {
+fn a_message_moves_a_queued_actor_ahead_of_new_work() {
     on_paused_time(|| async {
         let mut options = Options::default();
         options.settings.max_concurrent_reconciles = 1;
@@ -446,7 +447,7 @@ fn a_message_from_another_actor_moves_a_queued_actor_ahead_of_new_work() {
         for key in (0..5).map(red).chain((0..2).map(blue)) {
             bank.actors.wake(&key, ReconcileReason::Change);
         }
-        bank.tell_from(blue("busy"), &red(4), Order::Take(seconds(1)));
+        bank.tell(&red(4), Order::Take(seconds(1)));
         pass(seconds(1)).await;
         bank.actors.open(["Red", "Blue"]);
         pass(seconds(5)).await;
@@ -474,5 +475,24 @@ fn actors_that_find_nothing_to_do_make_room_while_thousands_wait() {
         bank.tell(&red("saves"), Order::Add(1));
         pass(seconds(1)).await;
         assert_eq!(bank.sum(&red("saves")), Some(8));
+    });
+}
+
+#[test]
+fn endless_begun_work_of_one_kind_does_not_starve_another_kind() {
+    on_paused_time(|| async {
+        let mut options = Options::default();
+        options.settings.max_concurrent_reconciles = 1;
+        let bank = Bank::open(options);
+        bank.tell(&red(0), Order::Take(seconds(1)));
+        pass(millis(500)).await;
+        for key in (2..100).map(red).chain((0..10).map(blue)) {
+            bank.actors.wake(&key, ReconcileReason::Change);
+        }
+        for number in 1..70 {
+            bank.tell(&red(number % 2), Order::Take(seconds(1)));
+            pass(seconds(1)).await;
+        }
+        assert_eq!((bank.sum(&blue(0)), bank.sum(&blue(9))), (Some(0), None));
     });
 }

@@ -337,7 +337,8 @@ impl TargetState {
 
     /// Returns the assigned version if nothing else in the state matters.
     pub fn only_version(&self) -> Option<AssignedVersion> {
-        self.given.filter(|_| self.is_settled())
+        let has_predecessor = self.history.as_ref().is_some_and(|history| history.highest > 0);
+        self.given.filter(|_| self.is_settled() && !has_predecessor)
     }
 
     fn is_settled(&self) -> bool {

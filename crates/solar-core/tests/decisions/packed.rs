@@ -12,7 +12,13 @@ use solar_core::table::CachedObject as _;
 use crate::support::at;
 
 fn text() -> impl Strategy<Value = String> {
-    prop_oneof![Just("True".to_owned()), Just("Ready".to_owned()), Just(String::new()), any::<String>()]
+    prop_oneof![
+        Just("True".to_owned()),
+        Just("Ready".to_owned()),
+        Just(String::new()),
+        any::<String>(),
+        "(has )?sha256:[0-9a-f]{63}[0aA+ä]{0,2}"
+    ]
 }
 
 fn maybe_text() -> impl Strategy<Value = Option<String>> {

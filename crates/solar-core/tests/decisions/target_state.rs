@@ -318,7 +318,15 @@ fn a_state_is_reduced_to_its_version_only_if_nothing_is_pending() {
     let mut state = TargetState::default();
     assert_eq!(state.only_version(), None);
     state.assign_version(version);
-    assert_eq!(state.only_version(), Some(version));
+    for (highest, expected) in [(2, None), (0, Some(version))] {
+        state.looked_up(
+            Some(Ok(HistoryLookUp { host: "host".into(), highest })),
+            String::new(),
+            moment(0),
+            0.0,
+        );
+        assert_eq!(state.only_version(), expected, "a predecessor had {highest} versions");
+    }
     state.refused(&"task".into(), "quota", moment(0));
     assert_eq!(state.only_version(), None);
 }
