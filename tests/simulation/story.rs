@@ -316,6 +316,8 @@ impl Story {
             self.reapply();
         } else {
             self.downtime().await;
+            // A late request may have written a status that the next controller replaces before the next regular check.
+            invariants::hold(&self.world);
         }
         let kill = self.next_kill();
         *self.world.kill.lock().unwrap() = Some(kill.clone());

@@ -286,7 +286,13 @@ impl<A: Application> Actors<A> {
     /// Queues the actor of `key` without starting it. Returns `None` if it does not have to wait.
     fn queue(&self, key: &A::Key, reason: ReconcileReason) -> Option<Queued> {
         let (kind, key, actors) = (A::kind(key), key.clone(), Arc::downgrade(&self.0));
-        let start = move || Self(actors.upgrade()?).reach(&key, |actor| actor.recipient());
+        let start = move || {
+            Self(actors.upgrade()?).reach(&key, |actor| {
+                // Every actor begins with a notification.
+                actor.notify(None);
+                actor.recipient()
+            })
+        };
         let ticket = self.0.limiter.queue_unstarted(kind, start)?;
         let gauge = StateGauge::new(A::METRICS.actors, kind, "queued");
         Some(Queued { reason, trace_parent: A::trace_parent(), ticket, gauge, since: Instant::now() })

@@ -283,7 +283,8 @@ fn the_complete_objects_cover_every_rule_of_the_schemas() {
 /// Returns field and message of every CEL rule.
 fn validations(schema: &Value, field: &str, all: &mut Vec<(String, String)>) {
     for rule in schema["x-kubernetes-validations"].as_array().into_iter().flatten() {
-        all.push((field.to_owned(), rule["message"].as_str().unwrap().to_owned()));
+        let field = format!("{field}{}", rule["fieldPath"].as_str().unwrap_or_default());
+        all.push((field.trim_start_matches('.').to_owned(), rule["message"].as_str().unwrap().to_owned()));
     }
     for (name, inner) in schema["properties"].as_object().into_iter().flatten() {
         let field = if field.is_empty() { name.clone() } else { format!("{field}.{name}") };
