@@ -137,9 +137,8 @@ fn install(cluster: &TestCluster, targets: usize) {
         let spec = json!({ "renderRegistryRef": registry });
         objects.push((cluster.fleet("targets"), object("Target", json!({ "name": target }), spec)));
     }
-    cluster
-        .runtime
-        .block_on(send_all(cluster, objects.into_iter().map(|(path, object)| Write::Create(path, object))));
+    let writes = objects.into_iter().map(|(path, object)| Write::Create(path, object));
+    cluster.runtime.block_on(send_all(&connect(cluster), writes));
 }
 
 /// A write of the simple client.
@@ -148,10 +147,14 @@ enum Write {
     Merge(String, Value),
 }
 
-async fn send_all(cluster: &TestCluster, writes: impl Iterator<Item = Write>) {
-    // Like the controller, this user is subject to RBAC and to API Priority and Fairness.
-    let found = Cluster::find(Some(&cluster.kubeconfig("simple")), None).await;
-    let client = &found.and_then(Cluster::client).expect("a client");
+/// Returns a client that is subject to RBAC and to API Priority and Fairness, like the controller.
+fn connect(cluster: &TestCluster) -> kube::Client {
+    let kubeconfig = cluster.kubeconfig("simple");
+    let client = async { Cluster::find(Some(&kubeconfig), None).await.and_then(Cluster::client) };
+    cluster.runtime.block_on(client).expect("a client")
+}
+
+async fn send_all(client: &kube::Client, writes: impl Iterator<Item = Write>) {
     let sent = stream::iter(writes).for_each_concurrent(AT_ONCE, |write| async move {
         let (request, body) = match &write {
             Write::Create(path, object) => {
@@ -375,7 +378,8 @@ fn bare_client(cluster: &TestCluster, pushes: f64) -> Duration {
         Write::Create(format!("/apis/events.k8s.io/v1/namespaces/{namespace}/events"), event)
     });
     creates.extend(events);
-    cluster.runtime.block_on(send_all(cluster, before.into_iter()));
+    let client = connect(cluster);
+    cluster.runtime.block_on(send_all(&client, before.into_iter()));
     set_owners(&mut creates, &cluster.get(&bare("targets")).expect("the copied Targets"));
     rustls::crypto::ring::default_provider().install_default().ok();
     let timeouts = Timeouts { read: Duration::from_secs(60), write: Duration::from_secs(60) };
@@ -401,8 +405,8 @@ fn bare_client(cluster: &TestCluster, pushes: f64) -> Duration {
         });
         let began = Instant::now();
         let writes = async {
-            send_all(cluster, creates.into_iter()).await;
-            send_all(cluster, patches.into_iter()).await;
+            send_all(&client, creates.into_iter()).await;
+            send_all(&client, patches.into_iter()).await;
         };
         futures::join!(writes, pushed);
         began.elapsed()

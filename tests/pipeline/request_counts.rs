@@ -10,7 +10,7 @@ use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;
 
-use crate::support::{Simulation, on_paused_time, options, start};
+use crate::support::{Simulation, on_paused_time, options, start, test_servers};
 
 fn target(name: &str) -> serde_json::Value {
     json!({
@@ -116,7 +116,13 @@ fn a_new_target_with_three_shared_releases_stays_within_the_budget() {
     });
 }
 
-/// The difference between two numbers of Targets leaves out the requests at start and those for the shared objects.
+/// Returns the requests per Target, given those for 10 and for 30 Targets. The difference leaves out the requests at start
+/// and those for the shared objects.
+fn per_target(totals: &[BTreeMap<String, usize>]) -> usize {
+    let together = |at: usize| totals[at].values().sum::<usize>();
+    (together(1) - together(0)).div_ceil(20)
+}
+
 #[test]
 fn targets_that_exist_at_the_start_stay_within_the_budget() {
     on_paused_time(|| async {
@@ -135,9 +141,51 @@ fn targets_that_exist_at_the_start_stay_within_the_budget() {
             totals.push(requests(&sim));
             sim.shut_down().await;
         }
-        let together = |at: usize| totals[at].values().sum::<usize>();
-        let each = (together(1) - together(0)).div_ceil(20);
+        let each = per_target(&totals);
         assert!(each <= BUDGET, "{each} requests for each Target: {totals:#?}");
+    });
+}
+
+/// The highest number of requests for each Target after a change of a shared Release, until it is ready again.
+///
+/// | request | number |
+/// | --- | --- |
+/// | write that the Target has new input, and that it is ready | 2 |
+/// | create two RenderBindings, and mark the two old ones as replaced | 4 |
+/// | create two RenderTasks, write their results, read one before the push, and delete the two old ones | 7 |
+/// | create the RenderArtifact of the bootstrap chart, and write its digest | 2 |
+/// | record the event `BootstrapReady` | 1 |
+const CHANGE_BUDGET: usize = 16;
+
+#[test]
+fn a_changed_release_stays_within_the_budget_and_needs_no_lists() {
+    on_paused_time(|| async {
+        let mut totals = Vec::new();
+        for targets in [10, 30] {
+            let mut options = options();
+            options.target.stale_grace = Duration::from_hours(1);
+            let (server, store) = test_servers();
+            let sim = Simulation::over(server, store, options);
+            install_platform(&sim);
+            for number in 0..targets {
+                add_target(&sim, &format!("target-{number}"));
+            }
+            sim.until("all Targets are ready", Simulation::all_ready).await;
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            sim.server.reset_requests();
+            sim.store.clear_log();
+            let tags = sim.tags().len() + targets + 1;
+            sim.patch("releases", "fleet", "one", json!({ "spec": { "values": { "a": 2 } } })).await;
+            sim.until("all Targets have new charts", |sim| sim.tags().len() == tags && sim.all_ready()).await;
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            let counted = requests(&sim);
+            assert!(!counted.keys().any(|request| request.starts_with("list")), "{counted:#?}");
+            assert_eq!(sim.store.count(RegistryOperation::ListTags), 0);
+            totals.push(counted);
+            sim.shut_down().await;
+        }
+        let each = per_target(&totals);
+        assert!(each <= CHANGE_BUDGET, "{each} requests for each Target: {totals:#?}");
     });
 }
 

@@ -184,7 +184,7 @@ fn begun_work_is_finished_before_new_work_begins() {
         }
         let log = bank.take_log();
         let third = log.iter().position(|line| line == "Red 2 reconciles");
-        assert_eq!(third, Some(33), "it waits for those that have begun, but not forever: {log:?}");
+        assert_eq!(third, Some(33), "new work waits for begun work, but not forever: {log:?}");
     });
 }
 
