@@ -7,8 +7,7 @@ RUN cargo build --profile dist --locked --package solar-controller --no-default-
 # No shell and no package manager; user 65532.
 FROM gcr.io/distroless/cc-debian12:nonroot
 COPY --from=build /src/target/dist/solar-controller /solar-controller
-# The allocator returns memory immediately: after a restart with 10,000 ready Targets the process needs 135 MiB instead of
-# 155 MiB, with the same CPU time.
+# The allocator returns memory immediately, so the process needs less of it, with the same CPU time.
 ENV MIMALLOC_PURGE_DELAY=0
 USER 65532:65532
 ENTRYPOINT ["/solar-controller"]

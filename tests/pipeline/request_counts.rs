@@ -180,7 +180,7 @@ fn a_changed_release_stays_within_the_budget_and_needs_no_lists() {
             tokio::time::sleep(Duration::from_secs(60)).await;
             let counted = requests(&sim);
             assert!(!counted.keys().any(|request| request.starts_with("list")), "{counted:#?}");
-            assert_eq!(sim.store.count(RegistryOperation::ListTags), 0);
+            assert_eq!(sim.store.count(RegistryOperation::Tags), 0);
             totals.push(counted);
             sim.shut_down().await;
         }
