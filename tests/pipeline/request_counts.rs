@@ -178,7 +178,10 @@ fn a_changed_release_stays_within_the_budget_and_needs_no_lists() {
             sim.patch("releases", "fleet", "one", json!({ "spec": { "values": { "a": 2 } } })).await;
             sim.until("all Targets have new charts", |sim| sim.tags().len() == tags && sim.all_ready()).await;
             tokio::time::sleep(Duration::from_secs(60)).await;
-            let counted = requests(&sim);
+            let mut counted = requests(&sim);
+            // The first Targets read the Release at the same time. The others find it in the cache.
+            let reads = counted.remove("get releases ").unwrap_or_default();
+            assert!(reads < 30, "{reads} reads of the Release");
             assert!(!counted.keys().any(|request| request.starts_with("list")), "{counted:#?}");
             assert_eq!(sim.store.count(RegistryOperation::Tags), 0);
             totals.push(counted);
