@@ -188,6 +188,30 @@ fn repeated_pruning_of_generated_objects_deletes_no_tag() {
     });
 }
 
+/// Kubernetes deletes the kinds in a namespace in random order, and refuses new objects meanwhile.
+#[test]
+fn tags_are_deleted_soon_if_the_target_is_deleted_after_its_bindings() {
+    for kinds in [&["RenderBinding"][..], &["RenderBinding", "RenderArtifact"]] {
+        on_paused_time(move || async move {
+            let sim = ready().await;
+            // Otherwise the first check of the tags would wake the artifacts.
+            pass(MINUTE * 3).await;
+            let refuse = Fault::status(403, "Forbidden", "the namespace is being terminated");
+            sim.server.add_fault(FaultRule::new(refuse).verb(Verb::Create));
+            for object in manifests(&sim, kinds) {
+                let kind = object["kind"].as_str().unwrap().to_lowercase();
+                sim.delete(&format!("{HERE}/{kind}s/{}", object["metadata"]["name"].as_str().unwrap())).await;
+            }
+            pass(Duration::from_secs(1)).await;
+            assert_eq!(sim.tags().len(), RELEASES.len() + 1);
+            delete_target(&sim, "one").await;
+            pass(Duration::from_secs(5)).await;
+            assert_eq!((sim.tags().len(), sim.server.count("RenderArtifact")), (0, 0), "{kinds:?}");
+            sim.shut_down().await;
+        });
+    }
+}
+
 #[test]
 fn a_role_without_list_or_watch_for_one_kind_does_no_lasting_harm() {
     for verb in [Verb::List, Verb::Watch] {

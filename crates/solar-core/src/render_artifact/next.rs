@@ -265,6 +265,12 @@ fn terminating(
     if memory.background_task {
         return ArtifactStep::Wait(None);
     }
+    // Waiting is safe without an API read.
+    if view.bindings.is_empty()
+        && let Some(until) = wait_for_owner(cache, artifact, memory, now)
+    {
+        return ArtifactStep::Wait(Some(until));
+    }
     if !memory.confirmed {
         return ArtifactStep::Read;
     }
@@ -274,9 +280,6 @@ fn terminating(
     memory.announced = None;
     if let Some(wait) = wait_for_writes(memory, now) {
         return wait;
-    }
-    if let Some(until) = wait_for_owner(cache, artifact, memory, now) {
-        return ArtifactStep::Wait(Some(until));
     }
     if let Some(fault) = oci_name::impossible(
         &artifact.coordinates.base_url,

@@ -12,6 +12,8 @@ use crate::target::CachedTarget;
 
 /// How long a Target has to bind again. It may have to repeat its request, or render its release charts first.
 const REBIND_WITHIN: Duration = Duration::from_mins(2);
+/// The shortest time between two checks whether the Target still exists.
+const CHECK_OWNER_AFTER: Duration = Duration::from_secs(5);
 /// How many bindings are searched for a live Target. Thousands of Targets may be deleted at once.
 const MAX_SEARCHED: usize = 16;
 
@@ -24,7 +26,10 @@ pub(super) fn remember_binding(cache: &Cache, view: &View<'_>, memory: &mut Arti
     }
 }
 
-/// Returns until when an artifact without bindings waits for its Target, or `None` if it can be cleaned up.
+/// Returns when an artifact without bindings checks its Target again, or `None` if it can be cleaned up.
+///
+/// Without a binding, the deletion of the Target does not wake the artifact. That deletion follows within seconds if the
+/// whole namespace is deleted, so the intervals are short at first.
 pub(super) fn wait_for_owner(
     cache: &Cache,
     artifact: &CachedRenderArtifact,
@@ -35,13 +40,15 @@ pub(super) fn wait_for_owner(
     let target = live_owner(cache, &binding)?;
     // A suspended Target binds nothing, and a failing one does not bind its last bootstrap chart.
     let is_needed = || target.suspended || target.status.get().chart_url == Some(artifact.address());
-    memory.rebind_until = match memory.rebind_until {
-        Some(until) if now < until => Some(until),
+    let until = match memory.rebind_until {
+        Some(until) if now < until => until,
         Some(_) if !is_needed() => return None,
-        _ => Some(now + REBIND_WITHIN),
+        _ => now + REBIND_WITHIN,
     };
     memory.last_binding = Some(binding);
-    memory.rebind_until
+    memory.rebind_until = Some(until);
+    let waited = now.duration_since(until - REBIND_WITHIN);
+    Some(until.min(now + waited.max(CHECK_OWNER_AFTER)))
 }
 
 fn live_owner<'c>(cache: &'c Cache, binding: &CachedRenderBinding) -> Option<&'c CachedTarget> {

@@ -512,11 +512,11 @@ fn an_artifact_waits_for_a_live_target_whose_binding_another_client_has_deleted(
     type Change = fn(&mut CachedTarget);
     let names_chart: Change =
         |it| edit(&mut it.status, |status| status.chart_url = an_artifact().status.unwrap().chart_url);
-    // The Target, whether it has asked to unbind, and the ends of the waits at 10, 129 and 130 seconds.
+    // The Target, whether it has asked to unbind, and the next checks as planned at 10, 129 and 130 seconds.
     let rows: [(&str, Change, bool, &[Option<u64>]); 6] = [
-        ("live", |_| {}, false, &[Some(130), Some(130), None]),
-        ("suspended", |it| it.suspended = true, false, &[Some(130), Some(130), Some(250)]),
-        ("chart in its status", names_chart, false, &[Some(130), Some(130), Some(250)]),
+        ("live", |_| {}, false, &[Some(15), Some(130), None]),
+        ("suspended", |it| it.suspended = true, false, &[Some(15), Some(130), Some(135)]),
+        ("chart in its status", names_chart, false, &[Some(15), Some(130), Some(135)]),
         ("unbound", |_| {}, true, &[None]),
         ("terminating", |it| it.meta.terminating = true, false, &[None]),
         ("created again", |it| it.meta.uid = "other".into(), false, &[None]),

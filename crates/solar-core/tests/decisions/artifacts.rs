@@ -412,6 +412,21 @@ fn an_artifact_that_was_bound_is_read_at_once_after_its_last_binding_is_gone() {
 }
 
 #[test]
+fn an_artifact_without_bindings_checks_its_live_target_at_growing_intervals_without_api_reads() {
+    for artifact in [an_artifact(), terminating()] {
+        let mut memory = ArtifactMemory::default();
+        next(&cache(Some(&artifact), &[a_binding("berlin", "charts")]), &mut memory, seconds(0));
+        let (without_target, mut pruned) = (cache(Some(&artifact), &[]), cache(Some(&artifact), &[]));
+        pruned.insert(CachedTarget::from(&target("edge", "berlin", "charts")));
+        for (now, until) in [(0, 5), (5, 10), (10, 20), (20, 40), (40, 80), (80, 120)] {
+            assert_eq!(next(&pruned, &mut memory, seconds(now)), ArtifactStep::Wait(Some(seconds(until))));
+            assert_eq!(next(&without_target, &mut memory.clone(), seconds(until)), ArtifactStep::Read);
+        }
+        assert_eq!(next(&pruned, &mut memory, seconds(120)), ArtifactStep::Read);
+    }
+}
+
+#[test]
 fn no_cleanup_starts_while_requests_of_an_earlier_actor_may_take_effect() {
     let cache = cache(Some(&terminating()), &[]);
     let mut memory = ArtifactMemory { confirmed: true, ..ArtifactMemory::new(seconds(30)) };
