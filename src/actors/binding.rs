@@ -15,7 +15,7 @@ use solar_api::names::{
 };
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::cache::{Cache, HasTable};
-use solar_core::condition::Wanted;
+use solar_core::condition::{Status, Wanted};
 use solar_core::object::{Meta, ObjectName};
 use solar_core::pending::PostponedWrite;
 use solar_core::registry_binding::{CachedRegistryBinding, REGISTRY_BINDING};
@@ -181,11 +181,15 @@ impl<K: Binding> Reconciler for BindingKind<K> {
             return failed.map(|()| Action::await_change());
         };
         let now = app.now();
-        if failed.is_ok()
-            && K::awaits_verdict(&wanted)
-            && let Some(until) = ctx.memory().core.wait(now)
-        {
-            return failed.map(|()| Action::requeue(until.duration_since(now)));
+        if failed.is_ok() && K::awaits_verdict(&wanted) {
+            // In a large rollout, the verdict comes when the Target leaves the queue. A problem does not wait for that.
+            let is_resolved = wanted.iter().all(|condition| condition.status == Status::True);
+            let is_delayed = is_resolved && app.actors.is_limited(&target);
+            let write = &mut ctx.memory().core;
+            let until = if is_delayed { Some(write.extend(now)) } else { write.wait(now) };
+            if let Some(until) = until {
+                return Ok(Action::requeue(until.duration_since(now)));
+            }
         }
         let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
         let (stored, wanted) = (K::status(stored), K::status(conditions));

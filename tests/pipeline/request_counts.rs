@@ -6,6 +6,7 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultRule, Verb};
 use oci_embedded::RegistryOperation;
 use serde_json::json;
+use solar_controller::actors::app::Options;
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;
@@ -47,6 +48,12 @@ fn add_target(sim: &Simulation, name: &str) {
         sim.server.install(binding(name, release)).unwrap();
     }
     sim.server.install(target(name)).unwrap();
+}
+
+fn add_targets(sim: &Simulation, count: usize) {
+    for number in 0..count {
+        add_target(sim, &format!("target-{number}"));
+    }
 }
 
 /// The highest number of requests for a Target with three releases whose charts other Targets already use.
@@ -116,24 +123,25 @@ fn a_new_target_with_three_shared_releases_stays_within_the_budget() {
     });
 }
 
-/// Returns the requests per Target, given those for 10 and for 30 Targets. The difference leaves out the requests at start
+/// The numbers of Targets in two fleets that are compared.
+const FLEETS: [usize; 2] = [10, 30];
+
+/// Returns the requests per Target, given those for both [`FLEETS`]. The difference leaves out the requests at start
 /// and those for the shared objects.
 fn per_target(totals: &[BTreeMap<String, usize>]) -> usize {
     let together = |at: usize| totals[at].values().sum::<usize>();
-    (together(1) - together(0)).div_ceil(20)
+    (together(1) - together(0)).div_ceil(FLEETS[1] - FLEETS[0])
 }
 
 #[test]
 fn targets_that_exist_at_the_start_stay_within_the_budget() {
     on_paused_time(|| async {
         let mut totals = Vec::new();
-        for targets in [10, 30] {
+        for targets in FLEETS {
             let mut sim = Simulation::new();
             sim.running.shut_down().await;
             install_platform(&sim);
-            for number in 0..targets {
-                add_target(&sim, &format!("target-{number}"));
-            }
+            add_targets(&sim, targets);
             sim.server.reset_requests();
             sim.running = start(&sim.server, &sim.store, options(), "controller");
             sim.until("all Targets are ready", Simulation::all_ready).await;
@@ -161,15 +169,13 @@ const CHANGE_BUDGET: usize = 16;
 fn a_changed_release_stays_within_the_budget_and_needs_no_lists() {
     on_paused_time(|| async {
         let mut totals = Vec::new();
-        for targets in [10, 30] {
+        for targets in FLEETS {
             let mut options = options();
             options.target.stale_grace = Duration::from_hours(1);
             let (server, store) = test_servers();
             let sim = Simulation::over(server, store, options);
             install_platform(&sim);
-            for number in 0..targets {
-                add_target(&sim, &format!("target-{number}"));
-            }
+            add_targets(&sim, targets);
             sim.until("all Targets are ready", Simulation::all_ready).await;
             tokio::time::sleep(Duration::from_secs(60)).await;
             sim.server.reset_requests();
@@ -181,7 +187,7 @@ fn a_changed_release_stays_within_the_budget_and_needs_no_lists() {
             let mut counted = requests(&sim);
             // The first Targets read the Release at the same time. The others find it in the cache.
             let reads = counted.remove("get releases ").unwrap_or_default();
-            assert!(reads < 30, "{reads} reads of the Release");
+            assert!(reads < FLEETS[1], "{reads} reads of the Release");
             assert!(!counted.keys().any(|request| request.starts_with("list")), "{counted:#?}");
             assert_eq!(sim.store.count(RegistryOperation::Tags), 0);
             totals.push(counted);
@@ -199,9 +205,7 @@ fn charts_that_were_begun_are_finished_before_others_are_begun() {
         let mut sim = Simulation::new();
         sim.running.shut_down().await;
         install_platform(&sim);
-        for number in 0..100 {
-            add_target(&sim, &format!("target-{number}"));
-        }
+        add_targets(&sim, 100);
         sim.server.reset_requests();
         sim.server.add_fault(FaultRule::new(Fault::Delay(Duration::from_millis(60))).actor("controller"));
         sim.running = start(&sim.server, &sim.store, options(), "controller");
@@ -213,17 +217,30 @@ fn charts_that_were_begun_are_finished_before_others_are_begun() {
 }
 
 #[test]
+fn a_release_binding_writes_its_status_once_even_if_its_target_is_queued_for_long() {
+    on_paused_time(|| async {
+        let (server, store) = test_servers();
+        let sim = Simulation::over(server, store, Options { max_concurrent_reconciles: 10, ..options() });
+        install_platform(&sim);
+        sim.until("the examples are ready", Simulation::all_ready).await;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        sim.server.reset_requests();
+        let slow = FaultRule::new(Fault::Delay(Duration::from_secs(3)));
+        sim.server.add_fault(slow.verb(Verb::Patch).resource("targets"));
+        add_targets(&sim, 30);
+        sim.until("all Targets are ready", Simulation::all_ready).await;
+        assert_eq!(requests(&sim)["patch releasebindings status"], 30 * RELEASES.len());
+        sim.shut_down().await;
+    });
+}
+
+#[test]
 fn a_chart_that_many_targets_share_is_pushed_once() {
     on_paused_time(|| async {
         let sim = Simulation::new();
-        sim.install_examples();
-        for (name, version) in RELEASES {
-            sim.server.install(release(name, version)).unwrap();
-        }
+        install_platform(&sim);
         let began = tokio::time::Instant::now();
-        for number in 0..60 {
-            add_target(&sim, &format!("shared-{number}"));
-        }
+        add_targets(&sim, 60);
         sim.until("all Targets are ready", Simulation::all_ready).await;
         assert!(
             began.elapsed() < Duration::from_secs(1),

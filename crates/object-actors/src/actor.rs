@@ -38,8 +38,8 @@ const DIED: &str = "died";
 /// Delay after an aborted reconcile, until it has dropped everything that it holds.
 const STILL_RUNNING: Duration = Duration::from_millis(10);
 
-/// While more actors than this wait or reconcile, an actor that finds nothing to do is passivated at once. Otherwise all
-/// objects would have a running actor for some seconds after the start of a program.
+/// While more actors than this wait or reconcile, an actor whose first reconcile awaits nothing is passivated at once.
+/// Otherwise all objects would have a running actor for some seconds after the start of a program.
 const CROWDED: usize = 1_000;
 
 /// Makes the actor read its inbox. There is never more than one in flight.

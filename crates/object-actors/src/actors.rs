@@ -368,6 +368,12 @@ impl<A: Application> Actors<A> {
         self.0.places.get(key)?.snapshot()
     }
 
+    /// Returns whether the actor of `key` is queued only because of the limit for concurrent reconciles.
+    pub fn is_limited(&self, key: &A::Key) -> bool {
+        self.snapshot(key).is_some_and(|actor| actor.state == "queued")
+            && self.0.limiter.is_open(A::kind(key))
+    }
+
     /// Returns the last reconciles of `key`, the latest first: up to 16, and fewer if many actors are busy. They survive
     /// the passivation and restart of the actor.
     pub fn history(&self, key: &A::Key) -> Vec<PastReconcile> {

@@ -29,7 +29,7 @@ impl Waiter {
     }
 }
 
-/// Limits concurrent reconciles to `limit`. The kind with the shortest queue is served first, and a fifth of the limit is
+/// Limits concurrent reconciles to `limit`. The kind with the shortest queue is usually next, and a fifth of the limit is
 /// reserved for kinds without a running reconcile. So ten thousand actors of one kind do not delay the single actor of
 /// another, and the work that they trigger for other kinds is finished before they trigger more.
 pub(crate) struct Limiter {
@@ -161,6 +161,11 @@ impl Limiter {
     pub fn open(self: &Arc<Self>, kinds: impl IntoIterator<Item = &'static str>) {
         self.lock().open.extend(kinds);
         self.hand_out();
+    }
+
+    /// Returns whether actors of this kind are admitted.
+    pub fn is_open(&self, kind: &str) -> bool {
+        self.lock().open.contains(kind)
     }
 
     /// Admits no more actors. Returns the number of running reconciles.

@@ -62,7 +62,7 @@ pub const WATCH_LAG: Duration = Duration::from_secs(30);
 /// How long a status write may wait for a change that would replace it.
 const STATUS_DELAY: Duration = Duration::from_secs(1);
 
-/// A status write that waits for up to a second, because the status will probably change again within a moment.
+/// A status write that waits for a second, because the status will probably change again within a moment.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PostponedWrite(Option<Moment>);
 
@@ -72,6 +72,12 @@ impl PostponedWrite {
     pub fn wait(&mut self, now: Moment) -> Option<Moment> {
         let due = *self.0.get_or_insert(now) + STATUS_DELAY;
         (now < due).then_some(due)
+    }
+
+    /// Returns when to check again while the change is known to be delayed. The intervals double, because thousands of
+    /// writes may wait.
+    pub fn extend(&mut self, now: Moment) -> Moment {
+        now + now.duration_since(*self.0.get_or_insert(now)).max(STATUS_DELAY)
     }
 
     /// Ends the wait, because the write has succeeded or is not needed. After a failed write, the next attempt does not wait

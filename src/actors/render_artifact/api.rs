@@ -1,5 +1,7 @@
 //! Reads the artifact and its bindings from the API server, and changes them.
 
+use std::collections::BTreeSet;
+
 use either::Either;
 use object_actors::Context;
 use solar_api::{RenderArtifact, RenderBinding};
@@ -44,8 +46,8 @@ pub(super) async fn read(ctx: &Context<RenderArtifactKind>) -> Result<Option<Api
         (None, Some(known)) => keep_or_forget_artifact(ctx, None, &known.meta.uid),
         (None, None) => ctx.memory().core.own_artifact = None,
     }
-    let listed = |name: &str| bindings.iter().any(|binding| binding.meta.name.as_deref() == Some(name));
-    for binding in bound.iter().filter(|binding| !listed(&binding.meta.name.name)) {
+    let listed: BTreeSet<_> = bindings.iter().filter_map(|binding| binding.meta.name.as_deref()).collect();
+    for binding in bound.iter().filter(|binding| !listed.contains(&*binding.meta.name.name)) {
         forget_binding(ctx, binding);
     }
     let mut readable = 0;

@@ -496,3 +496,19 @@ fn endless_begun_work_of_one_kind_does_not_starve_another_kind() {
         assert_eq!((bank.sum(&blue(0)), bank.sum(&blue(9))), (Some(0), None));
     });
 }
+
+#[test]
+fn only_a_queued_actor_of_an_open_kind_is_limited() {
+    on_paused_time(|| async {
+        let mut options = Options::default();
+        options.settings.max_concurrent_reconciles = 1;
+        let bank = Bank::closed(options);
+        bank.actors.open(["Blue"]);
+        bank.tell(&blue("running"), Order::Take(seconds(60)));
+        pass(seconds(1)).await;
+        bank.actors.wake(&blue("queued"), ReconcileReason::Change);
+        bank.actors.wake(&red("closed"), ReconcileReason::Change);
+        let keys = [blue("running"), blue("queued"), red("closed"), blue("unknown")];
+        assert_eq!(keys.map(|key| bank.actors.is_limited(&key)), [false, true, false, false]);
+    });
+}

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use solar_api::names::{REGISTRY_REF_FINALIZER, RELEASE_REF_FINALIZER};
 use solar_core::cache::Cache;
 use solar_core::condition::{self, Wanted};
+use solar_core::pending::PostponedWrite;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::CachedRegistryBinding;
@@ -12,6 +13,7 @@ use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::target::CachedTarget;
 
+use crate::artifacts::seconds;
 use crate::support::{at, grant, registry, registry_binding, release, release_binding, target};
 
 /// Summarises `wanted`, and checks that setting it again changes nothing.
@@ -97,4 +99,15 @@ fn a_binding_into_another_namespace_needs_a_grant_for_its_kind() {
     let unwatched = solar_core::release_binding::conditions(&cache, &release, Some(&watched), None);
     assert_eq!(said(&unwatched)[0], "TargetResolved False NotWatched");
     assert!(unwatched[0].message.contains("--watch-namespace"));
+}
+
+#[test]
+fn an_extended_wait_for_a_verdict_doubles_and_does_not_restart_the_normal_wait() {
+    let mut write = PostponedWrite::default();
+    for (now, until) in [(10, 11), (11, 12), (12, 14), (14, 18), (15, 20)] {
+        assert_eq!(write.extend(seconds(now)), seconds(until));
+    }
+    assert_eq!(write.wait(seconds(16)), None);
+    write.end();
+    assert_eq!(write.extend(seconds(30)), seconds(31));
 }
