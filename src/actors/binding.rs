@@ -14,8 +14,9 @@ use solar_api::names::{
     REGISTRY_BINDING_FINALIZER, REGISTRY_REF_FINALIZER, RELEASE_BINDING_FINALIZER, RELEASE_REF_FINALIZER,
 };
 use solar_core::actor::{ActorKey, ActorKind};
+use solar_core::binding::may_wait_for_target;
 use solar_core::cache::{Cache, HasTable};
-use solar_core::condition::{Status, Wanted};
+use solar_core::condition::Wanted;
 use solar_core::object::{Meta, ObjectName};
 use solar_core::pending::PostponedWrite;
 use solar_core::registry_binding::{CachedRegistryBinding, REGISTRY_BINDING};
@@ -182,9 +183,9 @@ impl<K: Binding> Reconciler for BindingKind<K> {
         };
         let now = app.now();
         if failed.is_ok() && K::awaits_verdict(&wanted) {
-            // In a large rollout, the verdict comes when the Target leaves the queue. A problem does not wait for that.
-            let is_resolved = wanted.iter().all(|condition| condition.status == Status::True);
-            let is_delayed = is_resolved && app.actors.is_limited(&target);
+            // In a large rollout, the verdict comes when the Target leaves the queue.
+            let may_wait = may_wait_for_target(&app.cache.read(), &target.object, &stored, &wanted);
+            let is_delayed = may_wait && app.actors.is_limited(&target);
             let write = &mut ctx.memory().core;
             let until = if is_delayed { Some(write.extend(now)) } else { write.wait(now) };
             if let Some(until) = until {

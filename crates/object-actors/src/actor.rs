@@ -38,7 +38,7 @@ const DIED: &str = "died";
 /// Delay after an aborted reconcile, until it has dropped everything that it holds.
 const STILL_RUNNING: Duration = Duration::from_millis(10);
 
-/// While more actors than this wait or reconcile, an actor whose first reconcile awaits nothing is passivated at once.
+/// While more actors than this wait or reconcile, an actor whose first reconcile needs no I/O is passivated at once.
 /// Otherwise all objects would have a running actor for some seconds after the start of a program.
 const CROWDED: usize = 1_000;
 

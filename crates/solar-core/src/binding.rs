@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::target_resolved;
 
 use crate::cache::Cache;
-use crate::condition::Wanted;
+use crate::condition::{self, Status, Wanted};
 use crate::grant;
 use crate::object::{Meta, ObjectName};
 
@@ -43,4 +44,22 @@ pub(crate) fn target(
         return Wanted::no(TYPE, NOT_FOUND, message);
     }
     Wanted::yes(TYPE, RESOLVED, format!("Target {target} was found"))
+}
+
+/// Returns whether the status write of a binding may wait until its Target leaves the queue. The start and the end of a
+/// problem do not wait, and a suspended or terminating Target sends no verdict.
+pub fn may_wait_for_target(
+    cache: &Cache,
+    target: &ObjectName,
+    stored: &[Condition],
+    wanted: &[Wanted],
+) -> bool {
+    let stays_true = |wanted: &Wanted| {
+        wanted.status == Status::True
+            && condition::find(stored, wanted.type_)
+                .is_none_or(|stored| stored.status == Status::True.as_str())
+    };
+    let target = cache.targets.get(target);
+    target.is_some_and(|target| !target.suspended && !target.meta.terminating)
+        && wanted.iter().all(stays_true)
 }

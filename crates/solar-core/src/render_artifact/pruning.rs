@@ -12,7 +12,7 @@ use crate::target::CachedTarget;
 
 /// How long a Target has to bind again. It may have to repeat its request, or render its release charts first.
 const REBIND_WITHIN: Duration = Duration::from_mins(2);
-/// The shortest time between two checks whether the Target still exists.
+/// The delay before the first check of whether the Target still exists.
 const CHECK_OWNER_AFTER: Duration = Duration::from_secs(5);
 /// How many bindings are searched for a live Target. Thousands of Targets may be deleted at once.
 const MAX_SEARCHED: usize = 16;

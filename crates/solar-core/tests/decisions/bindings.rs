@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::names::{REGISTRY_REF_FINALIZER, RELEASE_REF_FINALIZER};
+use solar_core::binding::may_wait_for_target;
 use solar_core::cache::Cache;
 use solar_core::condition::{self, Wanted};
 use solar_core::pending::PostponedWrite;
@@ -110,4 +112,26 @@ fn an_extended_wait_for_a_verdict_doubles_and_does_not_restart_the_normal_wait()
     assert_eq!(write.wait(seconds(16)), None);
     write.end();
     assert_eq!(write.extend(seconds(30)), seconds(31));
+}
+
+#[test]
+fn only_a_binding_without_problems_waits_for_a_queued_target_that_will_send_a_verdict() {
+    let (yes, no) =
+        (Wanted::yes("ReleaseResolved", "Resolved", ""), Wanted::no("ReleaseResolved", "NotFound", ""));
+    for (case, stored, wanted, suspended, terminating, expected) in [
+        ("new", None, &yes, false, false, true),
+        ("still resolved", Some(&yes), &yes, false, false, true),
+        ("a problem starts", None, &no, false, false, false),
+        ("a problem ends", Some(&no), &yes, false, false, false),
+        ("suspended", None, &yes, true, false, false),
+        ("terminating", None, &yes, false, true, false),
+    ] {
+        let mut berlin = CachedTarget::from(&target("edge", "berlin", "charts"));
+        (berlin.suspended, berlin.meta.terminating) = (suspended, terminating);
+        let (name, mut cache) = (berlin.meta.name.clone(), Cache::default());
+        cache.insert(berlin);
+        let stored = stored.map(|stored| stored.condition(1, Time(at(0))));
+        let waits = may_wait_for_target(&cache, &name, stored.as_slice(), std::slice::from_ref(wanted));
+        assert_eq!(waits, expected, "{case}");
+    }
 }
