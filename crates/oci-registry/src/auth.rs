@@ -83,6 +83,17 @@ pub(crate) enum Challenge {
     },
 }
 
+impl Challenge {
+    /// Returns the same challenge for the repository `to`, if it asks for a token for the repository `from` and nothing else.
+    fn for_repository(&self, from: &str, to: &str) -> Option<Self> {
+        let Self::Bearer { realm, service, scope: Some(scope) } = self else { return None };
+        let actions =
+            scope.strip_prefix(&format!("repository:{from}:")).filter(|actions| !actions.contains(' '))?;
+        let scope = Some(format!("repository:{to}:{actions}"));
+        Some(Self::Bearer { realm: realm.clone(), service: service.clone(), scope })
+    }
+}
+
 /// Returns the first supported challenge of a 401. Bearer is preferred to basic.
 pub(crate) fn challenge(headers: &http::HeaderMap) -> Option<Challenge> {
     let mut basic = None;
@@ -167,15 +178,54 @@ pub(crate) fn parse_token(body: &[u8]) -> Option<(String, Duration)> {
 /// name and password are for the whole registry, so the key has neither.
 type Key = (Endpoint, Option<(String, Access)>);
 
+/// A challenge that was answered successfully.
+struct KnownChallenge {
+    challenge: Challenge,
+    repository: String,
+    until: Instant,
+}
+
 /// Caches authorizations that worked. So a registry that has asked for user name and password gets them at once with
-/// later requests, even for other repositories.
+/// later requests, even for other repositories. Challenges are cached too, so that a new token needs no 401.
 pub(crate) struct AuthorizationCache {
     entries: Mutex<LruCache<Key, (Authorization, Instant)>>,
+    challenges: Mutex<LruCache<(Endpoint, Access), KnownChallenge>>,
 }
 
 impl AuthorizationCache {
     pub(crate) fn new() -> Self {
-        Self { entries: Mutex::new(LruCache::new(CACHE_SIZE)) }
+        Self {
+            entries: Mutex::new(LruCache::new(CACHE_SIZE)),
+            challenges: Mutex::new(LruCache::new(CACHE_SIZE)),
+        }
+    }
+
+    /// Returns the challenge that the registry will probably send for this repository.
+    pub(crate) fn expected_challenge(
+        &self,
+        endpoint: &Endpoint,
+        repository: &str,
+        access: Access,
+    ) -> Option<Challenge> {
+        let mut challenges = self.challenges.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = challenges.get(&(endpoint.clone(), access))?;
+        let applies = known.until > Instant::now() && !repository.is_empty();
+        known.challenge.for_repository(&known.repository, repository).filter(|_| applies)
+    }
+
+    pub(crate) fn put_challenge(
+        &self,
+        endpoint: &Endpoint,
+        repository: &str,
+        access: Access,
+        challenge: Challenge,
+    ) {
+        let known = KnownChallenge {
+            challenge,
+            repository: repository.to_owned(),
+            until: Instant::now() + MAX_LIFETIME,
+        };
+        self.challenges.lock().unwrap_or_else(PoisonError::into_inner).put((endpoint.clone(), access), known);
     }
 
     pub(crate) fn get(&self, endpoint: &Endpoint, repository: &str, access: Access) -> Option<Authorization> {
@@ -203,6 +253,7 @@ impl AuthorizationCache {
     }
 
     pub(crate) fn forget(&self, endpoint: &Endpoint, repository: &str, access: Access) {
+        self.challenges.lock().unwrap_or_else(PoisonError::into_inner).pop(&(endpoint.clone(), access));
         let mut entries = self.entries.lock().unwrap_or_else(PoisonError::into_inner);
         for key in keys(endpoint, repository, access) {
             entries.pop(&key);
@@ -260,6 +311,22 @@ mod tests {
             assert_eq!(allowed, expected, "{registry} -> {realm}");
         }
         Ok(())
+    }
+
+    #[test]
+    fn only_a_scope_for_exactly_one_repository_is_used_for_another() {
+        let bearer =
+            |scope: &str| Challenge::Bearer { realm: "r".into(), service: None, scope: Some(scope.into()) };
+        for (scope, expected) in [
+            ("repository:a:pull,push", Some("repository:b:pull,push")),
+            ("repository:a/c:pull", None),
+            ("repository:mirror/a:pull", None),
+            ("repository:a:push repository:c:pull", None),
+            ("aws", None),
+        ] {
+            assert_eq!(bearer(scope).for_repository("a", "b"), expected.map(bearer), "{scope}");
+        }
+        assert_eq!(Challenge::Basic.for_repository("a", "b"), None);
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Sends a request: authentication, redirects, timeouts.
 //!
-//! The first attempt carries no credentials unless a cached authorization fits. A 401 is answered once.
+//! The first attempt carries no credentials unless a cached authorization or challenge fits. A 401 is answered once.
 
 use std::time::Duration;
 
@@ -105,18 +105,25 @@ impl RegistryClient {
 
     async fn send_authorized(&self, call: &Call<'_>, message: &Message) -> Result<Response<Bytes>, OciError> {
         let Call { access, endpoint, repository, .. } = *call;
-        let fresh = self.authorizations.get(endpoint, repository, access);
+        let fresh = self.authorize_early(call).await;
         let first = self.follow(call, message, fresh.as_ref()).await?;
         if first.response.status() != StatusCode::UNAUTHORIZED {
             return Ok(first.response);
         }
         self.authorizations.forget(endpoint, repository, access);
-        let (authorization, lifetime) = self.answer_challenge(call, &first).await?;
+        let refused = || call.status_error(&first.response);
+        // Only the registry itself may ask for credentials.
+        let is_registry = first.url.origin() == call.api_url("")?.origin();
+        let challenge =
+            auth::challenge(first.response.headers()).filter(|_| is_registry).ok_or_else(refused)?;
+        let (authorization, lifetime) =
+            self.answer_challenge(call, &challenge).await.ok_or_else(refused)??;
         let second = self.follow(call, message, Some(&authorization)).await?;
         if second.response.status() == StatusCode::UNAUTHORIZED {
             return Err(call.status_error(&second.response));
         }
         self.authorizations.put(endpoint, repository, access, authorization, lifetime);
+        self.authorizations.put_challenge(endpoint, repository, access, challenge);
         Ok(second.response)
     }
 
@@ -172,30 +179,42 @@ impl RegistryClient {
         sent.map_err(|error| call.error(transport_failure(error, call.limit)))
     }
 
-    /// Answers a 401 with the credentials of the endpoint, if the registry itself sent it.
+    /// Returns a cached authorization, or a new token if the registry's challenge is known.
+    async fn authorize_early(&self, call: &Call<'_>) -> Option<Authorization> {
+        let Call { access, endpoint, repository, .. } = *call;
+        if let Some(cached) = self.authorizations.get(endpoint, repository, access) {
+            return Some(cached);
+        }
+        let challenge = self.authorizations.expected_challenge(endpoint, repository, access)?;
+        let Some(Ok((token, lifetime))) = self.answer_challenge(call, &challenge).await else {
+            // The challenge may be outdated. The registry's 401 contains the current one.
+            self.authorizations.forget(endpoint, repository, access);
+            return None;
+        };
+        self.authorizations.put(endpoint, repository, access, token.clone(), lifetime);
+        Some(token)
+    }
+
+    /// Answers a challenge with the credentials of the endpoint. Returns `None` if they are of the wrong type.
     async fn answer_challenge(
         &self,
         call: &Call<'_>,
-        refused: &FinalResponse,
-    ) -> Result<(Authorization, Duration), OciError> {
-        let registry = call.api_url("")?;
-        let challenge =
-            auth::challenge(refused.response.headers()).filter(|_| refused.url.origin() == registry.origin());
+        challenge: &Challenge,
+    ) -> Option<Result<(Authorization, Duration), OciError>> {
         match (challenge, &call.endpoint.credentials) {
-            (Some(Challenge::Basic), Credentials::Basic { username, password }) => {
-                Ok((Authorization::Basic(username.clone(), password.clone()), Duration::MAX))
+            (Challenge::Basic, Credentials::Basic { username, password }) => {
+                Some(Ok((Authorization::Basic(username.clone(), password.clone()), Duration::MAX)))
             }
-            (Some(Challenge::Bearer { realm, service, scope }), _) => {
-                self.token(call, &registry, &realm, service.as_deref(), scope.as_deref()).await
+            (Challenge::Basic, _) => None,
+            (Challenge::Bearer { realm, service, scope }, _) => {
+                Some(self.token(call, realm, service.as_deref(), scope.as_deref()).await)
             }
-            _ => Err(call.status_error(&refused.response)),
         }
     }
 
     async fn token(
         &self,
         call: &Call<'_>,
-        registry: &Url,
         realm: &str,
         service: Option<&str>,
         scope: Option<&str>,
@@ -203,7 +222,7 @@ impl RegistryClient {
         let call = Call { operation: Operation::Token, limit: SMALL_BODY, ..*call };
         let realm =
             Url::parse(realm).map_err(|_| call.protocol_error("the token endpoint is not a valid URL"))?;
-        if !auth::is_trusted_realm(registry, &realm) {
+        if !auth::is_trusted_realm(&call.api_url("")?, &realm) {
             let realm = realm.origin().ascii_serialization();
             return Err(call.error(OciErrorKind::RealmRefused { realm }));
         }

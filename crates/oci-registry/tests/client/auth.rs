@@ -130,6 +130,34 @@ async fn a_registry_refuses_one_request_and_then_gets_the_password_at_once() {
 }
 
 #[tokio::test]
+async fn the_token_for_a_second_repository_is_fetched_before_the_first_request() {
+    for front in BOTH {
+        let rig = Rig::with_access(front, Behaviour::default(), Access::token("robot", PASSWORD)).await;
+        let rig = rig.with_password(PASSWORD);
+        for (repository, expected) in [("team/one", 2), ("team/two", 0)] {
+            rig.store.clear_log();
+            rig.registry.push(&rig.endpoint, repository, "v1", &chart("content")).await.expect("a push");
+            assert_eq!(rig.registry.tags(&rig.endpoint, repository).await.expect("the tags"), ["v1"]);
+            let log = rig.store.log();
+            let refused = log.iter().filter(|entry| entry.presented == Presented::Nothing).count();
+            let tokens = log.iter().filter(|entry| entry.operation == RegistryOperation::Token).count();
+            assert_eq!((refused, tokens), (expected, 2), "{log:#?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn an_outdated_challenge_causes_no_error() {
+    for front in BOTH {
+        let rig = Rig::with_access(front, Behaviour::default(), Access::token("robot", PASSWORD)).await;
+        let rig = rig.with_password(PASSWORD);
+        rig.push("content", &["v1"]).await;
+        rig.store.set_access(Access::basic("robot", PASSWORD));
+        rig.registry.push(&rig.endpoint, "team/two", "v1", &chart("content")).await.expect("a push");
+    }
+}
+
+#[tokio::test]
 async fn a_new_password_takes_effect_immediately() {
     for front in BOTH {
         let mut rig = Rig::with_access(front, Behaviour::default(), Access::basic("robot", "old")).await;
