@@ -58,19 +58,7 @@ fn add_targets(sim: &Simulation, count: usize) {
 
 /// The highest number of requests for a Target with three releases whose charts other Targets already use.
 ///
-/// | request | needed because | number |
-/// | --- | --- | --- |
-/// | add the finalizer of the Target | its charts must be deleted after it | 1 |
-/// | write that it is ready | users and Flux read the version and the address of the chart there | 1 |
-/// | write the status of each ReleaseBinding | users see there whether the Target accepts the Release | 3 |
-/// | create the RenderBindings | they protect the charts from deletion, also across a crash | 4 |
-/// | create the RenderTasks | they contain the input of each chart, and survive a crash | 4 |
-/// | write their results | users and the Target read the digests there | 4 |
-/// | create the RenderArtifact of the bootstrap chart | without it, nobody would delete the tag after a crash | 1 |
-/// | write its digest | the tag is only deleted or used again if it has this digest | 1 |
-/// | read the RenderTask before the push | nothing may be pushed for a task that was deleted or changed | 1 |
-/// | read the Secret to list the tags of the bootstrap repository, and to push | credentials may change, so they are only shared for a second | 1 |
-/// | record the event `BootstrapReady` | users see each new version with its time | 1 |
+/// docs/running.md lists each request with its reason.
 ///
 /// Payloads are cached since the first Target, or known from the answers to the controller's own writes. A Target that
 /// takes longer than a second also writes intermediate states.

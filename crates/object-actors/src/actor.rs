@@ -125,7 +125,8 @@ fn start<R: Reconciler>(
         || (R::Memory::default(), app.rng(key), None),
         |remains| ((remains.memory)(), remains.rng, remains.status),
     );
-    let cell = Arc::new(CellOf::<R>::new(memory, status.map_or_else(ShownStatus::default, |status| *status)));
+    let status = status.map_or_else(ShownStatus::default, |status| *status);
+    let cell = Arc::new(CellOf::<R>::new(memory, status, actors.limiter().backlog()));
     let now = Instant::now();
     let mut actor = ObjectActor::<R> {
         key: key.clone(),
@@ -467,6 +468,7 @@ impl<R: Reconciler> ObjectActor<R> {
             }
         }
         self.actors.postpone_passivation(&self.key);
+        self.cell.inbox().set_failing(self.failures > 0);
         // Lets the next actor start.
         drop(permit);
     }

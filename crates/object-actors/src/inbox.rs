@@ -1,6 +1,7 @@
 //! The shared part of an actor, which others can access without sending a message: its inbox, memory and snapshot.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
@@ -56,6 +57,16 @@ pub struct Received<K, M> {
     pub message: M,
 }
 
+/// The number of messages in all inboxes, except those of failing actors. Clones share it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Backlog(Arc<AtomicUsize>);
+
+impl Backlog {
+    pub fn get(&self) -> usize {
+        self.0.load(Ordering::Relaxed)
+    }
+}
+
 /// The reasons and messages that an actor has not handled yet, with at most one message from each sender.
 #[derive(Debug)]
 pub(crate) struct Inbox<K, M> {
@@ -69,19 +80,24 @@ pub(crate) struct Inbox<K, M> {
     // The map has room for at least eleven entries, and most inboxes hold one message. So the messages are boxed.
     messages: BTreeMap<Place, Box<Received<K, M>>>,
     places: BTreeMap<K, Place>,
+    backlog: Backlog,
+    /// Whether the last reconcile failed. Messages that are stuck must not slow down healthy actors.
+    is_failing: bool,
 }
 
 /// The place of a message: `false` for urgent ones, which come first, and its position among those.
 type Place = (bool, i64);
 
-impl<K, M> Default for Inbox<K, M> {
-    fn default() -> Self {
+impl<K, M> Inbox<K, M> {
+    fn new(backlog: Backlog) -> Self {
         Self {
             is_notified: false,
             reason: None,
             trace_parent: None,
             messages: BTreeMap::new(),
             places: BTreeMap::new(),
+            backlog,
+            is_failing: false,
         }
     }
 }
@@ -90,6 +106,15 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
     /// Returns the number of messages.
     pub fn len(&self) -> usize {
         self.messages.len()
+    }
+
+    /// Removes the messages from the backlog while the actor is failing, and adds them again afterwards.
+    pub fn set_failing(&mut self, is_failing: bool) {
+        match (std::mem::replace(&mut self.is_failing, is_failing), is_failing) {
+            (false, true) => self.backlog.0.fetch_sub(self.len(), Ordering::Relaxed),
+            (true, false) => self.backlog.0.fetch_add(self.len(), Ordering::Relaxed),
+            _ => return,
+        };
     }
 
     /// Returns whether there is no message, no reason to reconcile and no notification in flight.
@@ -113,12 +138,17 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
     /// Adds a message at `place`, or at the place of an earlier message from the same sender.
     fn insert(&mut self, received: Received<K, M>, place: Place) {
         let place = *self.places.entry(received.from.clone()).or_insert(place);
-        self.messages.insert(place, Box::new(received));
+        if self.messages.insert(place, Box::new(received)).is_none() && !self.is_failing {
+            self.backlog.0.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// Removes and returns the first message.
     pub fn pop(&mut self) -> Option<Received<K, M>> {
         let (_, received) = self.messages.pop_first()?;
+        if !self.is_failing {
+            self.backlog.0.fetch_sub(1, Ordering::Relaxed);
+        }
         self.places.remove(&received.from);
         if self.messages.is_empty() {
             // An emptied map would keep its memory.
@@ -194,9 +224,9 @@ pub(crate) struct Cell<K, M, S> {
 
 impl<K, M, S> Cell<K, M, S> {
     /// Creates an empty inbox. `memory` and `status` are those of an earlier actor with the same key.
-    pub fn new(memory: S, status: ShownStatus) -> Self {
+    pub fn new(memory: S, status: ShownStatus, backlog: Backlog) -> Self {
         Self {
-            inbox: Mutex::default(),
+            inbox: Mutex::new(Inbox::new(backlog)),
             memory: Mutex::new(memory),
             status: Mutex::new(status),
             snapshot: Mutex::default(),
@@ -233,14 +263,18 @@ mod tests {
     }
 
     fn drain(inbox: &mut Inbox<&'static str, u8>) -> Vec<u8> {
+        for (is_failing, backlog) in [(false, inbox.len()), (true, 0), (true, 0), (false, inbox.len())] {
+            inbox.set_failing(is_failing);
+            assert_eq!(inbox.backlog.get(), backlog);
+        }
         let taken = std::iter::from_fn(|| inbox.pop()).map(|received| received.message).collect();
-        assert!(inbox.is_quiet() && inbox.places.is_empty());
+        assert!(inbox.is_quiet() && inbox.places.is_empty() && inbox.backlog.get() == 0);
         taken
     }
 
     #[test]
     fn a_later_message_takes_the_place_of_the_earlier_one_of_its_sender() {
-        let mut inbox = Inbox::default();
+        let mut inbox = Inbox::new(Backlog::default());
         for (from, message) in [("a", 1), ("b", 2), ("c", 3), ("a", 4)] {
             inbox.push(received(from, message), false);
         }
@@ -252,7 +286,7 @@ mod tests {
 
     #[test]
     fn a_message_is_put_back_first_unless_its_sender_has_sent_a_later_one() {
-        let mut inbox = Inbox::default();
+        let mut inbox = Inbox::new(Backlog::default());
         for (from, message) in [("a", 1), ("b", 2), ("c", 3)] {
             inbox.push(received(from, message), false);
         }
@@ -265,7 +299,7 @@ mod tests {
 
     #[test]
     fn urgent_messages_keep_their_order_and_precede_those_that_are_put_back() {
-        let mut inbox = Inbox::default();
+        let mut inbox = Inbox::new(Backlog::default());
         inbox.push(received("a", 1), false);
         inbox.push(received("b", 2), true);
         inbox.push(received("c", 3), true);

@@ -5,6 +5,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use actix::{Message, Recipient};
 
+use crate::inbox::Backlog;
+
 /// Gives an actor the permit to reconcile.
 #[derive(Message)]
 #[rtype(result = "()")]
@@ -47,6 +49,8 @@ pub struct LimiterState {
     pub queued: BTreeMap<&'static str, usize>,
     /// How many of them wait because of the limit. The others are of kinds that are not open yet.
     pub limited: usize,
+    /// Messages that count against the limit for long queues of new actors.
+    pub backlog: usize,
 }
 
 struct State {
@@ -54,6 +58,7 @@ struct State {
     limit: usize,
     /// Reconciles in progress, by kind.
     running: BTreeMap<&'static str, usize>,
+    backlog: Backlog,
     is_closed: bool,
     /// The kinds that may reconcile.
     open: BTreeSet<&'static str>,
@@ -94,11 +99,20 @@ impl Queue {
         if self.begun.is_empty() { self.new.len() } else { self.begun.len() }
     }
 
-    fn pop(&mut self) -> Option<Waiter> {
-        let is_new = !self.new.is_empty() && (self.begun.is_empty() || self.since_new >= TURN_AFTER);
-        self.since_new = if is_new { 0 } else { self.since_new + 1 };
+    fn pop(&mut self, may_begin: bool) -> Option<Waiter> {
+        let is_new = may_begin && (self.begun.is_empty() || self.since_new >= TURN_AFTER);
+        self.since_new = if is_new { 0 } else { self.since_new.saturating_add(1) };
         if is_new { self.new.pop_first().map(|(_, actor)| actor) } else { self.begun.pop_front() }
     }
+}
+
+/// Returns whether the `queued` new actors of a kind wait although a permit is free.
+///
+/// For a long queue, the `messages` in all inboxes count against the limit. Otherwise thousands of actors would begin, only
+/// to wait in the inbox of an actor that they share. A fifth of the limit stays in use, even if an inbox is slow.
+fn is_held_back(limit: usize, running: usize, messages: usize, queued: usize) -> bool {
+    let fifth = limit / 5;
+    fifth > 0 && queued > fifth && running > fifth && running + messages >= limit
 }
 
 impl Limiter {
@@ -108,6 +122,7 @@ impl Limiter {
         let state = State {
             limit,
             running,
+            backlog: Backlog::default(),
             is_closed: false,
             open,
             queues,
@@ -118,7 +133,7 @@ impl Limiter {
         Arc::new(Self { state: Mutex::new(state) })
     }
 
-    /// Returns a permit if one is free. Otherwise the actor is queued and gets [`Granted`] later. `is_new`: it
+    /// Returns a permit if the actor may start. Otherwise it is queued and gets [`Granted`] later. `is_new`: it
     /// begins new work, and gets a ticket for [`Self::promote`].
     pub fn enter(
         self: &Arc<Self>,
@@ -127,8 +142,9 @@ impl Limiter {
         actor: impl FnOnce() -> Recipient<Granted>,
     ) -> Result<Permit, Option<Ticket>> {
         let mut state = self.lock();
-        // While an actor of this kind is queued, no permit is free for it: a returned permit is passed on at once.
-        if state.may_start(kind) {
+        if state.may_skip_queue(kind, is_new) {
+            // New actors that are held back must get their turn, too.
+            state.since_turn = state.since_turn.saturating_add(u32::from(state.limited() > 0));
             return Ok(Permit::new(self, &mut state, kind));
         }
         let actor = Waiter::Running(actor());
@@ -139,22 +155,28 @@ impl Limiter {
         Err(None)
     }
 
-    /// Queues an actor that does not run yet, unless a permit is free. `start` is called when the actor is next.
+    /// Queues an actor that does not run yet, unless it may start now. `start` is called when the actor is next.
     pub fn queue_unstarted(
         &self,
         kind: &'static str,
         start: impl FnOnce() -> Option<Recipient<Granted>> + Send + 'static,
     ) -> Option<Ticket> {
         let mut state = self.lock();
-        let has_to_wait = !state.is_closed && !state.may_start(kind);
+        let has_to_wait = !state.is_closed && !state.may_skip_queue(kind, true);
         has_to_wait.then(|| state.push_new(kind, Waiter::Unstarted(Box::new(start))))
     }
 
     /// Moves a new actor to the actors that continue begun work, if it is still queued.
-    pub fn promote(&self, kind: &str, ticket: Ticket) {
+    pub fn promote(self: &Arc<Self>, kind: &str, ticket: Ticket) {
         if let Some(queue) = self.lock().queues.get_mut(kind) {
             queue.begun.extend(queue.new.remove(&ticket));
         }
+        self.hand_out();
+    }
+
+    /// Returns the counter that all inboxes share.
+    pub fn backlog(&self) -> Backlog {
+        self.lock().backlog.clone()
     }
 
     /// Admits actors of these kinds.
@@ -184,7 +206,13 @@ impl Limiter {
     pub fn state(&self) -> LimiterState {
         let state = self.lock();
         let queued = state.queues.iter().map(|(kind, queue)| (*kind, queue.len())).collect();
-        LimiterState { limit: state.limit, running: state.running(), queued, limited: state.limited() }
+        LimiterState {
+            limit: state.limit,
+            running: state.running(),
+            queued,
+            limited: state.limited(),
+            backlog: state.backlog.get(),
+        }
     }
 
     /// Returns the number of running reconciles.
@@ -235,26 +263,43 @@ impl State {
         open.map(|(_, queue)| queue.len()).sum()
     }
 
+    fn is_idle(&self, kind: &str) -> bool {
+        self.running.get(kind).is_none_or(|running| *running == 0)
+    }
+
     fn may_start(&self, kind: &str) -> bool {
-        let is_idle = self.running.get(kind).is_none_or(|running| *running == 0);
-        let reserved = if is_idle { 0 } else { self.limit / 5 };
+        let reserved = if self.is_idle(kind) { 0 } else { self.limit / 5 };
         let is_free = self.limit == 0 || self.running() < self.limit - reserved;
         !self.is_closed && self.open.contains(kind) && is_free
     }
 
+    /// Returns whether an arriving actor gets a permit at once. Only new actors can be queued while a permit is free.
+    fn may_skip_queue(&self, kind: &str, is_new: bool) -> bool {
+        let would_overtake = is_new && self.queues.get(kind).is_some_and(|queue| !queue.new.is_empty());
+        self.may_start(kind) && !would_overtake
+    }
+
     /// Removes the next actor of a kind that may start, usually from the shortest queue.
     fn next(&mut self) -> Option<(&'static str, Waiter)> {
-        let ready = self.queues.iter().filter(|(kind, _)| self.may_start(kind));
         let is_turn = self.since_turn >= TURN_AFTER;
-        let (&kind, _) = if is_turn {
+        let (limit, running, messages) = (self.limit, self.running(), self.backlog.get());
+        let may_begin = |kind: &str, queue: &Queue| {
+            !queue.new.is_empty()
+                && (is_turn || self.is_idle(kind) || !is_held_back(limit, running, messages, queue.new.len()))
+        };
+        let ready = self.queues.iter().filter(|(kind, queue)| {
+            self.may_start(kind) && (!queue.begun.is_empty() || may_begin(kind, queue))
+        });
+        let (&kind, queue) = if is_turn {
             ready.min_by_key(|(kind, _)| **kind <= self.last_turn)
         } else {
             ready.min_by_key(|(_, queue)| queue.urgent_len())
         }?;
+        let may_begin = may_begin(kind, queue);
         (self.since_turn, self.last_turn) =
             if is_turn { (0, kind) } else { (self.since_turn + 1, self.last_turn) };
         let queue = self.queues.get_mut(kind)?;
-        let actor = queue.pop();
+        let actor = queue.pop(may_begin);
         if queue.len() == 0 {
             self.queues.remove(kind);
         }
@@ -294,6 +339,26 @@ impl Drop for Permit {
         if let Some(limiter) = self.limiter.take() {
             limiter.lock().ended(self.kind);
             limiter.hand_out();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_held_back;
+
+    #[test]
+    fn messages_only_hold_back_a_long_queue_while_enough_reconciles_run() {
+        for (case, limit, running, messages, queued, expected) in [
+            ("messages fill the limit", 50, 11, 39, 11, true),
+            ("there is room", 50, 11, 38, 11, false),
+            ("no messages", 50, 49, 0, 1_000, false),
+            ("a short queue", 50, 30, 1_000, 10, false),
+            ("few reconciles", 50, 10, 1_000, 1_000, false),
+            ("a small limit", 4, 3, 1_000, 1_000, false),
+            ("no limit", 0, 100, 1_000, 1_000, false),
+        ] {
+            assert_eq!(is_held_back(limit, running, messages, queued), expected, "{case}");
         }
     }
 }

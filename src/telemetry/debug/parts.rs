@@ -70,6 +70,9 @@ pub struct Reconciles {
     /// How many of them wait because of the limit.
     #[serde(skip)]
     pub limited: usize,
+    /// Messages in inboxes, which take up slots in a large rollout.
+    #[serde(skip)]
+    pub backlog: usize,
 }
 
 /// The render pool.
@@ -261,6 +264,7 @@ impl Parts {
                 slots: Used { used: limiter.running, limit: limiter.limit },
                 queued: limiter.queued,
                 limited: limiter.limited,
+                backlog: limiter.backlog,
             },
             api_requests: Used { used: requests, limit: most_requests },
             events: Used { used: events, limit: most_events },

@@ -84,7 +84,8 @@ impl Link {
 
     /// The limit of concurrent reconciles.
     pub fn limit(parts: &Parts, since: Option<Timestamp>) -> Self {
-        let state = format!("{} reconciles are in progress", parts.reconciles.slots);
+        let (slots, backlog) = (parts.reconciles.slots, parts.reconciles.backlog);
+        let state = format!("{slots} reconciles are in progress, and {backlog} messages wait in inboxes");
         Self::shared("limit of reconciles", state, since)
     }
 

@@ -512,3 +512,65 @@ fn only_a_queued_actor_of_an_open_kind_is_limited() {
         assert_eq!(keys.map(|key| bank.actors.is_limited(&key)), [false, true, false, false]);
     });
 }
+
+#[test]
+fn a_full_inbox_slows_down_a_long_queue_of_new_actors_but_does_not_stop_it() {
+    on_paused_time(|| async {
+        let mut options = Options::default();
+        options.settings.max_concurrent_reconciles = 10;
+        let bank = Bank::closed(options);
+        bank.actors.open(["Blue"]);
+        for number in 0..3 {
+            bank.tell(&blue(number), Order::Take(seconds(60)));
+        }
+        bank.tell(&red("slow"), Order::Take(seconds(50)));
+        for number in 0..20 {
+            bank.tell_from(job(number), &blue(0), Order::Add(1));
+            bank.actors.wake(&red(number), ReconcileReason::Change);
+        }
+        pass(seconds(1)).await;
+        bank.actors.open(["Red"]);
+        bank.actors.wake(&red(20), ReconcileReason::Change);
+        bank.actors.wake(&blue("single"), ReconcileReason::Change);
+        pass(seconds(1)).await;
+        let done = || (0..=20).filter(|number| bank.sum(&red(number)).is_some()).count();
+        assert_eq!((done(), bank.sum(&blue("single"))), (0, Some(0)));
+        bank.tell(&red(10), Order::Add(1));
+        pass(seconds(1)).await;
+        assert_eq!(done(), 1, "an actor with a message is not held back");
+        for _ in 0..40 {
+            bank.tell(&blue("single"), Order::Add(1));
+            pass(seconds(1)).await;
+        }
+        assert_eq!(done(), 2, "the queue gets its turn");
+        pass(seconds(10)).await;
+        assert_eq!(done(), 21, "a kind without a running reconcile is not held back");
+    });
+}
+
+#[test]
+fn an_inbox_stops_holding_back_new_actors_when_it_is_empty_or_its_actor_fails() {
+    for fails in [false, true] {
+        on_paused_time(move || async move {
+            let mut options = Options::default();
+            options.settings.max_concurrent_reconciles = 10;
+            let bank = Bank::closed(options);
+            for number in 0..3 {
+                bank.tell(&red(format!("slow-{number}")), Order::Take(seconds(60)));
+            }
+            bank.tell(&red("shared"), Order::Take(seconds(10)));
+            for number in 0..20 {
+                let order = if fails { Order::Fail(Retry::backoff(seconds(60))) } else { Order::Add(1) };
+                bank.tell_from(job(number), &red("shared"), order);
+                bank.actors.wake(&red(number), ReconcileReason::Change);
+            }
+            pass(seconds(1)).await;
+            bank.actors.open(["Red"]);
+            let done = || (0..20).filter(|number| bank.sum(&red(number)).is_some()).count();
+            pass(seconds(9)).await;
+            assert_eq!(done(), 0);
+            pass(seconds(2)).await;
+            assert_eq!((done(), bank.actors.limiter_state().backlog), (20, 0), "fails: {fails}");
+        });
+    }
+}
