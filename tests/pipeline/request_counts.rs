@@ -1,17 +1,24 @@
 //! How many requests to the API server and the registry a Target needs until it is ready.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use kube_embedded::{Fault, FaultRule, Verb};
+use object_actors::Spawner;
 use oci_embedded::RegistryOperation;
 use serde_json::json;
-use solar_controller::actors::app::Options;
+use solar_controller::actors::app::{Options, Ports};
+use solar_controller::actors::root;
+use solar_controller::adapters::kubernetes::{Api, bounded};
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;
+use tokio::sync::Semaphore;
+use tokio::time::Instant;
+use tower::ServiceExt as _;
 
-use crate::support::{Simulation, on_paused_time, options, start, test_servers};
+use crate::support::{Simulation, on_paused_time, options, ports, start, test_servers};
 
 fn target(name: &str) -> serde_json::Value {
     json!({
@@ -58,7 +65,7 @@ fn add_targets(sim: &Simulation, count: usize) {
 
 /// The highest number of requests for a Target with three releases whose charts other Targets already use.
 ///
-/// docs/running.md lists each request with its reason.
+/// docs/performance.md lists each request with its reason.
 ///
 /// Payloads are cached since the first Target, or known from the answers to the controller's own writes. A Target that
 /// takes longer than a second also writes intermediate states.
@@ -204,6 +211,57 @@ fn charts_that_were_begun_are_finished_before_others_are_begun() {
     });
 }
 
+/// Restarts the controller behind an API server that works on `at_once` requests at a time, and needs `latency` for each.
+/// Adds `targets` Targets meanwhile.
+async fn restart_behind(sim: &mut Simulation, targets: usize, at_once: usize, latency: Duration) {
+    sim.running.shut_down().await;
+    install_platform(sim);
+    add_targets(sim, targets);
+    sim.server.reset_requests();
+    let (server, workers) = (sim.server.service_for("controller"), Arc::new(Semaphore::new(at_once)));
+    let slow = tower::service_fn(move |request| {
+        let (server, workers) = (server.clone(), workers.clone());
+        async move {
+            let _worker = workers.acquire().await;
+            tokio::time::sleep(latency).await;
+            server.oneshot(request).await
+        }
+    });
+    let registry = sim.store.client("controller");
+    let ports = ports(&sim.server, registry, "controller", Spawner::default(), sim.server.now());
+    let ports = Ports { api: Api::new(bounded(slow, "default")), ..ports };
+    sim.running = root::start(options(), ports, Vec::new(), "controller");
+}
+
+/// Otherwise each Target would take seconds, and write its progress twice.
+#[test]
+fn a_busy_api_server_gets_few_targets_at_a_time_and_stays_busy() {
+    on_paused_time(|| async {
+        let (mut sim, latency) = (Simulation::new(), Duration::from_millis(8));
+        restart_behind(&mut sim, 100, 2, latency).await;
+        let began = Instant::now();
+        sim.until("all Targets are ready", Simulation::all_ready).await;
+        let counted = requests(&sim);
+        assert!(counted["patch targets status"] <= sim.server.count("Target") + 10, "{counted:#?}");
+        let needed = latency * u32::try_from(counted.values().sum::<usize>()).unwrap() / 2;
+        assert!(began.elapsed() < needed * 11 / 10, "{:?} instead of {needed:?}", began.elapsed());
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn an_api_server_that_is_far_away_still_gets_many_requests_at_a_time() {
+    on_paused_time(|| async {
+        let mut sim = Simulation::new();
+        restart_behind(&mut sim, 200, 1_000, Duration::from_millis(100)).await;
+        let began = Instant::now();
+        sim.until("all Targets are ready", Simulation::all_ready).await;
+        // A shared RenderArtifact creates its 200 bindings one by one, which takes 20 s.
+        assert!(began.elapsed() < Duration::from_secs(30), "{:?}", began.elapsed());
+        sim.shut_down().await;
+    });
+}
+
 #[test]
 fn a_release_binding_writes_its_status_once_even_if_its_target_is_queued_for_long() {
     on_paused_time(|| async {
@@ -227,7 +285,7 @@ fn a_chart_that_many_targets_share_is_pushed_once() {
     on_paused_time(|| async {
         let sim = Simulation::new();
         install_platform(&sim);
-        let began = tokio::time::Instant::now();
+        let began = Instant::now();
         add_targets(&sim, 60);
         sim.until("all Targets are ready", Simulation::all_ready).await;
         assert!(

@@ -445,6 +445,7 @@ impl<R: Reconciler> ObjectActor<R> {
             &self.key,
             PastReconcile { reason: start.reason, started: start.at, took, result, writes },
         );
+        self.actors.limiter().record(took, writes);
         self.phase = Phase::Idle;
         let now = Instant::now();
         self.stays_until = now + self.actors.passivate_after();

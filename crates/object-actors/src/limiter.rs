@@ -2,10 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use actix::{Message, Recipient};
+use tokio::time::Instant;
 
 use crate::inbox::Backlog;
+use crate::window::Window;
 
 /// Gives an actor the permit to reconcile.
 #[derive(Message)]
@@ -51,6 +54,9 @@ pub struct LimiterState {
     pub limited: usize,
     /// Messages that count against the limit for long queues of new actors.
     pub backlog: usize,
+    /// The number of running reconciles at which long queues of new actors wait. It follows the latency of writes, and is
+    /// `None` without recent writes.
+    pub window: Option<usize>,
 }
 
 struct State {
@@ -59,6 +65,7 @@ struct State {
     /// Reconciles in progress, by kind.
     running: BTreeMap<&'static str, usize>,
     backlog: Backlog,
+    window: Window,
     is_closed: bool,
     /// The kinds that may reconcile.
     open: BTreeSet<&'static str>,
@@ -82,11 +89,15 @@ struct Queue {
     new: BTreeMap<Ticket, Waiter>,
     /// How many were served since the last new one.
     since_new: u32,
+    /// When the last new one was served.
+    last_new: Option<Instant>,
 }
 
 /// After this many permits for others, it is the turn of the next kind in the alphabet, and within a kind of a new actor.
 /// So nothing waits forever.
 const TURN_AFTER: u32 = 32;
+/// After this time, the next new actor of a kind may begin even if the window is full.
+const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 
 impl Queue {
     fn len(&self) -> usize {
@@ -102,6 +113,7 @@ impl Queue {
     fn pop(&mut self, may_begin: bool) -> Option<Waiter> {
         let is_new = may_begin && (self.begun.is_empty() || self.since_new >= TURN_AFTER);
         self.since_new = if is_new { 0 } else { self.since_new.saturating_add(1) };
+        self.last_new = is_new.then(Instant::now).or(self.last_new);
         if is_new { self.new.pop_first().map(|(_, actor)| actor) } else { self.begun.pop_front() }
     }
 }
@@ -111,8 +123,24 @@ impl Queue {
 /// For a long queue, the `messages` in all inboxes count against the limit. Otherwise thousands of actors would begin, only
 /// to wait in the inbox of an actor that they share. A fifth of the limit stays in use, even if an inbox is slow.
 fn is_held_back(limit: usize, running: usize, messages: usize, queued: usize) -> bool {
-    let fifth = limit / 5;
-    fifth > 0 && queued > fifth && running > fifth && running + messages >= limit
+    is_long(limit, queued) && running > limit / 5 && running + messages >= limit
+}
+
+/// Returns whether the `queued` new actors of a kind wait because the server is busy. `pause` is the time since the last
+/// of them began.
+fn is_window_full(
+    limit: usize,
+    running: usize,
+    window: Option<usize>,
+    queued: usize,
+    pause: Duration,
+) -> bool {
+    is_long(limit, queued) && window.is_some_and(|window| running >= window) && pause < LONGEST_PAUSE
+}
+
+/// Returns whether a queue of new actors may be slowed down. With a small limit, or none, no queue is.
+fn is_long(limit: usize, queued: usize) -> bool {
+    limit >= 5 && queued > limit / 5
 }
 
 impl Limiter {
@@ -123,6 +151,7 @@ impl Limiter {
             limit,
             running,
             backlog: Backlog::default(),
+            window: Window::new(limit),
             is_closed: false,
             open,
             queues,
@@ -174,6 +203,13 @@ impl Limiter {
         self.hand_out();
     }
 
+    /// Adapts the window to a reconcile that has ended. Call it before the permit is dropped.
+    pub fn record(&self, took: Duration, writes: u16) {
+        let mut state = self.lock();
+        let running = state.running();
+        state.window.record(took, writes, running, Instant::now());
+    }
+
     /// Returns the counter that all inboxes share.
     pub fn backlog(&self) -> Backlog {
         self.lock().backlog.clone()
@@ -181,7 +217,12 @@ impl Limiter {
 
     /// Admits actors of these kinds.
     pub fn open(self: &Arc<Self>, kinds: impl IntoIterator<Item = &'static str>) {
-        self.lock().open.extend(kinds);
+        {
+            let mut state = self.lock();
+            state.open.extend(kinds);
+            // Otherwise a long queue would fill the whole limit before the first write has ended.
+            state.window.apply(Instant::now());
+        }
         self.hand_out();
     }
 
@@ -212,6 +253,7 @@ impl Limiter {
             queued,
             limited: state.limited(),
             backlog: state.backlog.get(),
+            window: state.window.size(Instant::now()),
         }
     }
 
@@ -283,9 +325,13 @@ impl State {
     fn next(&mut self) -> Option<(&'static str, Waiter)> {
         let is_turn = self.since_turn >= TURN_AFTER;
         let (limit, running, messages) = (self.limit, self.running(), self.backlog.get());
+        let now = Instant::now();
         let may_begin = |kind: &str, queue: &Queue| {
-            !queue.new.is_empty()
-                && (is_turn || self.is_idle(kind) || !is_held_back(limit, running, messages, queue.new.len()))
+            let (queued, pause) = (queue.new.len(), queue.last_new.map_or(LONGEST_PAUSE, |at| now - at));
+            // Turns do not open the window: one new actor may cause more reconciles than there are between two turns.
+            let waits = is_window_full(limit, running, self.window.size(now), queued, pause)
+                || !is_turn && is_held_back(limit, running, messages, queued);
+            queued > 0 && (self.is_idle(kind) || !waits)
         };
         let ready = self.queues.iter().filter(|(kind, queue)| {
             self.may_start(kind) && (!queue.begun.is_empty() || may_begin(kind, queue))
@@ -345,7 +391,22 @@ impl Drop for Permit {
 
 #[cfg(test)]
 mod tests {
-    use super::is_held_back;
+    use super::*;
+
+    #[test]
+    fn a_full_window_only_holds_back_a_long_queue_and_only_for_a_second() {
+        for (case, limit, running, window, queued, pause, expected) in [
+            ("the window is full", 50, 6, Some(6), 11, 999, true),
+            ("there is room", 50, 5, Some(6), 11, 0, false),
+            ("no recent writes", 50, 39, None, 1_000, 0, false),
+            ("a short queue", 50, 39, Some(4), 10, 0, false),
+            ("the queue has waited", 50, 39, Some(4), 1_000, 1_000, false),
+            ("no limit", 0, 100, Some(4), 1_000, 0, false),
+        ] {
+            let is_full = is_window_full(limit, running, window, queued, Duration::from_millis(pause));
+            assert_eq!(is_full, expected, "{case}");
+        }
+    }
 
     #[test]
     fn messages_only_hold_back_a_long_queue_while_enough_reconciles_run() {

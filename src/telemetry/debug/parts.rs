@@ -73,6 +73,9 @@ pub struct Reconciles {
     /// Messages in inboxes, which take up slots in a large rollout.
     #[serde(skip)]
     pub backlog: usize,
+    /// The number of slots that a large rollout uses, given the latency of the API server.
+    #[serde(skip)]
+    pub window: Option<usize>,
 }
 
 /// The render pool.
@@ -265,6 +268,7 @@ impl Parts {
                 queued: limiter.queued,
                 limited: limiter.limited,
                 backlog: limiter.backlog,
+                window: limiter.window,
             },
             api_requests: Used { used: requests, limit: most_requests },
             events: Used { used: events, limit: most_events },

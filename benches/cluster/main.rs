@@ -1,8 +1,8 @@
 //! The cost of a fleet for `run` as a separate process, with the embedded API server and registry over HTTP,
 //! and with kube-apiserver and distribution 3. Measures the time until all Targets are ready, compared with a
-//! simple client that makes the same writes; then one changed Release, one changed Registry, a restart, and
-//! an idle period. Each size has its own servers. Prints details, then the table of docs/running.md, and asserts
-//! nothing. Arguments select the servers and sizes, for example `real 300 1000` or `embedded 10000`.
+//! simple client that makes the necessary writes; then the same for one changed Release; then one changed Registry, a
+//! restart, and an idle period. Each size has its own servers. Prints details, then the table of docs/performance.md,
+//! and asserts nothing. Arguments select the servers and sizes, for example `real 300 1000` or `embedded 10000`.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_possible_truncation,
@@ -12,31 +12,28 @@
     reason = "a measurement on the machine's clock"
 )]
 
-#[path = "../tests/support/program.rs"]
+#[path = "../../tests/support/program.rs"]
 mod program;
-#[path = "../tests/servers/test_cluster.rs"]
+mod simple_client;
+#[path = "../../tests/servers/test_cluster.rs"]
 #[allow(dead_code, reason = "tests use all of it")]
 mod test_cluster;
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use futures::stream::{self, StreamExt as _};
-use http::Request;
-use oci_registry::{Artifact, Credentials, Endpoint, HttpOptions, RegistryClient, Timeouts};
+use http::Method;
 use serde_json::{Value, json};
-use solar_controller::adapters::kubernetes::Cluster;
 use test_bed::{EXAMPLE_USERS, Generation, Registry};
 
 use crate::program::Program;
+use crate::simple_client::{SimpleClient, Write};
 use crate::test_cluster::{ServerKind, TestCluster};
 
 const SIZES: [(ServerKind, &[usize]); 2] =
     [(ServerKind::Real, &[100, 300, 1_000, 3_000]), (ServerKind::Embedded, &[10_000])];
 const RELEASES: [(&str, &str); 3] =
     [("one", "podinfo-6.7.0"), ("two", "podinfo-6.7.1"), ("three", "podinfo-6.8.0")];
-/// The controller's default limit of concurrent requests.
-const AT_ONCE: usize = 50;
 /// How long to observe the idle process; long enough for actors to be passivated.
 const IDLE_TIME: Duration = Duration::from_secs(30);
 /// How often to read the metrics. Each read takes CPU time from the measured processes.
@@ -51,8 +48,8 @@ fn main() {
         rows.extend(sizes.iter().filter_map(|targets| run(*kind, *targets)));
     }
     println!(
-        "\n| servers | Targets | all ready | simple client | ratio | requests per Target | CPU time | memory | changed Release |\n\
-         | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n{}",
+        "\n| servers | Targets | all ready | simple client | ratio | requests per Target | CPU time | memory | changed Release \
+         | simple client |\n| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n{}",
         rows.join("\n")
     );
 }
@@ -99,14 +96,62 @@ fn until_idle(cluster: &TestCluster, program: &Program) {
 
 /// CPU time in seconds and resident memory in MiB.
 fn spent(program: &Program) -> (f64, f64) {
-    let read =
-        |file: &str| std::fs::read_to_string(format!("/proc/{}/{file}", program.id())).unwrap_or_default();
-    let stat = read("stat");
-    let fields: Vec<&str> = stat.rsplit(") ").next().unwrap_or_default().split(' ').collect();
-    let ticks =
-        |field: usize| fields.get(field).and_then(|ticks| ticks.parse::<f64>().ok()).unwrap_or_default();
-    let pages: f64 = read("statm").split(' ').nth(1).and_then(|pages| pages.parse().ok()).unwrap_or_default();
-    ((ticks(11) + ticks(12)) / 100.0, pages * 4096.0 / f64::from(1 << 20))
+    let statm = proc_file(program.id(), "statm");
+    let pages: f64 = statm.split(' ').nth(1).and_then(|pages| pages.parse().ok()).unwrap_or_default();
+    (cpu_seconds(program.id()), pages * 4096.0 / f64::from(1 << 20))
+}
+
+fn proc_file(process: u32, file: &str) -> String {
+    std::fs::read_to_string(format!("/proc/{process}/{file}")).unwrap_or_default()
+}
+
+fn cpu_seconds(process: u32) -> f64 {
+    let stat = proc_file(process, "stat");
+    // utime and stime, in hundredths of a second.
+    let ticks = stat.rsplit(") ").next().unwrap_or_default().split(' ').skip(11).take(2);
+    ticks.filter_map(|ticks| ticks.parse::<f64>().ok()).sum::<f64>() / 100.0
+}
+
+/// The servers and this process, with their names.
+struct Processes(Vec<(&'static str, u32)>);
+
+impl Processes {
+    fn of(cluster: &TestCluster, registry: Option<&Registry>) -> Self {
+        let servers = registry.into_iter().flat_map(|registry| {
+            let cluster = &cluster.api_server().processes;
+            [
+                ("kube-apiserver", &cluster.api),
+                ("etcd", &cluster.etcd),
+                ("garbage collector", &cluster.controllers),
+                ("registry", &registry.process),
+            ]
+        });
+        let servers = servers.filter_map(|(name, process)| Some((name, process.id()?)));
+        Self(servers.chain([("benchmark", std::process::id())]).collect())
+    }
+
+    /// Runs `work`, which returns when it was done. Prints its duration, and the CPU time of each process.
+    fn measure(&self, what: &str, work: impl FnOnce() -> Instant) -> Duration {
+        let before: Vec<f64> = self.0.iter().map(|(_, process)| cpu_seconds(*process)).collect();
+        let began = Instant::now();
+        let took = work() - began;
+        say(&format!("{what}, s"), format!("{:.2}", took.as_secs_f64()));
+        let cpu = self.0.iter().zip(before);
+        let cpu =
+            cpu.map(|((name, process), before)| format!("{name} {:.1}", cpu_seconds(*process) - before));
+        say("  CPU of the other processes, s", cpu.collect::<Vec<_>>().join(", "));
+        took
+    }
+
+    /// Returns how long `simple` needs to repeat the results of the last rollout.
+    fn measure_copy(&self, simple: &mut SimpleClient<'_>, targets: usize) -> Duration {
+        let writes = simple.changes();
+        let each = writes.count() as f64 / targets as f64;
+        self.measure(&format!("a simple client, with {each:.1} API requests per Target"), || {
+            simple.write(writes);
+            Instant::now()
+        })
+    }
 }
 
 fn object(kind: &str, metadata: Value, spec: Value) -> Value {
@@ -119,7 +164,7 @@ fn release(name: &str, version: &str) -> Value {
     object("Release", json!({ "name": name }), spec)
 }
 
-fn install(cluster: &TestCluster, targets: usize) {
+fn install(cluster: &TestCluster, simple: &SimpleClient<'_>, targets: usize) {
     cluster.install_examples_of(|kind| !matches!(kind, "Target" | "Release" | "ReleaseBinding" | "Profile"));
     let releases = cluster.fleet("releases");
     for (name, version) in RELEASES {
@@ -137,37 +182,8 @@ fn install(cluster: &TestCluster, targets: usize) {
         let spec = json!({ "renderRegistryRef": registry });
         objects.push((cluster.fleet("targets"), object("Target", json!({ "name": target }), spec)));
     }
-    let writes = objects.into_iter().map(|(path, object)| Write::Create(path, object));
-    cluster.runtime.block_on(send_all(&connect(cluster), writes));
-}
-
-/// A write of the simple client.
-enum Write {
-    Create(String, Value),
-    Merge(String, Value),
-}
-
-/// Returns a client that is subject to RBAC and to API Priority and Fairness, like the controller.
-fn connect(cluster: &TestCluster) -> kube::Client {
-    let kubeconfig = cluster.kubeconfig("simple");
-    let client = async { Cluster::find(Some(&kubeconfig), None).await.and_then(Cluster::client) };
-    cluster.runtime.block_on(client).expect("a client")
-}
-
-async fn send_all(client: &kube::Client, writes: impl Iterator<Item = Write>) {
-    let sent = stream::iter(writes).for_each_concurrent(AT_ONCE, |write| async move {
-        let (request, body) = match &write {
-            Write::Create(path, object) => {
-                (Request::post(path).header("content-type", "application/json"), object)
-            }
-            Write::Merge(path, patch) => {
-                (Request::patch(path).header("content-type", "application/merge-patch+json"), patch)
-            }
-        };
-        let request = request.body(body.to_string().into_bytes()).expect("a request");
-        client.request::<Value>(request).await.expect("the API server takes it");
-    });
-    sent.await;
+    let writes = objects.into_iter().map(|(path, object)| Write(Method::POST, path, object));
+    cluster.runtime.block_on(simple.send_all(writes.collect()));
 }
 
 /// How many Targets are ready with at least this version of the bootstrap chart.
@@ -184,14 +200,16 @@ fn ready(cluster: &TestCluster, version: usize) -> usize {
 fn until_ready(cluster: &TestCluster, program: &Program, targets: usize, version: usize) -> Instant {
     // Lists would cost the API server as much as many writes. So the controller's metrics are polled first.
     loop {
-        cluster.pause(POLL);
         let now = Instant::now();
-        if total(program, "solar_targets{ready=\"True\"") >= targets as f64
-            && total(program, PUSHES) >= (targets * version) as f64
+        let unpushed = ((targets * version) as f64 - total(program, PUSHES)).max(0.0);
+        if unpushed < 0.5
+            && total(program, "solar_targets{ready=\"True\"") >= targets as f64
             && ready(cluster, version) == targets
         {
             return now;
         }
+        // No Target needs less than 2 ms, so the end is not missed.
+        cluster.pause(POLL / 5 + Duration::from_millis(2).mul_f64(unpushed));
     }
 }
 
@@ -222,16 +240,21 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     }
     println!("{kind:?}: {targets} Targets with three shared releases");
     cluster.install_crds();
-    install(&cluster, targets);
+    let processes = Processes::of(&cluster, registry.as_ref());
+    let mut simple = SimpleClient::new(&cluster);
+    install(&cluster, &simple, targets);
+    let installed = simple.changes();
+    simple.write(installed);
     // The tests use shorter times; users have the defaults.
     let alone = ["--leader-elect=false", "--stale-grace=1h", "--keep-bootstraps=3"];
-    let began = Instant::now();
-    let mut program = cluster.run("run", &alone);
-    let took = until_ready(&cluster, &program, targets, 1) - began;
+    let mut program = None;
+    let took = processes.measure("from the start of the process until all are ready", || {
+        until_ready(&cluster, program.insert(cluster.run("run", &alone)), targets, 1)
+    });
+    let mut program = program.expect("the controller runs");
     until_idle(&cluster, &program);
     let (cpu, memory) = spent(&program);
     let each = targets as f64;
-    say("from the start of the process until all are ready, s", format!("{:.2}", took.as_secs_f64()));
     say("CPU of the process, s, and ms per Target", format!("{cpu:.2} {:.2}", cpu * 1e3 / each));
     say("resident, MiB", format!("{memory:.0}"));
     let requests =
@@ -243,8 +266,7 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     let pushes = total(&program, PUSHES);
     say("manifests pushed, and different charts", format!("{pushes:.0} {}", targets + RELEASES.len()));
     let idle_since = Instant::now();
-    let bare = bare_client(&cluster, pushes);
-    say("a simple client makes the same writes in, s", format!("{:.2}", bare.as_secs_f64()));
+    let bare = processes.measure_copy(&mut simple, targets);
     let ratio = took.div_duration_f64(bare);
     cluster.pause(IDLE_TIME.saturating_sub(idle_since.elapsed()));
     let row = format!(
@@ -256,10 +278,11 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     let (api, oci) =
         (counted(&program, API, &["verb", "kind"]), counted(&program, OCI, &["operation", "code"]));
     let rendered = total(&program, "solar_renders_total{");
-    let (began, cpu) = (Instant::now(), spent(&program).0);
-    cluster.patch(&cluster.fleet("releases/one"), &json!({ "spec": { "values": { "a": 2 } } }));
-    let changed = until_ready(&cluster, &program, targets, 2) - began;
-    say("one changed Release, until all are ready, s", format!("{:.2}", changed.as_secs_f64()));
+    let cpu = spent(&program).0;
+    let changed = processes.measure("one changed Release, until all are ready", || {
+        cluster.patch(&cluster.fleet("releases/one"), &json!({ "spec": { "values": { "a": 2 } } }));
+        until_ready(&cluster, &program, targets, 2)
+    });
     until_idle(&cluster, &program);
     say("  CPU, s", format!("{:.2}", spent(&program).0 - cpu));
     say(
@@ -268,6 +291,7 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     );
     say("  API requests", since(&counted(&program, API, &["verb", "kind"]), &api));
     say("  registry requests", since(&counted(&program, OCI, &["operation", "code"]), &oci));
+    let bare_change = processes.measure_copy(&mut simple, targets);
 
     let (api, oci) =
         (counted(&program, API, &["verb", "kind"]), counted(&program, OCI, &["operation", "code"]));
@@ -311,118 +335,5 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
         "  CPU, ms, and resident, MiB",
         format!("{:.0} {:.0}", (spent(&program).0 - cpu) * 1e3, spent(&program).1),
     );
-    Some(format!("{row} {memory:.0} MiB | {changed:.1?} |"))
-}
-
-/// Repeats the controller's writes as fast as the servers allow: the same objects, the same number of patches
-/// and pushes, in a namespace that the controller does not watch.
-fn bare_client(cluster: &TestCluster, pushes: f64) -> Duration {
-    let namespace = cluster.namespace("bare");
-    cluster.ensure("/api/v1/namespaces", &json!({ "metadata": { "name": namespace } }));
-    let bare = |rest: &str| format!("/apis/solar.opendefense.cloud/v1alpha1/namespaces/{namespace}/{rest}");
-    let copy = |object: &Value| {
-        let mut metadata = json!({ "name": object["metadata"]["name"] });
-        for field in ["finalizers", "ownerReferences"] {
-            metadata[field] = object["metadata"][field].clone();
-        }
-        json!({
-            "apiVersion": "solar.opendefense.cloud/v1alpha1",
-            "kind": object["kind"],
-            "metadata": metadata,
-            "spec": object["spec"],
-        })
-    };
-    let asked = cluster.requests("run");
-    let count = |verb: &str, resource: &str, sub: &str| {
-        let same = |it: &&test_cluster::ApiRequest| {
-            it.verb == verb && it.resource == resource && it.subresource == sub
-        };
-        asked.iter().filter(same).count()
-    };
-    let made = ["rendertasks", "renderartifacts", "renderbindings"];
-    let users = ["targets", "releases", "releasebindings", "componentversions", "components"];
-    let (mut before, mut creates, mut patches) = (Vec::new(), Vec::new(), Vec::new());
-    for plural in made.into_iter().chain(users) {
-        let objects = cluster.list(plural);
-        let to = if made.contains(&plural) { &mut creates } else { &mut before };
-        to.extend(objects.iter().map(|object| Write::Create(bare(plural), copy(object))));
-        for (sub, field) in [("", "metadata"), ("status", "status")] {
-            for number in 0..count("patch", plural, sub) {
-                let Some(object) = objects.get(number % objects.len().max(1)) else { continue };
-                let name = test_cluster::name(object);
-                let patch = if field == "metadata" {
-                    json!({ "metadata": { "annotations": { "touched": number.to_string() } } })
-                } else {
-                    let mut status = object["status"].clone();
-                    // Each status must differ, or the API server writes nothing.
-                    if let Some(condition) =
-                        status["conditions"].as_array_mut().and_then(|all| all.last_mut())
-                    {
-                        condition["message"] = number.to_string().into();
-                    }
-                    json!({ "status": status })
-                };
-                let slash = if sub.is_empty() { "" } else { "/" };
-                patches.push(Write::Merge(bare(&format!("{plural}/{name}{slash}{sub}")), patch));
-            }
-        }
-    }
-    let events = (0..count("create", "events", "")).map(|number| {
-        let event = json!({
-            "metadata": { "name": format!("event-{number}") },
-            "eventTime": "2024-01-01T00:00:00.000000Z", "action": "Reconcile", "reason": "Touched",
-            "reportingController": "bare", "reportingInstance": "bare", "type": "Normal", "note": "one of many",
-            "regarding": { "kind": "Target", "name": "target-0", "namespace": namespace,
-                "apiVersion": "solar.opendefense.cloud/v1alpha1" },
-        });
-        Write::Create(format!("/apis/events.k8s.io/v1/namespaces/{namespace}/events"), event)
-    });
-    creates.extend(events);
-    let client = connect(cluster);
-    cluster.runtime.block_on(send_all(&client, before.into_iter()));
-    set_owners(&mut creates, &cluster.get(&bare("targets")).expect("the copied Targets"));
-    rustls::crypto::ring::default_provider().install_default().ok();
-    let timeouts = Timeouts { read: Duration::from_secs(60), write: Duration::from_secs(60) };
-    let login = Credentials::Basic { username: "solar".to_owned(), password: "solar-dev".to_owned() };
-    cluster.runtime.block_on(async {
-        let registry = RegistryClient::over_http(&HttpOptions { ca_file: None, timeouts }).expect("a client");
-        let endpoint = Endpoint::anonymous(&cluster.registry, true).with_credentials(login);
-        let pushed = stream::iter(0..pushes as usize).for_each_concurrent(20, |number| {
-            let (registry, endpoint) = (registry.clone(), endpoint.clone());
-            async move {
-                // The size of a bootstrap chart, with different content each time.
-                let layer: Vec<u8> = (0..4_000_usize)
-                    .map(|at| (at * 31 + number * 17) as u8)
-                    .chain(number.to_le_bytes())
-                    .collect();
-                let config = json!({ "name": format!("chart-{number}") }).to_string();
-                let artifact = Artifact::chart(config, layer, &BTreeMap::new());
-                registry
-                    .push(&endpoint, &format!("bare/chart-{number}"), "v0.0.1", &artifact)
-                    .await
-                    .expect("a push");
-            }
-        });
-        let began = Instant::now();
-        let writes = async {
-            send_all(&client, creates.into_iter()).await;
-            send_all(&client, patches.into_iter()).await;
-        };
-        futures::join!(writes, pushed);
-        began.elapsed()
-    })
-}
-
-/// Lets the owner references of new objects refer to the Targets in `list`. Otherwise Kubernetes would delete the objects.
-fn set_owners(creates: &mut [Write], list: &Value) {
-    let targets = list["items"].as_array().into_iter().flatten();
-    let uids: BTreeMap<_, _> =
-        targets.map(|it| (it["metadata"]["name"].to_string(), &it["metadata"]["uid"])).collect();
-    for write in creates {
-        if let Write::Create(_, object) = write
-            && let Some(owner) = object.pointer_mut("/metadata/ownerReferences/0")
-        {
-            owner["uid"] = uids[&owner["name"].to_string()].clone();
-        }
-    }
+    Some(format!("{row} {memory:.0} MiB | {changed:.1?} | {bare_change:.1?} |"))
 }
