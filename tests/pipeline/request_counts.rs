@@ -263,6 +263,29 @@ fn an_api_server_that_is_far_away_still_gets_many_requests_at_a_time() {
 }
 
 #[test]
+fn a_few_targets_with_slow_writes_do_not_hold_up_a_rollout() {
+    for delay in [Duration::from_millis(900), Duration::from_secs(10)] {
+        on_paused_time(move || async move {
+            let mut sim = Simulation::new();
+            restart_behind(&mut sim, 40, 1_000, Duration::from_millis(30)).await;
+            // These are the first in the queue.
+            for number in 0..8 {
+                let name = format!("a-slow-{number}");
+                add_target(&sim, &name);
+                sim.server.add_fault(FaultRule::new(Fault::Delay(delay)).resource("targets").name(&name));
+            }
+            let began = Instant::now();
+            sim.until("the other Targets have their charts", |sim| {
+                sim.tags().iter().filter(|tag| tag.contains("bootstrap-target-")).count() == 40
+            })
+            .await;
+            assert!(began.elapsed() < Duration::from_secs(4), "{:?} with {delay:?}", began.elapsed());
+            sim.shut_down().await;
+        });
+    }
+}
+
+#[test]
 fn a_release_binding_writes_its_status_once_even_if_its_target_is_queued_for_long() {
     on_paused_time(|| async {
         let (server, store) = test_servers();

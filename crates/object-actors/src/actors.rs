@@ -250,6 +250,10 @@ impl<A: Application> Actors<A> {
 
     /// Wakes actors when their timers expire, forever. If it ends, stop the program, because nothing would be retried.
     pub async fn run_timers(self) {
+        tokio::join!(self.wake_on_time(), self.0.limiter.run());
+    }
+
+    async fn wake_on_time(&self) {
         let mut shrunk = Instant::now();
         loop {
             for (key, alarm) in self.0.timers.next_due().await {

@@ -5,6 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use actix::{Message, Recipient};
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::inbox::Backlog;
@@ -39,6 +40,8 @@ impl Waiter {
 /// another, and the work that they trigger for other kinds is finished before they trigger more.
 pub(crate) struct Limiter {
     state: Mutex<State>,
+    /// Notified when the window may hold actors back.
+    held_back: Notify,
 }
 
 /// The state of the limit for concurrent reconciles.
@@ -64,6 +67,8 @@ struct State {
     limit: usize,
     /// Reconciles in progress, by kind.
     running: BTreeMap<&'static str, usize>,
+    /// Their number by the time of their start.
+    started: BTreeMap<Instant, usize>,
     backlog: Backlog,
     window: Window,
     is_closed: bool,
@@ -98,6 +103,8 @@ struct Queue {
 const TURN_AFTER: u32 = 32;
 /// After this time, the next new actor of a kind may begin even if the window is full.
 const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+/// How often to check whether a full window has room again, if no reconcile ends.
+const WINDOW_CHECK: Duration = Duration::from_millis(50);
 
 impl Queue {
     fn len(&self) -> usize {
@@ -150,6 +157,7 @@ impl Limiter {
         let state = State {
             limit,
             running,
+            started: BTreeMap::new(),
             backlog: Backlog::default(),
             window: Window::new(limit),
             is_closed: false,
@@ -159,7 +167,7 @@ impl Limiter {
             last_turn: "",
             last_ticket: Ticket(0),
         };
-        Arc::new(Self { state: Mutex::new(state) })
+        Arc::new(Self { state: Mutex::new(state), held_back: Notify::new() })
     }
 
     /// Returns a permit if the actor may start. Otherwise it is queued and gets [`Granted`] later. `is_new`: it
@@ -206,8 +214,18 @@ impl Limiter {
     /// Adapts the window to a reconcile that has ended. Call it before the permit is dropped.
     pub fn record(&self, took: Duration, writes: u16) {
         let mut state = self.lock();
-        let running = state.running();
-        state.window.record(took, writes, running, Instant::now());
+        let now = Instant::now();
+        let running = state.in_window(now);
+        state.window.record(took, writes, running, now);
+    }
+
+    /// Starts actors when reconciles that hang have left the window, forever.
+    pub async fn run(self: &Arc<Self>) {
+        loop {
+            self.held_back.notified().await;
+            tokio::time::sleep(WINDOW_CHECK).await;
+            self.hand_out();
+        }
     }
 
     /// Returns the counter that all inboxes share.
@@ -271,11 +289,15 @@ impl Limiter {
     /// Gives free permits to the next actors in the queue.
     fn hand_out(self: &Arc<Self>) {
         loop {
-            let next = {
-                let mut state = self.lock();
-                state.next().map(|(kind, actor)| (actor, Permit::new(self, &mut state, kind)))
+            let mut state = self.lock();
+            let Some((kind, actor)) = state.next() else {
+                if state.limited() > 0 && state.window.size(Instant::now()).is_some() {
+                    self.held_back.notify_one();
+                }
+                return;
             };
-            let Some((actor, permit)) = next else { return };
+            let permit = Permit::new(self, &mut state, kind);
+            drop(state);
             if let Err(permit) = actor.grant(permit) {
                 // The actor has ended. Dropping the permit here would recurse for every such actor.
                 permit.return_quietly();
@@ -297,6 +319,12 @@ impl State {
 
     fn running(&self) -> usize {
         self.running.values().sum()
+    }
+
+    /// Returns the number of running reconciles that count for the window.
+    fn in_window(&self, now: Instant) -> usize {
+        let newest = self.started.iter().rev().take(self.limit);
+        newest.take_while(|(at, _)| now - **at < self.window.max_age()).map(|(_, count)| count).sum()
     }
 
     /// Returns the number of queued actors whose kind may reconcile.
@@ -326,10 +354,11 @@ impl State {
         let is_turn = self.since_turn >= TURN_AFTER;
         let (limit, running, messages) = (self.limit, self.running(), self.backlog.get());
         let now = Instant::now();
+        let (in_window, window) = (self.in_window(now), self.window.size(now));
         let may_begin = |kind: &str, queue: &Queue| {
             let (queued, pause) = (queue.new.len(), queue.last_new.map_or(LONGEST_PAUSE, |at| now - at));
             // Turns do not open the window: one new actor may cause more reconciles than there are between two turns.
-            let waits = is_window_full(limit, running, self.window.size(now), queued, pause)
+            let waits = is_window_full(limit, in_window, window, queued, pause)
                 || !is_turn && is_held_back(limit, running, messages, queued);
             queued > 0 && (self.is_idle(kind) || !waits)
         };
@@ -352,9 +381,12 @@ impl State {
         actor.map(|actor| (kind, actor))
     }
 
-    fn ended(&mut self, kind: &'static str) {
-        if let Some(running) = self.running.get_mut(kind) {
+    fn ended(&mut self, permit: &Permit) {
+        if let Some(running) = self.running.get_mut(permit.kind) {
             *running -= 1;
+        }
+        if let Some(others @ 1..) = self.started.remove(&permit.started).map(|count| count - 1) {
+            self.started.insert(permit.started, others);
         }
     }
 }
@@ -362,6 +394,7 @@ impl State {
 /// The permission to run one reconcile. Dropping it lets the next actor start, which locks the directory.
 pub(crate) struct Permit {
     kind: &'static str,
+    started: Instant,
     /// `None` once the permit is returned.
     limiter: Option<Arc<Limiter>>,
 }
@@ -369,13 +402,15 @@ pub(crate) struct Permit {
 impl Permit {
     fn new(limiter: &Arc<Limiter>, state: &mut State, kind: &'static str) -> Self {
         *state.running.entry(kind).or_default() += 1;
-        Self { kind, limiter: Some(limiter.clone()) }
+        let started = Instant::now();
+        *state.started.entry(started).or_default() += 1;
+        Self { kind, started, limiter: Some(limiter.clone()) }
     }
 
     /// Returns the permit without starting the next actor.
     fn return_quietly(mut self) {
         if let Some(limiter) = self.limiter.take() {
-            limiter.lock().ended(self.kind);
+            limiter.lock().ended(&self);
         }
     }
 }
@@ -383,7 +418,7 @@ impl Permit {
 impl Drop for Permit {
     fn drop(&mut self) {
         if let Some(limiter) = self.limiter.take() {
-            limiter.lock().ended(self.kind);
+            limiter.lock().ended(self);
             limiter.hand_out();
         }
     }

@@ -15,6 +15,8 @@ const SAMPLES: usize = 32;
 const FAST: Duration = Duration::from_millis(20);
 /// How long the window applies after a write. Writes that take longer are ignored, because they may hang.
 const RECENT: Duration = Duration::from_secs(1);
+/// A reconcile leaves the window after the time of this many typical writes.
+const WRITES_IN_WINDOW: u32 = 8;
 
 /// The number of running reconciles at which a long queue of new actors has to wait.
 #[derive(Debug)]
@@ -22,6 +24,8 @@ pub(crate) struct Window {
     size: usize,
     max_size: usize,
     applies_until: Option<Instant>,
+    /// The median time per write at the last change of the size.
+    latency: Duration,
     /// Slower writes shrink the window.
     tolerated: Duration,
     /// The time per write of each reconcile since the last change of the size.
@@ -37,15 +41,22 @@ impl Window {
             size: MIN_SIZE,
             max_size: limit.max(MIN_SIZE),
             applies_until: None,
+            latency: FAST,
             tolerated: FAST,
             samples: Vec::new(),
             was_light: false,
         }
     }
 
-    /// Returns the size, or `None` without recent writes. So reconciles that only read, or that hang, hold nothing back.
+    /// Returns the size, or `None` without recent writes. So reconciles that only read hold nothing back.
     pub fn size(&self, now: Instant) -> Option<usize> {
         self.applies_until.filter(|until| now < *until).map(|_| self.size)
+    }
+
+    /// Returns how long a running reconcile counts. An older one probably waits for a slow webhook, and must not keep
+    /// healthy objects out.
+    pub fn max_age(&self) -> Duration {
+        self.latency.max(FAST) * WRITES_IN_WINDOW
     }
 
     /// Applies the window for a while, even without writes.
@@ -53,21 +64,22 @@ impl Window {
         self.applies_until = Some(now + RECENT);
     }
 
-    /// Adapts the size to a reconcile that has ended. `running` includes that reconcile.
+    /// Adapts the size to a reconcile that has ended. `running` is the number of reconciles in the window.
     pub fn record(&mut self, took: Duration, writes: u16, running: usize, now: Instant) {
         let Some(per_write) = took.checked_div(writes.into()).filter(|time| *time < RECENT) else { return };
         self.apply(now);
         self.samples.push(per_write);
         self.was_light |= running <= MIN_SIZE;
         if self.samples.len() == SAMPLES {
-            let median = *self.samples.select_nth_unstable(SAMPLES / 2).1;
-            self.adapt(median);
+            self.latency = *self.samples.select_nth_unstable(SAMPLES / 2).1;
+            self.adapt();
             self.samples.clear();
             self.was_light = false;
         }
     }
 
-    fn adapt(&mut self, latency: Duration) {
+    fn adapt(&mut self) {
+        let latency = self.latency;
         self.tolerated = self.tolerated.min(latency * 3 / 2).max(FAST);
         if latency <= self.tolerated {
             self.size = (self.size + self.size / 4).min(self.max_size);
@@ -105,7 +117,7 @@ mod tests {
             ("a fast server", 0, |_| 5, (50, 50)),
             ("a server that is far away", 0, |_| 300, (50, 50)),
             ("a server for one request at a time", 0, |running| 10 * running, (4, 5)),
-            ("a fast server for one request at a time", 0, |running| running, (15, 25)),
+            ("a fast server for one request at a time", 0, |running| running, (16, 25)),
             ("a slow server for 16 requests at a time", 0, |running| 3 * running.max(16), (12, 18)),
             ("begun work slows the server down", 40, |running| 10 * running, (4, 4)),
         ];

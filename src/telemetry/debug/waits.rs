@@ -85,17 +85,13 @@ impl Link {
     /// The limit of concurrent reconciles.
     pub fn limit(parts: &Parts, since: Option<Timestamp>) -> Self {
         let (slots, backlog) = (parts.reconciles.slots, parts.reconciles.backlog);
-        let state = match parts
-            .reconciles
-            .window
-            .filter(|window| *window < slots.limit && *window <= slots.used)
-        {
-            Some(window) => format!(
-                "{slots} reconciles are in progress; at the current latency of the API server, new work only begins \
-                 below {window}"
-            ),
-            None => format!("{slots} reconciles are in progress, and {backlog} messages wait in inboxes"),
+        let cause = match parts.reconciles.window {
+            Some(window) if window <= slots.used && window < slots.limit => {
+                format!("the API server is busy, so new work waits until fewer than {window} are")
+            }
+            _ => format!("{backlog} messages wait in inboxes"),
         };
+        let state = format!("{slots} reconciles are in progress, and {cause}");
         Self::shared("limit of reconciles", state, since)
     }
 

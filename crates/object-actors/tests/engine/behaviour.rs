@@ -574,3 +574,23 @@ fn an_inbox_stops_holding_back_new_actors_when_it_is_empty_or_its_actor_fails() 
         });
     }
 }
+
+#[test]
+fn reconciles_that_hang_leave_the_window_even_if_nothing_else_happens() {
+    on_paused_time(|| async {
+        let bank = Bank::closed(Options::default());
+        for number in 0..8 {
+            bank.tell(&red(format!("slow-{number}")), Order::Take(seconds(60)));
+        }
+        for number in 0..20 {
+            bank.actors.wake(&red(number), ReconcileReason::Change);
+        }
+        pass(seconds(1)).await;
+        bank.actors.open(["Red"]);
+        let done = || (0..20).filter(|number| bank.sum(&red(number)).is_some()).count();
+        pass(millis(100)).await;
+        assert_eq!(done(), 1, "a queue may always begin one actor per second");
+        pass(millis(150)).await;
+        assert_eq!(done(), 20);
+    });
+}
