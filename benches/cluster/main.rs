@@ -245,7 +245,7 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     install(&cluster, &simple, targets);
     let installed = simple.changes();
     simple.write(installed);
-    // The tests use shorter times; users have the defaults.
+    // The tests delete replaced charts at once; users keep them.
     let alone = ["--leader-elect=false", "--stale-grace=1h", "--keep-bootstraps=3"];
     let mut program = None;
     let took = processes.measure("from the start of the process until all are ready", || {

@@ -1,4 +1,4 @@
-//! A client that makes only the writes that a rollout needs, as fast as the servers allow.
+//! A client that writes only the results of a rollout, as fast as the servers allow.
 //!
 //! It copies the controller's results to a namespace that the controller does not watch: one request for each new,
 //! changed or deleted object, and one for each new status. It writes no progress, and it reads and watches nothing.

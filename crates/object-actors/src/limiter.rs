@@ -290,8 +290,9 @@ impl Limiter {
     fn hand_out(self: &Arc<Self>) {
         loop {
             let mut state = self.lock();
-            let Some((kind, actor)) = state.next() else {
-                if state.limited() > 0 && state.window.size(Instant::now()).is_some() {
+            let now = Instant::now();
+            let Some((kind, actor)) = state.next(now) else {
+                if state.limited() > 0 && state.window.size(now).is_some() {
                     self.held_back.notify_one();
                 }
                 return;
@@ -350,10 +351,9 @@ impl State {
     }
 
     /// Removes the next actor of a kind that may start, usually from the shortest queue.
-    fn next(&mut self) -> Option<(&'static str, Waiter)> {
+    fn next(&mut self, now: Instant) -> Option<(&'static str, Waiter)> {
         let is_turn = self.since_turn >= TURN_AFTER;
         let (limit, running, messages) = (self.limit, self.running(), self.backlog.get());
-        let now = Instant::now();
         let (in_window, window) = (self.in_window(now), self.window.size(now));
         let may_begin = |kind: &str, queue: &Queue| {
             let (queued, pause) = (queue.new.len(), queue.last_new.map_or(LONGEST_PAUSE, |at| now - at));

@@ -85,13 +85,11 @@ impl Link {
     /// The limit of concurrent reconciles.
     pub fn limit(parts: &Parts, since: Option<Timestamp>) -> Self {
         let (slots, backlog) = (parts.reconciles.slots, parts.reconciles.backlog);
-        let cause = match parts.reconciles.window {
-            Some(window) if window <= slots.used && window < slots.limit => {
-                format!("the API server is busy, so new work waits until fewer than {window} are")
-            }
-            _ => format!("{backlog} messages wait in inboxes"),
-        };
-        let state = format!("{slots} reconciles are in progress, and {cause}");
+        let window = parts.reconciles.window.filter(|window| *window < slots.limit);
+        let window = window.map(|window| format!("; large rollouts are currently limited to {window}"));
+        let window = window.unwrap_or_default();
+        let state =
+            format!("{slots} reconciles are in progress, and {backlog} messages wait in inboxes{window}");
         Self::shared("limit of reconciles", state, since)
     }
 
