@@ -253,7 +253,9 @@ fn retry_after_is_honoured_after_a_restart_of_the_descriptor_checker() {
         scene::install(&server, scene::registry("r", HOST));
         let digest = scene::descriptor("none").digest().to_string();
         install_versions(&server, "many", HOST, 100, &digest);
-        let (sim, ends) = with_failing_descriptor_checker(server, store, once(), (3, Verdict::Panic));
+        // Without a limit, all four checks of the host begin before the first one is refused.
+        let options = Options { max_concurrent_reconciles: 0, ..once() };
+        let (sim, ends) = with_failing_descriptor_checker(server, store, options, (3, Verdict::Panic));
         sim.until("the descriptor checker has failed", |_| *ends.lock().unwrap() >= 3).await;
         tokio::time::sleep(Duration::from_secs(115)).await;
         assert_eq!(current(&sim).restarts, 1);

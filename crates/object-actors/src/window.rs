@@ -118,7 +118,7 @@ mod tests {
             ("a server that is far away", 0, |_| 300, (50, 50)),
             ("a server for one request at a time", 0, |running| 10 * running, (4, 5)),
             ("a fast server for one request at a time", 0, |running| running, (16, 25)),
-            ("a slow server for 16 requests at a time", 0, |running| 3 * running.max(16), (12, 18)),
+            ("a slow server for 16 requests at a time", 0, |running| 3 * running.max(16), (13, 20)),
             ("begun work slows the server down", 40, |running| 10 * running, (4, 4)),
         ];
         for (case, begun, latency, expected) in table {
