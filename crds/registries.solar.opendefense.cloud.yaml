@@ -77,10 +77,37 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              targetCertSecretName:
+                description: |-
+                  Name of a Secret on the target clusters with the registry's CA in `ca.crt`, and optionally a client certificate in
+                  `tls.crt` and `tls.key`.
+                maxLength: 253
+                nullable: true
+                type: string
+              targetProvider:
+                description: "The cloud with whose identity the target clusters log in: `aws`, `azure` or `gcp`. `generic` means none."
+                maxLength: 63
+                nullable: true
+                pattern: ^(generic|aws|azure|gcp)?$
+                type: string
+              targetProxySecretName:
+                description: >-
+                  Name of a Secret on the target clusters with the `address` of a proxy, and
+                  optionally `username` and `password`.
+                maxLength: 253
+                nullable: true
+                type: string
               targetPullSecretName:
                 description: >-
                   Name of the pull secret on the target clusters. If it is absent or empty,
                   images are pulled anonymously.
+                maxLength: 253
+                nullable: true
+                type: string
+              targetServiceAccountName:
+                description: >-
+                  Name of a ServiceAccount on the target clusters, whose image pull secrets or
+                  cloud identity are used.
                 maxLength: 253
                 nullable: true
                 type: string

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use actix::Recipient;
@@ -17,10 +17,9 @@ use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::component_version::availability::AvailabilityOptions;
 use solar_core::last_secrets::LastSecrets;
 use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
 use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
 use solar_core::render_artifact::{ArtifactOptions, FormerHosts};
-use solar_core::target::{CachedTarget, Predecessors, TargetOptions};
+use solar_core::target::TargetOptions;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 
@@ -205,8 +204,6 @@ pub struct App {
     pub(super) last_secrets: std::sync::Mutex<LastSecrets>,
     /// The results of comparisons with earlier hostnames of Registries.
     pub(super) former_hosts: std::sync::Mutex<FormerHosts>,
-    /// The last bootstrap versions of deleted Targets.
-    pub(super) predecessors: std::sync::Mutex<Predecessors>,
     /// The actors of all objects.
     pub actors: Actors<Self>,
     /// The state of the render pool, the descriptor checker, the watches and the leader election.
@@ -321,7 +318,6 @@ impl App {
             secret_reads: SecretReads::default(),
             last_secrets: std::sync::Mutex::default(),
             former_hosts: std::sync::Mutex::default(),
-            predecessors: std::sync::Mutex::default(),
             observed: Observed::default(),
             leadership,
             shut_out: watch::Sender::new(None),
@@ -354,18 +350,6 @@ impl App {
     /// Returns until when requests of an earlier leader may still take effect.
     pub fn quiet_until(&self) -> Moment {
         self.leadership.get().map_or(Moment::START, |leadership| leadership.quiet_until)
-    }
-
-    /// Remembers the last bootstrap version of a deleted Target.
-    pub(super) fn note_deleted(&self, target: &CachedTarget) {
-        let last = target.status.get().bootstrap_version;
-        let mut predecessors = self.predecessors.lock().unwrap_or_else(PoisonError::into_inner);
-        predecessors.deleted(target.meta.name.clone(), last);
-    }
-
-    /// Returns the last bootstrap version of an earlier Target of this name, or 0.
-    pub(super) fn last_version_of_predecessor(&self, target: &ObjectName) -> i64 {
-        self.predecessors.lock().unwrap_or_else(PoisonError::into_inner).last(target)
     }
 
     /// Sends a message to the render pool. Returns whether it was delivered; if not, try again later.

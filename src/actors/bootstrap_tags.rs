@@ -1,18 +1,37 @@
-//! Finds the highest version of a bootstrap chart in a registry.
+//! Finds the versions of bootstrap charts in a registry.
+
+use std::collections::BTreeSet;
 
 use oci_registry::{Endpoint, OciError, Reference};
 use solar_core::{layout, target};
 
 use super::app::App;
 
-/// Returns the highest version of a bootstrap chart among the tags of `repository`, at least `known`.
+/// The versions in a repository of bootstrap charts.
+pub struct Versions {
+    /// No earlier chart has a higher version.
+    pub highest: i64,
+    /// The versions that are known to have a tag.
+    pub existing: BTreeSet<i64>,
+}
+
+/// Returns the versions among the tags of `repository`. `known` is the highest one that has a RenderArtifact.
 ///
-/// Some accounts may pull and push, but not list tags. For them the result is a version that no earlier chart has.
-pub async fn highest(app: &App, endpoint: &Endpoint, repository: &str, known: i64) -> Result<i64, OciError> {
+/// Some accounts may pull and push, but not list tags. For them the highest version is one that no earlier chart has.
+pub async fn versions(
+    app: &App,
+    endpoint: &Endpoint,
+    repository: &str,
+    known: i64,
+) -> Result<Versions, OciError> {
     let refused = match app.registry.tags(endpoint, repository).await {
         Ok(tags) => {
-            let versions = tags.iter().filter_map(|tag| layout::parse_bootstrap_tag(tag));
-            return Ok(versions.max().unwrap_or(0).max(known));
+            let existing: BTreeSet<i64> =
+                tags.iter().filter_map(|tag| layout::parse_bootstrap_tag(tag)).collect();
+            return Ok(Versions {
+                highest: existing.last().map_or(known, |last| known.max(*last)),
+                existing,
+            });
         }
         Err(error) => error,
     };
@@ -22,7 +41,11 @@ pub async fn highest(app: &App, endpoint: &Endpoint, repository: &str, known: i6
     // With a wrong password, the registry refuses this request, too.
     let any = Reference::tag(layout::bootstrap_tag(known + 1));
     match app.registry.head(endpoint, repository, &any).await {
-        Ok(_) => Ok(target::unused_version(app.clock.wall()).max(known)),
+        Ok(_) => Ok(Versions {
+            highest: target::unused_version(app.clock.wall()).max(known),
+            // The newest artifact may be waiting for its chart.
+            existing: [known - 1, known].into_iter().filter(|version| *version > 0).collect(),
+        }),
         Err(_) => Err(refused),
     }
 }

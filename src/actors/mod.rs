@@ -5,6 +5,7 @@ pub mod access;
 pub mod app;
 pub mod availability_check;
 pub mod binding;
+mod bootstrap_history;
 mod bootstrap_tags;
 mod chart_job;
 pub mod component_version;

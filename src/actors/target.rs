@@ -31,8 +31,8 @@ use solar_core::target::{
 
 use super::access;
 use super::app::App;
-use super::bootstrap_tags;
-use super::error::{ReconcileError, failed_check};
+use super::bootstrap_history;
+use super::error::ReconcileError;
 use super::explain::{Explain, status_change};
 use super::failures::log_change;
 use super::finalizers::{ensure, protect, remove_own};
@@ -259,12 +259,12 @@ async fn perform(
         TargetStep::CreateBootstrapTask(new_task) => {
             return create_bootstrap_task(ctx, target, new_task).await;
         }
-        TargetStep::LookUpBootstrapHistory { registry, repository } => {
+        TargetStep::LookUpBootstrapHistory { registry, up_to, .. } => {
             let now = ctx.app.now();
             if !ctx.is_background_running && ctx.memory().core.may_look_up(now) {
                 let host = ctx.app.cache.read().registries.get(registry).map(|found| found.host.clone());
                 let background_task =
-                    look_up(ctx.app.clone(), ctx.key.object.clone(), registry.clone(), repository.clone());
+                    bootstrap_history::look_up(ctx.app.clone(), target.clone(), registry.clone(), *up_to);
                 ctx.run_in_background(host.as_deref().unwrap_or_default(), background_task);
             }
         }
@@ -446,6 +446,7 @@ async fn create_bootstrap_task(
         if new_task.releases.is_empty() || new_task.uninstalls {
             confirm_unbound(app, &ctx.key.object, new_task).await?;
         }
+        ctx.memory().core.expect(new_task.installation.clone());
         let userdata = if target.has_userdata() {
             let revision = target.meta.revision();
             let whole = app.payloads.get::<Target>(&app.api, &ctx.key.object, &revision).await?;
@@ -476,6 +477,10 @@ async fn confirm_unbound(
         Some(StillBound::NotWatched(binding)) => format!(
             "ReleaseBinding {binding} binds a Release from a namespace that is not watched, so the last bootstrap chart \
              stays: add the namespace to --watch-namespace, or delete the ReleaseBinding"
+        ),
+        Some(StillBound::Replaced(successor)) => format!(
+            "Target {successor} replaces this one, so the last bootstrap chart stays: connect the cluster to that Target, and \
+             delete this one"
         ),
         Some(StillBound::ToMissingTarget { binding, missing }) => format!(
             "ReleaseBinding {binding} now names Target {missing}, which does not exist, so the last bootstrap chart stays: \
@@ -629,33 +634,10 @@ async fn remove_own_finalizer(
         // The watch is behind the API server. Its next event wakes this actor.
         return Err(ReconcileError::Outdated(ctx.key.object.clone()));
     }
-    ctx.app.note_deleted(target);
     if let Some(updated) = remove_own::<Target>(&ctx.app, &target.meta, TARGET_FINALIZER).await? {
         keep(ctx, &updated);
     }
     Ok(())
-}
-
-/// Returns the highest bootstrap version among the artifacts and tags in the Target's repository.
-async fn look_up(
-    app: Arc<App>,
-    target: ObjectName,
-    registry: ObjectName,
-    repository: Box<str>,
-) -> Result<HistoryLookUp, FailedCheck> {
-    let base_url = app.cache.read().registries.get(&registry).map(|registry| registry.host.clone());
-    let base_url = base_url.ok_or_else(|| format!("Registry {registry} does not exist"))?;
-    let known = target::known_version(&app.cache.read(), &target.namespace, &repository);
-    let endpoint =
-        access::endpoint(&app, "Target", &target.namespace, Some(&registry), &base_url, &repository)
-            .await
-            .map_err(|error| error.to_string())?;
-    let highest = bootstrap_tags::highest(&app, &endpoint, &repository, known).await;
-    let highest = highest.map_err(|error| FailedCheck {
-        cause: access::with_advice(&app, error.to_string(), &error, Some(&registry)),
-        ..failed_check(&error)
-    })?;
-    Ok(HistoryLookUp { host: base_url, highest: highest.max(app.last_version_of_predecessor(&target)) })
 }
 
 fn target_step(step: &TargetStep, stored: &[Condition]) -> String {
@@ -675,7 +657,7 @@ fn target_step(step: &TargetStep, stored: &[Condition]) -> String {
             )
         }
         TargetStep::WriteStatus(status) => status_change(stored, &status.conditions),
-        TargetStep::LookUpBootstrapHistory { registry, repository } => {
+        TargetStep::LookUpBootstrapHistory { registry, repository, .. } => {
             format!("List the tags of {repository} in Registry {registry}.")
         }
         TargetStep::Unbind { artifact } => format!("Ask RenderArtifact {artifact} to unbind."),

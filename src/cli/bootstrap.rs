@@ -8,6 +8,7 @@ use kube::{Api, Client};
 use solar_api::conditions::{ready, target_resolved};
 use solar_api::{Registry, RegistryBinding, Target};
 use solar_core::object::ObjectName;
+use solar_core::pull_access::PullAccess;
 use solar_core::registry::CachedRegistry;
 use solar_core::{condition, layout};
 
@@ -70,7 +71,7 @@ fn pull_secrets<'r>(
 ) -> BTreeMap<&'r str, BTreeSet<&'r str>> {
     let mut secrets: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for registry in registries {
-        if let Some(secret) = &registry.target_pull_secret {
+        if let Some(secret) = registry.pull.as_ref().and_then(|pull| pull.secret.as_deref()) {
             secrets.entry(secret).or_default().insert(&registry.host);
         }
     }
@@ -84,22 +85,20 @@ fn manifests(
     url: &str,
     registry: &CachedRegistry,
     secrets: &BTreeMap<&str, BTreeSet<&str>>,
+    needs: BTreeSet<String>,
     args: &BootstrapArgs,
 ) -> String {
     let BootstrapArgs { flux_namespace: namespace, interval, .. } = args;
-    // A JSON string is a valid YAML string, whatever it contains.
-    let quoted = |text: &str| serde_json::Value::from(text).to_string();
     let mut text = format!(
-        "# Installs the Releases of Target {name}. Apply this on the target cluster, which needs Flux.\n"
+        "# Installs the Releases of Target {name}. Apply this on the target cluster, which needs Flux.\n\
+         # If another Target has managed this cluster, name it in spec.formerNames first, or Flux uninstalls all workloads.\n"
     );
     for (secret, hosts) in secrets {
         let hosts: Vec<&str> = hosts.iter().copied().collect();
         text.push_str(&pull_secret(secret, &hosts, namespace));
     }
-    let secret = registry
-        .target_pull_secret
-        .as_deref()
-        .map_or_else(String::new, |secret| format!("  secretRef:\n    name: {}\n", quoted(secret)));
+    text.extend(needs);
+    let secret = registry.pull.as_ref().map(pull_fields).unwrap_or_default();
     let insecure = if registry.plain_http { "  insecure: true\n" } else { "" };
     let (url, namespace, interval) = (quoted(url), quoted(namespace), quoted(interval));
     let objects = format!(
@@ -139,11 +138,53 @@ spec:
     disableWait: true
     remediation:
       retries: -1
+  rollback:
+    disableWait: true
+  uninstall:
+    disableWait: true
   driftDetection:
     mode: enabled
 "#
     );
     text + &objects
+}
+
+/// Returns `text` as a JSON string, which is a valid YAML string, whatever it contains.
+fn quoted(text: &str) -> String {
+    serde_json::Value::from(text).to_string()
+}
+
+/// Returns the fields of an OCIRepository for `pull`.
+fn pull_fields(pull: &PullAccess) -> String {
+    let options = pull.options.clone().unwrap_or_default();
+    let references = [
+        ("secretRef", &pull.secret),
+        ("certSecretRef", &options.cert_secret_name),
+        ("proxySecretRef", &options.proxy_secret_name),
+    ];
+    let references =
+        references.map(|(field, name)| Some(format!("  {field}:\n    name: {}\n", quoted(name.as_ref()?))));
+    let words = [("provider", &options.provider), ("serviceAccountName", &options.service_account_name)];
+    let words = words.map(|(field, word)| Some(format!("  {field}: {}\n", quoted(word.as_ref()?))));
+    references.into_iter().chain(words).flatten().collect()
+}
+
+/// Returns a comment for each object besides the pull Secret that the cluster needs for `registry`.
+fn further_objects(registry: &CachedRegistry) -> impl Iterator<Item = String> {
+    let options = registry.pull.iter().flat_map(|pull| &pull.options);
+    let objects = options.flat_map(|options| {
+        [
+            ("Secret", &options.cert_secret_name, "with the CA in ca.crt"),
+            ("Secret", &options.proxy_secret_name, "with the address of the proxy"),
+            ("ServiceAccount", &options.service_account_name, "with its identity or image pull secrets"),
+        ]
+    });
+    objects.filter_map(|(kind, name, content)| {
+        let (host, name) = (quoted(&registry.host), quoted(name.as_deref()?));
+        Some(format!(
+            "#\n# To pull from {host}, create the {kind} {name} beside these objects first, {content}.\n"
+        ))
+    })
 }
 
 /// Describes a pull Secret, and how to create it.
@@ -205,8 +246,9 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
         }
     };
     let secrets = pull_secrets(bound.iter().chain([&registry]));
+    let needs = bound.iter().chain([&registry]).flat_map(further_objects).collect();
     let expected = format!("oci://{}/{}", registry.host, layout::bootstrap_repository(name));
-    Ok(manifests(name, pushed.unwrap_or(&expected), &registry, &secrets, args))
+    Ok(manifests(name, pushed.unwrap_or(&expected), &registry, &secrets, needs, args))
 }
 
 async fn get<K: Namespaced>(connection: &Connection, name: &ObjectName) -> Result<K, String> {

@@ -10,6 +10,7 @@ pub const STALLED: &[&str] = &[
     registry_resolved::MISSING_SOLAR_SECRET_REF,
     releases_rendered::ALL_RELEASE_BINDINGS_FILTERED,
     releases_rendered::REGISTRY_BINDING_CONFLICT,
+    releases_rendered::HELD_BACK,
     accepted::UNIQUE_NAME_TAKEN,
     accepted::INVALID_UNIQUE_NAME,
     accepted::ANTI_AFFINITY,
@@ -104,6 +105,8 @@ pub mod releases_rendered {
     pub const MISSING_DEPENDENCIES: &str = "MissingDependencies";
     /// In strict mode: a host has no RegistryBinding.
     pub const MISSING_REGISTRY_BINDING: &str = "MissingRegistryBinding";
+    /// A change would make Flux uninstall a workload that is still bound.
+    pub const HELD_BACK: &str = "HeldBack";
     /// A release's RenderTask failed.
     pub const RELEASE_FAILED: &str = "ReleaseFailed";
     /// Charts are being rendered.
@@ -146,6 +149,7 @@ pub mod ready {
         super::releases_rendered::REGISTRY_BINDING_CONFLICT,
         super::releases_rendered::MISSING_DEPENDENCIES,
         super::releases_rendered::MISSING_REGISTRY_BINDING,
+        super::releases_rendered::HELD_BACK,
         super::releases_rendered::RELEASE_FAILED,
         super::releases_rendered::PENDING,
         super::bootstrap_ready::FAILED,

@@ -51,8 +51,8 @@ pub use release_binding::{ReleaseBinding, ReleaseBindingSpec, ReleaseBindingStat
 pub use render_artifact::{RenderArtifact, RenderArtifactSpec, RenderArtifactStatus};
 pub use render_binding::{RenderBinding, RenderBindingSpec};
 pub use render_task::{
-    BootstrapConfig, BootstrapInput, BootstrapRelease, ChartConfig, ReleaseConfig, ReleaseInput, RenderTask,
-    RenderTaskSpec, RenderTaskStatus, RenderTaskType, ResolvedResourceAccess,
+    BootstrapConfig, BootstrapInput, BootstrapRelease, ChartConfig, PullOptions, ReleaseConfig, ReleaseInput,
+    RenderTask, RenderTaskSpec, RenderTaskStatus, RenderTaskType, ResolvedResourceAccess,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference};
 pub use target::{Target, TargetSpec, TargetStatus};

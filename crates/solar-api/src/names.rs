@@ -29,6 +29,8 @@ pub const SUSPEND_ANNOTATION: &str = "solar.opendefense.cloud/suspend";
 pub const RECONCILE_ANNOTATION: &str = "solar.opendefense.cloud/reconcile";
 /// A new value on a RenderTask or Target requests another attempt after a final failure.
 pub const RENDER_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/render-request";
+/// On a Target, followed by a unique name: the identity with which the cluster runs that workload. Empty if it runs none.
+pub const IDENTITY_ANNOTATION_PREFIX: &str = "identity.solar.opendefense.cloud/";
 /// A new value on a ComponentVersion requests a check at once.
 pub const AVAILABILITY_RECHECK_ANNOTATION: &str = "solar.opendefense.cloud/availability-recheck";
 /// The span that caused the latest change of a RenderTask or another object, in the W3C format `traceparent`.

@@ -68,6 +68,23 @@ pub struct RegistrySpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub target_pull_secret_name: Option<String>,
+    /// Name of a Secret on the target clusters with the registry's CA in `ca.crt`, and optionally a client certificate in
+    /// `tls.crt` and `tls.key`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub target_cert_secret_name: Option<String>,
+    /// Name of a Secret on the target clusters with the `address` of a proxy, and optionally `username` and `password`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub target_proxy_secret_name: Option<String>,
+    /// The cloud with whose identity the target clusters log in: `aws`, `azure` or `gcp`. `generic` means none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63), regex(pattern = r"^(generic|aws|azure|gcp)?$"))]
+    pub target_provider: Option<String>,
+    /// Name of a ServiceAccount on the target clusters, whose image pull secrets or cloud identity are used.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub target_service_account_name: Option<String>,
     /// The type of registry, if it sends webhooks.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]

@@ -103,7 +103,7 @@ pub enum RenderTaskType {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ChartConfig {
-    /// Name of the chart, which is the last segment of its repository.
+    /// Name of the chart. It is the last segment of its repository, unless the chart replaces one with another name.
     #[schemars(length(min = 1, max = 250))]
     pub name: String,
     /// Description of the chart.
@@ -141,7 +141,7 @@ pub struct ReleaseConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReleaseInput {
-    /// The component.
+    /// The component, which gives the workload's HelmRelease its name. A workload keeps its first one.
     pub component: LocalReference,
     /// Its resources with their pull secrets, by name.
     #[schemars(schema_with = "schema::bounded_map::<ResolvedResourceAccess>")]
@@ -170,6 +170,46 @@ pub struct ResolvedResourceAccess {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub pull_secret_name: Option<String>,
+    /// What else the target cluster needs to pull the resource.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_options: Option<PullOptions>,
+}
+
+/// What a target cluster needs to reach a registry, besides a pull secret. All names are those of objects on that cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct PullOptions {
+    /// The Secret with certificates.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub cert_secret_name: Option<String>,
+    /// The Secret with the address of a proxy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub proxy_secret_name: Option<String>,
+    /// The cloud whose identity is used.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 63))]
+    pub provider: Option<String>,
+    /// The ServiceAccount whose image pull secrets or cloud identity are used.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 253))]
+    pub service_account_name: Option<String>,
+}
+
+impl PullOptions {
+    /// Returns the fields that are set, with their names as in a manifest.
+    pub fn fields(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        let Self { cert_secret_name, proxy_secret_name, provider, service_account_name } = self;
+        let fields = [
+            ("certSecretName", cert_secret_name),
+            ("proxySecretName", proxy_secret_name),
+            ("provider", provider),
+            ("serviceAccountName", service_account_name),
+        ];
+        let fields = fields.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)));
+        fields.filter(|(_, value)| !value.is_empty())
+    }
 }
 
 impl ResolvedResourceAccess {
@@ -181,12 +221,13 @@ impl ResolvedResourceAccess {
             tag: access.tag,
             helm: access.helm,
             pull_secret_name: pull_secret_name.filter(|name| !name.is_empty()),
+            pull_options: None,
         }
     }
 
     /// Returns the resource as the ComponentVersion specifies it, without the pull secret.
     pub fn access(&self) -> ResourceAccess {
-        let Self { repository, insecure, tag, helm, pull_secret_name: _ } = self.clone();
+        let Self { repository, insecure, tag, helm, pull_secret_name: _, pull_options: _ } = self.clone();
         ResourceAccess { repository, insecure, tag, helm }
     }
 }
@@ -234,9 +275,20 @@ pub struct BootstrapRelease {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub pull_secret_name: Option<String>,
+    /// What else the target cluster needs to pull the chart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_options: Option<PullOptions>,
     /// Digest of the chart's manifest (`sha256:...`).
     #[schemars(length(max = 256))]
     pub digest: String,
+    /// The names that must not change while the workload runs: `NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART`. `NAME` is
+    /// part of the names of the HelmReleases, and defaults to the unique name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 1024))]
+    pub identity: Option<String>,
+    /// Whether the cluster may run the workload with another identity. In that case it refuses the chart.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub identity_assumed: bool,
 }
 
 /// The progress of the chart.

@@ -54,6 +54,17 @@ pub struct TargetSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::any_object")]
     pub userdata: Option<JsonObject>,
+    /// The earlier Targets of this cluster in this namespace, the oldest first. Set it when you create a Target that
+    /// replaces another one, and keep it: otherwise Flux would uninstall all workloads.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 20),
+        inner(
+            length(max = 253),
+            regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$")
+        )
+    )]
+    pub former_names: Vec<String>,
 }
 
 /// The state of the Target's charts.

@@ -11,8 +11,9 @@ use crate::coordinates::Coordinates;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName};
 use crate::render_binding::CachedRenderBinding;
+use crate::render_task::CachedRenderTask;
 use crate::table::{CachedObject, HasMeta, IndexKey, Table};
-use crate::target::{CachedTarget, ReadinessCounts};
+use crate::target::{CachedTarget, Predecessors, ReadinessCounts};
 
 /// Registers the kinds: declares [`Cache`] with a table for each, and implements [`HasTable`]. The function after `then` is
 /// called after each change of an object, to update data that is derived from several tables.
@@ -25,6 +26,7 @@ macro_rules! tables {
             pub $table: Table<$object>,)*
             orphaned_bindings: OrphanedBindings,
             readiness: ReadinessCounts,
+            predecessors: Predecessors,
             interner: Interner,
         }
 
@@ -66,7 +68,7 @@ tables! {
     registry_bindings: crate::registry_binding::CachedRegistryBinding;
     profiles: crate::profile::CachedProfile;
     grants: crate::reference_grant::CachedGrant;
-    render_tasks: crate::render_task::CachedRenderTask;
+    render_tasks: crate::render_task::CachedRenderTask, then render_task_changed;
     render_artifacts: crate::render_artifact::CachedRenderArtifact;
     render_bindings: crate::render_binding::CachedRenderBinding, then render_binding_changed;
     package_revisions: crate::package_revision::CachedPackageRevision;
@@ -97,6 +99,11 @@ impl Cache {
     /// Returns the number of Targets by readiness.
     pub fn readiness(&self) -> &ReadinessCounts {
         &self.readiness
+    }
+
+    /// Returns what is known about the clusters of deleted Targets.
+    pub fn predecessors(&self) -> &Predecessors {
+        &self.predecessors
     }
 
     /// Returns the number of values that cached objects share. Unused values are removed with some delay.
@@ -189,6 +196,9 @@ fn target_changed(cache: &mut Cache, old: Option<&CachedTarget>, new: Option<&Ca
     if old.map(|target| &target.meta.uid) == new.map(|target| &target.meta.uid) {
         return;
     }
+    if let Some(old) = old {
+        cache.predecessors.target_deleted(&old.meta.name, old.status.get().bootstrap_version);
+    }
     let Some(target) = new.or(old) else { return };
     let owned = cache.render_bindings.by(&IndexKey::Owner(target.meta.name.clone()));
     let owned: Vec<_> = owned.map(|binding| (binding.clone(), cache.is_orphaned(binding))).collect();
@@ -198,6 +208,16 @@ fn target_changed(cache: &mut Cache, old: Option<&CachedTarget>, new: Option<&Ca
         } else {
             cache.orphaned_bindings.drop(&binding);
         }
+    }
+}
+
+fn render_task_changed(cache: &mut Cache, old: Option<&CachedRenderTask>, new: Option<&CachedRenderTask>) {
+    if let Some(deleted) = old.filter(|old| new.is_none_or(|new| new.meta.uid != old.meta.uid)) {
+        let others = cache.render_tasks.by(&IndexKey::Owner(deleted.owner.clone()));
+        cache.predecessors.task_deleted(deleted, others.map(AsRef::as_ref));
+    }
+    if let Some(new) = new {
+        cache.predecessors.task_changed(new);
     }
 }
 

@@ -11,16 +11,19 @@ use solar_api as api;
 use crate::hash::{ContentHash, PayloadHash};
 use crate::host;
 use crate::layout;
+use crate::pull_access::PullAccess;
 
 /// Version of the templates and of all other code that turns an input into the bytes of a chart.
 ///
 /// Increase it whenever the bytes change. It is part of the tags of release charts, so every chart is then rendered
 /// again.
-pub const TEMPLATE_VERSION: u32 = 2;
+pub const TEMPLATE_VERSION: u32 = 3;
 
 /// The input of a release chart, without the chart's version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReleaseContent<'a> {
+    /// The name in Chart.yaml. Targets may have inherited different ones for the same Release.
+    pub chart: &'a str,
     /// Name of the component.
     pub component: &'a str,
     /// Hash of the ComponentVersion's resources.
@@ -32,43 +35,46 @@ pub struct ReleaseContent<'a> {
     /// Namespace on the target cluster; empty if the Release names none.
     pub target_namespace: &'a str,
     /// Pull secret by normalised host. Contains only hosts of the resources.
-    pub pull_secrets: &'a BTreeMap<Box<str>, Box<str>>,
+    pub pull_secrets: &'a BTreeMap<Box<str>, PullAccess>,
 }
 
 impl ReleaseContent<'_> {
     /// Returns the content hash. It equals that of [`of_release`] for the configuration made from this input.
     pub fn hash(&self) -> PayloadHash {
-        let secrets = self.pull_secrets.iter().map(|(host, name)| (host.to_string(), Some(name.to_string())));
+        let secrets = self.pull_secrets.iter().map(|(host, pull)| (host.to_string(), Some(pull.clone())));
         self.hash_with(secrets)
     }
 
-    fn hash_with(&self, secrets: impl Iterator<Item = (String, Option<String>)>) -> PayloadHash {
+    fn hash_with(&self, secrets: impl Iterator<Item = (String, Option<PullAccess>)>) -> PayloadHash {
         // No `..` here and below: a new field must be hashed, or be ignored by name.
-        let Self { component, resources, entrypoint, values, target_namespace, pull_secrets: _ } = self;
+        let Self { chart, component, resources, entrypoint, values, target_namespace, pull_secrets: _ } =
+            self;
         let api::Entrypoint { type_, resource_name } = entrypoint;
         let mut lines = Lines::default();
         lines.text("release", &TEMPLATE_VERSION.to_string());
+        lines.text("chart", &quoted(chart));
         lines.text("component", &quoted(component));
         lines.text("entrypoint", type_.as_str());
         lines.text("entrypoint resource", &quoted(resource_name));
         lines.text("target namespace", &quoted(target_namespace));
         lines.text("resources", &resources.to_hex());
         lines.text("values", &values.to_hex());
-        for (host, name) in secrets {
-            let name = name.map_or_else(|| "none".to_owned(), |name| quoted(&name));
-            lines.text("pull secret", &format!("{} {name}", quoted(&host)));
+        for (host, pull) in secrets {
+            let pull = pull.map(|PullAccess { secret, options }| (secret, options));
+            lines.text("pull", &format!("{} {}", quoted(&host), PayloadHash::of(&pull).to_hex()));
         }
         lines.hash()
     }
 }
 
-/// Returns the content hash of a release chart. The chart's name and version are not part of it.
+/// Returns the content hash of a release chart. The chart's version is not part of it.
 pub fn of_release(config: &api::ReleaseConfig) -> PayloadHash {
-    let api::ReleaseConfig { chart: _, input, target_namespace, values } = config;
+    let api::ReleaseConfig { chart, input, target_namespace, values } = config;
     let api::ReleaseInput { component, resources, entrypoint } = input;
     let accesses: BTreeMap<&String, api::ResourceAccess> =
         resources.iter().map(|(name, resource)| (name, resource.access())).collect();
     let content = ReleaseContent {
+        chart: &chart.name,
         component: &component.name,
         resources: PayloadHash::of(&accesses),
         entrypoint,
@@ -83,12 +89,11 @@ pub fn of_release(config: &api::ReleaseConfig) -> PayloadHash {
 /// [`ReleaseContent`]. A host with two different secrets appears with both; Targets never create such a task.
 pub(crate) fn secrets_of(
     resources: &BTreeMap<String, api::ResolvedResourceAccess>,
-) -> BTreeSet<(String, Option<String>)> {
+) -> BTreeSet<(String, Option<PullAccess>)> {
     let mut secrets = BTreeSet::new();
     for resource in resources.values() {
         let (host, _) = host::split_repository(&resource.repository);
-        let name = resource.pull_secret_name.clone().filter(|name| !name.is_empty());
-        secrets.insert((host, name));
+        secrets.insert((host, PullAccess::of_resource(resource)));
     }
     let named: BTreeSet<String> =
         secrets.iter().filter(|(_, name)| name.is_some()).map(|(host, _)| host.clone()).collect();
@@ -96,13 +101,15 @@ pub(crate) fn secrets_of(
     secrets
 }
 
-/// Returns the content hash of a bootstrap chart. `releases` are the rendered releases by unique name.
+/// Returns the content hash of the bootstrap chart with the name `chart`. `releases` are the rendered releases by unique name.
 pub fn bootstrap_input(
+    chart: &str,
     releases: &BTreeMap<String, api::BootstrapRelease>,
     userdata: PayloadHash,
 ) -> PayloadHash {
     let mut lines = Lines::default();
     lines.text("bootstrap", &TEMPLATE_VERSION.to_string());
+    lines.text("chart", &quoted(chart));
     for (name, release) in releases {
         lines.text("release", &format!("{} {}", quoted(name), PayloadHash::of(release).to_hex()));
     }
@@ -117,8 +124,8 @@ pub fn of_task(spec: &api::RenderTaskSpec) -> PayloadHash {
     match (spec.type_, &spec.release, &spec.bootstrap) {
         (api::RenderTaskType::Release, Some(config), _) => of_release(config),
         (api::RenderTaskType::Bootstrap, _, Some(config)) => {
-            let api::BootstrapConfig { chart: _, input: api::BootstrapInput { releases, userdata } } = config;
-            bootstrap_input(releases, PayloadHash::of_object(Some(userdata)))
+            let api::BootstrapConfig { chart, input: api::BootstrapInput { releases, userdata } } = config;
+            bootstrap_input(&chart.name, releases, PayloadHash::of_object(Some(userdata)))
         }
         (api::RenderTaskType::Release, None, _) | (api::RenderTaskType::Bootstrap, _, None) => {
             Lines::default().hash()

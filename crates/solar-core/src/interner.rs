@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::coordinates::Coordinates;
 use crate::object::{ControllerRef, Meta, NameParts, ObjectName, SharedList};
+use crate::pull_access::PullAccess;
 
 /// The shared values. Unused ones are dropped lazily, on a later change of the cache.
 #[derive(Debug, Default)]
@@ -14,7 +15,7 @@ pub struct Interner {
     texts: HashSet<Arc<str>>,
     bytes: HashSet<Arc<[u8]>>,
     finalizers: HashSet<SharedList<Box<str>>>,
-    pull_secrets: HashSet<SharedList<(Box<str>, Box<str>)>>,
+    pull_secrets: HashSet<SharedList<(Box<str>, PullAccess)>>,
     controllers: HashSet<Arc<ControllerRef>>,
     coordinates: HashSet<Arc<Coordinates>>,
     /// The number of values that remained after the last cleanup, and the changes since then.
@@ -58,7 +59,7 @@ impl Interner {
     }
 
     /// Shares a list of hosts and their Secrets with equal ones.
-    pub fn pull_secrets(&mut self, secrets: &mut SharedList<(Box<str>, Box<str>)>) {
+    pub fn pull_secrets(&mut self, secrets: &mut SharedList<(Box<str>, PullAccess)>) {
         share(&mut self.pull_secrets, secrets);
     }
 

@@ -11,7 +11,7 @@ use crate::object::ObjectName;
 
 /// The longest repository path.
 const MAX_REPOSITORY: usize = 255;
-/// The longest chart name. The chart name is the last segment of the repository.
+/// The longest chart name, and so the longest last segment of a repository.
 const MAX_CHART_NAME: usize = 250;
 /// The highest version of a bootstrap chart. Larger integers lose precision in some JSON parsers. This controller
 /// assigns no larger and no negative version.
@@ -42,7 +42,7 @@ fn under(prefix: &str, segment: &str) -> String {
     format!("{prefix}{}", fit(segment, limit))
 }
 
-/// Returns the chart's name, which is the last segment of its repository.
+/// Returns the last segment of a repository. It is the name of the charts there, unless they replace charts with another name.
 pub fn chart_name(repository: &str) -> &str {
     repository.rsplit('/').next().unwrap_or(repository)
 }

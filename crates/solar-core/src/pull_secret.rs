@@ -1,4 +1,4 @@
-//! Finds the pull secret that a target cluster needs for a host.
+//! Finds the pull secret that a target cluster needs for a host. The other settings of [`PullAccess`] follow the same rules.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,6 +8,7 @@ use solar_api as api;
 use crate::cache::Cache;
 use crate::grant;
 use crate::object::ObjectName;
+use crate::pull_access::PullAccess;
 use crate::table::IndexKey;
 
 /// The pull secrets that a Target's RegistryBindings define.
@@ -15,13 +16,13 @@ use crate::table::IndexKey;
 pub struct PullSecrets {
     /// Pull secret by normalised host; `None` if the host is pulled anonymously. A host in conflict has its first
     /// secret here.
-    pub by_host: BTreeMap<Box<str>, Option<Box<str>>>,
+    pub by_host: BTreeMap<Box<str>, Option<PullAccess>>,
     /// Conflicts by host. There is one for each binding that disagrees with the first.
     pub conflicts: Vec<Conflict>,
     /// Bindings whose Registry does not exist, by name. Their hosts are unknown.
     pub missing: Vec<MissingRegistry>,
     /// The bindings without a ReferenceGrant, by normalised host and pull secret.
-    pub ungranted: BTreeMap<(Box<str>, Option<Box<str>>), ObjectName>,
+    pub ungranted: BTreeMap<(Box<str>, Option<PullAccess>), ObjectName>,
 }
 
 /// Two RegistryBindings that define different pull secrets for one host.
@@ -30,9 +31,9 @@ pub struct Conflict {
     /// Normalised host.
     pub host: Box<str>,
     /// The first binding with its pull secret.
-    pub first: (ObjectName, Option<Box<str>>),
+    pub first: (ObjectName, Option<PullAccess>),
     /// The other binding with its pull secret.
-    pub second: (ObjectName, Option<Box<str>>),
+    pub second: (ObjectName, Option<PullAccess>),
 }
 
 impl fmt::Display for Conflict {
@@ -43,14 +44,14 @@ impl fmt::Display for Conflict {
             self.first.0,
             self.second.0,
             self.host,
-            described(self.first.1.as_deref()),
-            described(self.second.1.as_deref()),
+            described(self.first.1.as_ref()),
+            described(self.second.1.as_ref()),
         )
     }
 }
 
-fn described(secret: Option<&str>) -> &str {
-    secret.unwrap_or("none")
+fn described(access: Option<&PullAccess>) -> String {
+    access.map_or_else(|| "none".to_owned(), ToString::to_string)
 }
 
 /// A RegistryBinding whose Registry does not exist.
@@ -73,7 +74,7 @@ pub fn resolve(cache: &Cache, target: &ObjectName) -> PullSecrets {
         let name = &binding.meta.name;
         let registry = cache.registries.get(&binding.registry);
         if !grant::allowed(cache, "RegistryBinding", &name.namespace, "Target", &target.namespace) {
-            let key = registry.map(|registry| (registry.host.clone(), registry.target_pull_secret.clone()));
+            let key = registry.map(|registry| (registry.host.clone(), registry.pull.clone()));
             secrets.ungranted.extend(key.map(|key| (key, name.clone())));
             continue;
         }
@@ -85,7 +86,7 @@ pub fn resolve(cache: &Cache, target: &ObjectName) -> PullSecrets {
                 .push(MissingRegistry { binding: name.clone(), registry: binding.registry.clone() });
             continue;
         };
-        let answer = registry.target_pull_secret.clone();
+        let answer = registry.pull.clone();
         match secrets.by_host.get(&registry.host) {
             None => {
                 secrets.by_host.insert(registry.host.clone(), answer);

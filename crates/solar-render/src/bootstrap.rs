@@ -2,25 +2,29 @@
 
 use solar_api::{BootstrapConfig, BootstrapRelease};
 use solar_core::fit::fit;
+use solar_core::identity::Identity;
 
 use crate::chart::{self, RenderedChart};
 use crate::check;
 use crate::data_file::DataFile;
 use crate::error::RenderError;
 use crate::release::MAX_LABEL_VALUE;
+use crate::source::Source;
 use crate::values_json;
 
-const TEMPLATES: [(&str, &str); 3] = [
+const TEMPLATES: [(&str, &str); 5] = [
     ("templates/_failure.tpl", include_str!("../templates/shared/_failure.tpl")),
+    ("templates/_fields.tpl", include_str!("../templates/shared/_fields.tpl")),
     ("templates/_name.tpl", include_str!("../templates/shared/_name.tpl")),
+    ("templates/guard.yaml", include_str!("../templates/bootstrap/guard.yaml")),
     ("templates/releases.yaml", include_str!("../templates/bootstrap/releases.yaml")),
 ];
 
 /// Renders the chart that installs the release charts of a Target.
 pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, RenderError> {
     let releases = &config.input.releases;
-    let urls =
-        releases.iter().map(|(name, release)| check_release(name, release)).collect::<Result<Vec<_>, _>>()?;
+    let entries =
+        releases.iter().map(|(name, release)| Entry::new(name, release)).collect::<Result<Vec<_>, _>>()?;
     let userdata = values_json::to_json(&config.input.userdata, "spec.bootstrap.input.userdata")?;
 
     let mut file = DataFile::new();
@@ -31,8 +35,8 @@ pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, Rende
         file.empty_section("releases");
     } else {
         file.section("releases", |file| {
-            for ((name, release), url) in releases.iter().zip(&urls) {
-                file.named_section(name, |file| write_release(file, name, release, url));
+            for entry in &entries {
+                file.named_section(entry.unique_name, |file| entry.write(file));
             }
         });
     }
@@ -41,25 +45,34 @@ pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, Rende
     chart::build("spec.bootstrap.chart", &config.chart, &TEMPLATES, file.finish())
 }
 
-/// Checks a release and returns the URL of its chart.
-fn check_release(name: &str, release: &BootstrapRelease) -> Result<String, RenderError> {
-    check::label("a key of spec.bootstrap.input.releases", name)?;
-    let field = |field: &str| format!("spec.bootstrap.input.releases[{name:?}].{field}");
-    check::tag(&field("tag"), &release.tag)?;
-    check::digest(&field("digest"), &release.digest)?;
-    if let Some(secret) = release.pull_secret_name.as_deref().filter(|name| !name.is_empty()) {
-        check::subdomain(&field("pullSecretName"), secret)?;
-    }
-    check::repository_url(&field("repository"), &release.repository, release.insecure)
+/// A release that has passed the checks.
+struct Entry<'a> {
+    unique_name: &'a str,
+    release: &'a BootstrapRelease,
+    source: Source<'a>,
+    identity: Option<Identity<'a>>,
 }
 
-fn write_release(file: &mut DataFile, name: &str, release: &BootstrapRelease, url: &str) {
-    file.text("label", &fit(name, MAX_LABEL_VALUE));
-    file.text("url", url);
-    file.flag("insecure", release.insecure);
-    file.section("ref", |file| {
-        file.text("tag", &release.tag);
-        file.text("digest", &release.digest);
-    });
-    file.text_if_any("pullSecretName", release.pull_secret_name.as_deref().unwrap_or_default());
+impl<'a> Entry<'a> {
+    fn new(unique_name: &'a str, release: &'a BootstrapRelease) -> Result<Self, RenderError> {
+        check::label("a key of spec.bootstrap.input.releases", unique_name)?;
+        let field = |field: &str| format!("spec.bootstrap.input.releases[{unique_name:?}].{field}");
+        check::tag(&field("tag"), &release.tag)?;
+        check::digest(&field("digest"), &release.digest)?;
+        let identity = release.identity.as_deref().map(|text| check::identity(&field("identity"), text));
+        let address = (release.repository.as_str(), release.insecure);
+        let source =
+            Source::new(field, address, release.pull_secret_name.as_deref(), release.pull_options.as_ref())?;
+        Ok(Self { unique_name, release, source, identity: identity.transpose()? })
+    }
+
+    fn write(&self, file: &mut DataFile) {
+        file.text("label", &fit(self.unique_name, MAX_LABEL_VALUE));
+        self.source.write(file, &[("tag", &self.release.tag), ("digest", &self.release.digest)]);
+        if let Some(identity) = self.identity {
+            file.text("name", identity.name);
+            file.text("identity", &identity.to_string());
+            file.flag("assumed", self.release.identity_assumed);
+        }
+    }
 }

@@ -1,6 +1,7 @@
 //! Validates fields that Helm, Flux, Kubernetes or the registry would reject later. Errors name the field and the fix.
 
 use solar_core::host;
+use solar_core::identity::Identity;
 
 use crate::error::RenderError;
 
@@ -54,6 +55,17 @@ pub(crate) fn label(field: &str, name: &str) -> Result<(), RenderError> {
         "{field} {name:?} is not a DNS label: use at most {MAX_LABEL} lower-case letters, digits and dashes, \
          with a letter or digit at both ends"
     )))
+}
+
+/// Checks the identity of a workload, and returns it.
+pub(crate) fn identity<'a>(field: &str, text: &'a str) -> Result<Identity<'a>, RenderError> {
+    let identity = Identity::parse(text).filter(|identity| identity.workload.is_some()).ok_or_else(|| {
+        RenderError(format!(
+            "{field} {text:?} is not an identity: use NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART"
+        ))
+    })?;
+    label(&format!("the first part of {field}"), identity.name)?;
+    Ok(identity)
 }
 
 fn is_label(name: &str) -> bool {

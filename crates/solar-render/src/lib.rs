@@ -10,17 +10,17 @@
 //!
 //! # Values keep their meaning
 //! The values of a release and the userdata of a Target are stored in values.yaml as *JSON strings* (`valuesJSON`,
-//! `userdataJSON`). The templates print them unchanged into `spec.values` of a HelmRelease. Helm would change
-//! structured values: it turns numbers into 64-bit floats, drops null values when merging, and formats them again. A
-//! string reaches the Kubernetes API unchanged. It is valid JSON, and YAML 1.1 and 1.2 read it the same way: strings
+//! `userdataJSON`). Helm would change structured values: it turns numbers into 64-bit floats, drops null values when
+//! merging, and formats them again. The values of a release stay text until Flux reads them from a ConfigMap, because
+//! Helm upgrades objects with merge patches, where a new null removes the field. The text is valid JSON, and YAML 1.1 and 1.2 read it the same way: strings
 //! and keys are in double quotes, characters that YAML rejects or folds are escaped, and floats have a decimal point
 //! and a signed exponent.
 //!
-//! Flux reads the numbers in a HelmRelease as 64-bit floats, so integers beyond 2^53 are an error. Floats are already
-//! 64-bit floats in the input and keep their value, but not their notation: `1.0` may become `1`. Null values survive
-//! an installation. Helm 3 upgrades objects with JSON merge patches, where a new null removes the field.
+//! Flux reads numbers as 64-bit floats, so integers beyond 2^53 are an error. Floats are already
+//! 64-bit floats in the input and keep their value, but not their notation: `1.0` may become `1`.
 //!
-//! A values template is shipped unchanged in a ConfigMap.
+//! A values template is shipped unchanged in the same ConfigMap. If both exceed its limit of 1 MiB, the values become
+//! `spec.values` of the HelmRelease, like the userdata.
 //!
 //! # Stable bytes
 //! If the bytes of a chart change, [`TEMPLATE_VERSION`](solar_core::content::TEMPLATE_VERSION) must change, too. The
@@ -33,7 +33,9 @@ mod data_file;
 mod error;
 pub mod limits;
 mod package;
+mod read;
 mod release;
+mod source;
 mod text;
 mod values_json;
 mod values_template;
@@ -44,6 +46,7 @@ pub use bootstrap::render_bootstrap;
 pub use chart::RenderedChart;
 pub use error::RenderError;
 pub use package::{ChartFiles, unpack};
+pub use read::{BootstrapContent, ReleaseContent, read_bootstrap, read_release};
 pub use release::render_release;
 
 /// Renders the chart for a RenderTask. All errors are caused by the input.

@@ -9,19 +9,22 @@ use crate::chart::{self, RenderedChart};
 use crate::check;
 use crate::data_file::DataFile;
 use crate::error::RenderError;
+use crate::source::Source;
 use crate::values_json;
 use crate::values_template;
 
-const TEMPLATES: [(&str, &str); 5] = [
+const TEMPLATES: [(&str, &str); 4] = [
     ("templates/_failure.tpl", include_str!("../templates/shared/_failure.tpl")),
+    ("templates/_fields.tpl", include_str!("../templates/shared/_fields.tpl")),
     ("templates/_name.tpl", include_str!("../templates/shared/_name.tpl")),
-    ("templates/configmap.yaml", include_str!("../templates/release/configmap.yaml")),
     ("templates/release.yaml", include_str!("../templates/release/release.yaml")),
-    ("templates/repository.yaml", include_str!("../templates/release/repository.yaml")),
 ];
 
 /// The maximum length of a label value.
 pub(crate) const MAX_LABEL_VALUE: usize = 63;
+
+/// The most bytes that the values in a ConfigMap can have together.
+const MAX_CONFIG_MAP: usize = 1024 * 1024;
 
 /// Renders the chart that installs the entrypoint of a component.
 pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderError> {
@@ -30,7 +33,7 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
     if !config.target_namespace.is_empty() {
         check::label("spec.release.targetNamespace", &config.target_namespace)?;
     }
-    let source = Source::of(config)?;
+    let entrypoint = Entrypoint::of(config)?;
     let values = values_json::to_json(&config.values, "values")?;
 
     let mut file = DataFile::new();
@@ -39,11 +42,12 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
         file.text("name", component);
         file.text("label", &fit(component, MAX_LABEL_VALUE));
     });
-    file.section("chart", |file| source.write(file));
+    file.section("chart", |file| entrypoint.source.write(file, &[entrypoint.reference]));
     file.text_if_any("targetNamespace", &config.target_namespace);
     file.comment("Values of the release as JSON text, handed on as it stands.");
     file.text("valuesJSON", &values);
-    if let Some(template) = source.values_template {
+    file.flag("inlineValues", values.len() + entrypoint.values_template.map_or(0, str::len) > MAX_CONFIG_MAP);
+    if let Some(template) = entrypoint.values_template {
         file.comment("Values of the component as YAML text, handed on as it stands.");
         file.text("valuesTemplate", template);
     }
@@ -51,15 +55,13 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
 }
 
 /// The location of the component's chart, and its values template.
-struct Source<'a> {
-    url: String,
-    insecure: bool,
+struct Entrypoint<'a> {
+    source: Source<'a>,
     reference: (&'static str, &'a str),
-    pull_secret: &'a str,
     values_template: Option<&'a str>,
 }
 
-impl<'a> Source<'a> {
+impl<'a> Entrypoint<'a> {
     fn of(config: &'a ReleaseConfig) -> Result<Self, RenderError> {
         let entrypoint = &config.input.entrypoint;
         if entrypoint.type_ != EntrypointType::Helm {
@@ -72,30 +74,19 @@ impl<'a> Source<'a> {
         let resource = find(&config.input.resources, &entrypoint.resource_name)?;
         let field =
             |name: &str| format!("spec.release.input.resources[{:?}].{name}", entrypoint.resource_name);
-        let pull_secret = resource.pull_secret_name.as_deref().unwrap_or_default();
-        if !pull_secret.is_empty() {
-            check::subdomain(&field("pullSecretName"), pull_secret)?;
-        }
+        let address = (resource.repository.as_str(), resource.insecure);
+        let source = Source::new(
+            field,
+            address,
+            resource.pull_secret_name.as_deref(),
+            resource.pull_options.as_ref(),
+        )?;
         let template = resource.helm.as_ref().and_then(|helm| helm.values_template.as_deref());
         let template = template.filter(|text| !text.is_empty());
         if let Some(text) = template {
             values_template::check(&entrypoint.resource_name, text)?;
         }
-        Ok(Self {
-            url: check::repository_url(&field("repository"), &resource.repository, resource.insecure)?,
-            insecure: resource.insecure,
-            reference: reference(&field("tag"), &resource.tag)?,
-            pull_secret,
-            values_template: template,
-        })
-    }
-
-    fn write(&self, file: &mut DataFile) {
-        let (kind, text) = self.reference;
-        file.text("url", &self.url);
-        file.flag("insecure", self.insecure);
-        file.section("ref", |file| file.text(kind, text));
-        file.text_if_any("pullSecretName", self.pull_secret);
+        Ok(Self { source, reference: reference(&field("tag"), &resource.tag)?, values_template: template })
     }
 }
 

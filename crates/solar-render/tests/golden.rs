@@ -12,7 +12,9 @@ use std::path::{Path, PathBuf};
 
 use solar_core::content::TEMPLATE_VERSION;
 use solar_core::hash::sha256_hex;
-use solar_render::{RenderedChart, render_bootstrap, render_release};
+use solar_render::{
+    ReleaseContent, RenderedChart, read_bootstrap, read_release, render_bootstrap, render_release,
+};
 
 /// Returns all outputs of a chart by file name.
 fn outputs(chart: &RenderedChart) -> BTreeMap<String, Vec<u8>> {
@@ -97,4 +99,26 @@ fn a_bootstrap_chart_without_releases_keeps_its_bytes() {
     config.input.releases.clear();
     config.input.userdata.clear();
     assert_golden("bootstrap-empty", &render_bootstrap(&config).expect("a chart"));
+}
+
+#[test]
+fn what_a_chart_installs_can_be_read_from_its_package() {
+    let mut config = common::bootstrap();
+    // As many releases as a RenderTask can have.
+    let release = config.input.releases["on"].clone();
+    config.input.releases.extend((0..4_998).map(|number| (format!("r{number}"), release.clone())));
+    let bootstrap = render_bootstrap(&config).expect("a chart").tgz;
+    let content = read_bootstrap(&bootstrap).expect("a bootstrap chart");
+    assert_eq!((content.name.as_str(), content.releases.len()), ("bootstrap-edge-1", 5_000));
+    assert_eq!(content.releases["podinfo"], config.input.releases["podinfo"]);
+    assert_eq!(content.releases["on"].identity, release.identity);
+    assert!(content.releases["on"].identity_assumed);
+
+    let release = render_release(&common::release()).expect("a chart").tgz;
+    let expected = ReleaseContent { component: "podinfo".into(), target_namespace: "podinfo".into() };
+    assert_eq!(read_release(&release), Some(expected));
+    assert_eq!(
+        (read_release(&bootstrap), read_bootstrap(&release), read_bootstrap(b"text")),
+        (None, None, None)
+    );
 }

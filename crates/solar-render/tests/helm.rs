@@ -49,12 +49,12 @@ impl Helm {
         self.template_with(&[], name, chart)
     }
 
-    /// Like [`Self::template`], for a cluster with these API versions.
-    fn template_with(&self, kinds: &[&str], name: &str, chart: &RenderedChart) -> Vec<Value> {
+    /// Like [`Self::template`], with further flags.
+    fn template_with(&self, flags: &[&str], name: &str, chart: &RenderedChart) -> Vec<Value> {
         let path = self.package(chart);
         let mut arguments =
             vec!["template", name, path.to_str().expect("UTF-8"), "--namespace", "flux-system"];
-        arguments.extend(kinds.iter().flat_map(|kind| ["--api-versions", kind]));
+        arguments.extend(flags);
         let text = self.run(&arguments);
         serde_yaml_ng::Deserializer::from_str(&text)
             .map(|document| Value::deserialize(document).unwrap_or_else(|error| panic!("{error}\n{text}")))
@@ -65,6 +65,13 @@ impl Helm {
 
 fn labelled(name: &str, key: &str, value: &str) -> Value {
     json!({"name": name, "namespace": "flux-system", "labels": {key: value}, "annotations": {key: value}})
+}
+
+/// Returns the keys and texts from which the workload's HelmRelease takes its values, in their order.
+fn values_files(objects: &[Value]) -> Vec<(String, String)> {
+    let sources = objects[1]["spec"]["valuesFrom"].as_array().expect("a list");
+    let keys = sources.iter().map(|source| source["valuesKey"].as_str().expect("a key"));
+    keys.map(|key| (key.to_owned(), objects[0]["data"][key].as_str().expect("a text").to_owned())).collect()
 }
 
 fn layer_selector() -> Value {
@@ -86,15 +93,23 @@ fn a_release_chart_creates_these_objects() {
     let Some(helm) = Helm::find() else { return };
     let config = common::release();
     let objects = helm.template("edge", &render_release(&config).expect("a chart"));
-    let metadata = labelled("edge-podinfo", "solar.opendefense.cloud/component", "podinfo");
+    let mut metadata = labelled("edge-podinfo", "solar.opendefense.cloud/component", "podinfo");
+    metadata["annotations"]["solar.opendefense.cloud/release-chart"] = json!("v0.0.1-a1b2c3d4");
     let mut config_map_metadata = metadata.clone();
     config_map_metadata["name"] = json!("edge-podinfo-values");
+    let (key, text) = values_files(&objects).remove(1);
+    assert_eq!(serde_json::from_str::<Value>(&text).expect("JSON"), Value::Object(config.values));
+    let values_from =
+        |key: &str| json!({"kind": "ConfigMap", "name": "edge-podinfo-values", "valuesKey": key});
     let expected = [
         json!({
             "apiVersion": "v1",
             "kind": "ConfigMap",
             "metadata": config_map_metadata,
-            "data": {"values.yaml": "image:\n  repository: \"ghcr.io/podinfo\"\nui:\n  message: '{{ .Values.x }}'\n"},
+            "data": {
+                "values.yaml": "image:\n  repository: \"ghcr.io/podinfo\"\nui:\n  message: '{{ .Values.x }}'\n",
+                &key: text,
+            },
         }),
         json!({
             "apiVersion": "helm.toolkit.fluxcd.io/v2",
@@ -106,11 +121,10 @@ fn a_release_chart_creates_these_objects() {
                 "releaseName": "edge-podinfo",
                 "targetNamespace": "podinfo",
                 "install": {"createNamespace": true, "remediation": {"retries": 3}},
-                "upgrade": {"remediation": {"retries": 3}},
+                "upgrade": {"crds": "CreateReplace", "remediation": {"retries": 3}},
                 "test": {"enable": true},
                 "driftDetection": {"mode": "enabled"},
-                "valuesFrom": [{"kind": "ConfigMap", "name": "edge-podinfo-values", "valuesKey": "values.yaml"}],
-                "values": config.values,
+                "valuesFrom": [values_from("values.yaml"), values_from(&key)],
             },
         }),
         json!({
@@ -143,12 +157,11 @@ fn optional_fields_of_a_release_are_left_out() {
     resource.tag = format!("@{digest}");
     resource.insecure = true;
     let objects = helm.template("edge", &render_release(&config).expect("a chart"));
-    assert_eq!(objects.len(), 2, "no ConfigMap: {objects:?}");
-    let release = &objects[0]["spec"];
+    let release = &objects[1]["spec"];
     assert_eq!(release["install"], json!({"remediation": {"retries": 3}}));
-    assert_eq!(release["values"], json!({}));
-    assert!(release.get("targetNamespace").is_none() && release.get("valuesFrom").is_none(), "{release}");
-    let repository = &objects[1]["spec"];
+    assert_eq!(values_files(&objects).into_iter().map(|(_, text)| text).collect::<Vec<_>>(), ["{}"]);
+    assert!(release.get("targetNamespace").is_none() && release.get("values").is_none(), "{release}");
+    let repository = &objects[2]["spec"];
     assert_eq!(repository["ref"], json!({"digest": digest}));
     assert_eq!(repository["insecure"], json!(true));
     assert!(repository.get("secretRef").is_none(), "{repository}");
@@ -169,8 +182,10 @@ fn a_bootstrap_chart_creates_two_objects_for_each_release() {
                 "interval": "10m",
                 "chartRef": {"kind": "OCIRepository", "name": name},
                 "releaseName": name,
-                "install": {"remediation": {"retries": 3}},
-                "upgrade": {"remediation": {"retries": 3}},
+                "install": {"disableWait": true, "remediation": {"retries": 3}},
+                "upgrade": {"disableWait": true, "remediation": {"retries": 3}},
+                "rollback": {"disableWait": true},
+                "uninstall": {"disableWait": true},
                 "test": {"enable": true},
                 "driftDetection": {"mode": "enabled"},
                 "values": {"userdata": {"site": "edge-1", "no": ["yes", null, 3]}},
@@ -188,8 +203,11 @@ fn a_bootstrap_chart_creates_two_objects_for_each_release() {
         object
     };
     let digest = "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+    let mut on = release("edge-on", "on");
+    on["metadata"]["annotations"]["solar.opendefense.cloud/identity"] =
+        json!("on/release-off/switch/apps/switch");
     let expected = [
-        release("edge-on", "on"),
+        on,
         release("edge-podinfo", "podinfo"),
         repository(
             "edge-on",
@@ -228,13 +246,16 @@ fn failed_releases_are_retried_with_the_fields_that_the_flux_version_supports() 
         (vec!["source.toolkit.fluxcd.io/v1/OCIRepository", "helm.toolkit.fluxcd.io/v2/HelmRelease"], &old),
         (vec!["source.toolkit.fluxcd.io/v1/ExternalArtifact"], &new),
     ] {
-        let objects = charts.iter().flat_map(|chart| helm.template_with(&kinds, "edge", chart));
+        let flags: Vec<&str> = kinds.iter().flat_map(|kind| ["--api-versions", kind]).collect();
+        let objects = charts.iter().flat_map(|chart| helm.template_with(&flags, "edge", chart));
         let releases: Vec<Value> = objects.filter(|object| object["kind"] == "HelmRelease").collect();
         assert_eq!(releases.len(), 3);
         for release in releases {
-            let mut install = release["spec"]["install"].clone();
-            install.as_object_mut().expect("an object").remove("createNamespace");
-            assert_eq!((&install, &release["spec"]["upgrade"]), (expected, expected), "{kinds:?}");
+            for action in ["install", "upgrade"] {
+                let mut fields = common::object(release["spec"][action].clone());
+                fields.retain(|key, _| ["remediation", "strategy"].contains(&key.as_str()));
+                assert_eq!(&Value::Object(fields), expected, "{kinds:?}");
+            }
         }
     }
 }
@@ -250,23 +271,103 @@ fn helm_preserves_strings_and_numbers() {
     );
     values.insert("null".to_owned(), Value::Null);
     values.insert("k".repeat(1022), json!([[], {}, [null]]));
-    values.insert("megabyte".to_owned(), Value::from("{{ x }} \u{2028}é".repeat(70_000)));
+    values.insert("<no value>".to_owned(), json!("a <no value> \\<no value>"));
     // YAML does not allow a raw DEL.
     let readable: Vec<&str> = common::NASTY.into_iter().filter(|text| !text.contains('\u{7f}')).collect();
-    let template =
-        format!("text: {}\n# {{{{ end }}}}\n\n", serde_json::to_string(&readable.join("|")).expect("JSON"));
+    let template = format!(
+        "text: {}\n# {{{{ end }}}} <no value>\n\n",
+        serde_json::to_string(&readable.join("|")).expect("JSON")
+    );
     let mut config = common::release();
     config.values = values.clone();
     common::entrypoint(&mut config).helm.as_mut().expect("a Helm chart").values_template =
         Some(template.clone());
+    let files = values_files(&helm.template("edge", &render_release(&config).expect("a chart")));
+    assert_eq!(files[0].1, template);
+    assert_eq!(serde_yaml_ng::from_str::<Value>(&files[1].1).expect("YAML"), Value::Object(values.clone()));
+
+    // Too much for a ConfigMap.
+    values.insert("megabyte".to_owned(), Value::from("{{ x }} \u{2028}é".repeat(70_000)));
+    config.values = values.clone();
     let objects = helm.template("edge", &render_release(&config).expect("a chart"));
-    assert_eq!(objects[0]["data"]["values.yaml"], Value::from(template));
+    assert_eq!(values_files(&objects)[1].1, "{}");
     assert_eq!(objects[1]["spec"]["values"], Value::Object(values.clone()));
 
     let mut config = common::bootstrap();
     config.input.userdata = values.clone();
     let objects = helm.template("edge", &render_bootstrap(&config).expect("a chart"));
     assert_eq!(objects[0]["spec"]["values"]["userdata"], Value::Object(values));
+}
+
+#[test]
+fn every_change_of_values_changes_the_helm_release_of_the_workload() {
+    let Some(helm) = Helm::find() else { return };
+    let spec = |change: fn(&mut solar_api::ReleaseConfig)| {
+        let mut config = common::release();
+        change(&mut config);
+        helm.template("edge", &render_release(&config).expect("a chart"))[1]["spec"].clone()
+    };
+    let first = spec(|_| {});
+    assert_ne!(first, spec(|config| drop(config.values.insert("cpu".into(), Value::Null))));
+    let template = spec(|config| {
+        common::entrypoint(config).helm.as_mut().expect("a Helm chart").values_template = Some("a: 1".into());
+    });
+    assert_ne!(first, template);
+    assert_eq!(first, spec(|config| config.chart.version = "v0.0.2-a1b2c3d4".into()));
+}
+
+#[test]
+fn values_for_one_cluster_pass_through_the_bootstrap_chart_and_come_last() {
+    let Some(helm) = Helm::find() else { return };
+    let text = r#"{"a": null, "b": "<no value>"}"#;
+    let with_values = |chart: &RenderedChart, values: &Value| {
+        let file = helm.folder.path().join("values.json");
+        fs::write(&file, values.to_string()).expect("a writable folder");
+        helm.template_with(&["--values", file.to_str().expect("UTF-8")], "edge", chart)
+    };
+    let bootstrap = render_bootstrap(&common::bootstrap()).expect("a chart");
+    let objects = with_values(&bootstrap, &json!({"releases": {"on": {"targetValuesJSON": text}}}));
+    let release = render_release(&common::release()).expect("a chart");
+    let files = values_files(&with_values(&release, &objects[0]["spec"]["values"]));
+    assert_eq!((files.len(), files[2].1.as_str()), (3, text));
+}
+
+#[test]
+fn pull_options_reach_the_repositories_of_both_charts() {
+    let Some(helm) = Helm::find() else { return };
+    let options = solar_api::PullOptions {
+        cert_secret_name: Some("ca".into()),
+        proxy_secret_name: Some("proxy".into()),
+        provider: Some("aws".into()),
+        service_account_name: Some("puller".into()),
+    };
+    let (mut release, mut bootstrap) = (common::release(), common::bootstrap());
+    common::entrypoint(&mut release).pull_options = Some(options.clone());
+    bootstrap.input.releases.get_mut("on").expect("a release").pull_options = Some(options);
+    for chart in [render_release(&release), render_bootstrap(&bootstrap)] {
+        let spec = helm.template("edge", &chart.expect("a chart"))[2]["spec"].clone();
+        assert_eq!(
+            json!([
+                spec["certSecretRef"],
+                spec["proxySecretRef"],
+                spec["provider"],
+                spec["serviceAccountName"]
+            ]),
+            json!([{"name": "ca"}, {"name": "proxy"}, "aws", "puller"])
+        );
+    }
+}
+
+#[test]
+fn the_objects_of_a_release_are_named_after_its_identity() {
+    let Some(helm) = Helm::find() else { return };
+    let mut config = common::bootstrap();
+    config.input.releases.get_mut("on").expect("a release").identity =
+        Some("earlier/release-on/app//app".into());
+    let release = &helm.template("edge", &render_bootstrap(&config).expect("a chart"))[0];
+    assert_eq!(release["metadata"]["name"], "edge-earlier");
+    assert_eq!(release["spec"]["releaseName"], "edge-earlier");
+    assert_eq!(release["metadata"]["labels"]["solar.opendefense.cloud/release"], "on");
 }
 
 #[test]

@@ -7,7 +7,7 @@ use either::Either;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use kube::Client;
-use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams, Preconditions};
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, Preconditions};
 use kube::core::Status;
 use object_actors::count_write;
 use serde::Serialize;
@@ -170,15 +170,23 @@ impl Api {
         }
     }
 
-    /// Creates `object`.
+    /// Creates `object`. The API server refuses fields that an outdated CRD lacks, instead of dropping them.
     pub async fn create<K: Namespaced>(&self, object: &K) -> Result<K, ApiError> {
         let name = ObjectName::new(
             object.meta().namespace.as_deref().unwrap_or_default(),
             object.meta().name.as_deref().unwrap_or_default(),
         );
-        let api = self.of::<K>(&name);
-        let params = PostParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PostParams::default() };
-        self.run::<K, _>("create", name.to_string(), api.create(&params, object).boxed()).await
+        let create = async {
+            // `PostParams` has no field validation.
+            let path = self.of::<K>(&name).resource_url().to_owned();
+            let request =
+                http::Request::post(format!("{path}?fieldManager={FIELD_MANAGER}&fieldValidation=Strict"))
+                    .header(http::header::CONTENT_TYPE, "application/json")
+                    .extension("create")
+                    .body(serde_json::to_vec(object).map_err(kube::Error::SerdeError)?);
+            self.client.request(request.map_err(kube::Error::HttpError)?).await
+        };
+        self.run::<K, _>("create", name.to_string(), create.boxed()).await
     }
 
     /// Applies `patch` to the object.

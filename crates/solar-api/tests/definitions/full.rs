@@ -43,6 +43,7 @@ fn resource() -> Value {
 fn resolved() -> Value {
     let mut resolved = resource();
     resolved["pullSecretName"] = json!("pull");
+    resolved["pullOptions"] = json!({ "certSecretName": "ca", "proxySecretName": "proxy", "provider": "aws", "serviceAccountName": "puller" });
     resolved
 }
 
@@ -98,6 +99,8 @@ fn release_input() -> Value {
 fn bootstrap_input() -> Value {
     let mut release = resolved();
     release["digest"] = json!("sha256:00");
+    release["identity"] = json!("web/release-web/web/apps/web");
+    release["identityAssumed"] = json!(true);
     json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any() } })
 }
 
@@ -157,6 +160,10 @@ fn catalog() -> Vec<Full> {
                 "plainHTTP": true,
                 "solarSecretRef": { "name": "push" },
                 "targetPullSecretName": "pull",
+                "targetCertSecretName": "ca",
+                "targetProxySecretName": "proxy",
+                "targetProvider": "aws",
+                "targetServiceAccountName": "puller",
                 "flavor": "zot",
                 "webhookPath": "/hook",
                 "scanInterval": "1h30m",
@@ -241,7 +248,7 @@ fn rendering() -> Vec<Full> {
         Full {
             kind: "Target",
             plural: "targets",
-            spec: json!({ "renderRegistryRef": reference("registry"), "userdata": any() }),
+            spec: json!({ "renderRegistryRef": reference("registry"), "userdata": any(), "formerNames": ["old"] }),
             status: json!({
                 "bootstrapVersion": 3,
                 "chartURL": "oci://h/a/b:v0.0.3",

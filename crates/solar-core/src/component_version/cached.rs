@@ -8,6 +8,7 @@ use solar_api as api;
 use crate::actor::ActorKind;
 use crate::hash::PayloadHash;
 use crate::host;
+use crate::identity;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName, annotation};
 use crate::packed::Packed;
@@ -31,6 +32,8 @@ pub struct CachedComponentVersion {
     pub hosts: BTreeMap<Box<str>, Box<str>>,
     /// The resource that is installed.
     pub entrypoint: api::Entrypoint,
+    /// The name of the entrypoint's chart; empty if there is no such resource.
+    pub chart: Box<str>,
     /// Address of the component descriptor.
     pub descriptor: DescriptorLocation,
     /// Value of the availability recheck annotation.
@@ -78,7 +81,10 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             let (host, _) = host::split_repository(&resource.repository);
             hosts.entry(Box::from(host)).or_insert_with(|| Box::from(name.as_str()));
         }
+        let chart = spec.resources.get(&spec.entrypoint.resource_name);
+        let chart = chart.map(|chart| identity::chart_name(&chart.repository, chart.helm.as_ref()));
         Self {
+            chart: chart.unwrap_or_default().into(),
             component: meta.name.sibling(spec.component_ref.name.as_str()),
             tag: spec.tag.as_str().into(),
             resources: PayloadHash::of(&spec.resources),

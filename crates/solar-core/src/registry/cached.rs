@@ -8,6 +8,7 @@ use crate::host;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName};
 use crate::packed::Packed;
+use crate::pull_access::PullAccess;
 use crate::table::{CachedObject, IndexKey};
 
 /// The actors of Registries.
@@ -24,8 +25,8 @@ pub struct CachedRegistry {
     pub plain_http: bool,
     /// The Secret with push credentials, in the Registry's namespace.
     pub solar_secret: Option<ObjectName>,
-    /// Pull secret on target clusters; never empty.
-    pub target_pull_secret: Option<Box<str>>,
+    /// How target clusters pull.
+    pub pull: Option<PullAccess>,
     /// Conditions as stored.
     pub conditions: Packed<Vec<Condition>>,
 }
@@ -41,11 +42,7 @@ impl From<&api::Registry> for CachedRegistry {
                 .solar_secret_ref
                 .as_ref()
                 .map(|secret| meta.name.sibling(secret.name.as_str())),
-            target_pull_secret: spec
-                .target_pull_secret_name
-                .as_deref()
-                .filter(|s| !s.is_empty())
-                .map(Into::into),
+            pull: PullAccess::of_registry(spec),
             conditions: registry
                 .status
                 .as_ref()

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use solar_api::PullOptions;
 use solar_api::conditions::registry_resolved;
 use solar_api::names::REGISTRY_REF_FINALIZER;
 
@@ -21,11 +22,16 @@ pub fn conditions(
     let usable = registry.filter(|registry| registry.meta.can_be_depended_on(REGISTRY_REF_FINALIZER));
     let condition = match usable {
         Some(registry) => {
-            let secret = registry.target_pull_secret.as_deref();
-            let how = secret.map_or_else(
-                || "anonymously, because it has no targetPullSecretName".to_owned(),
-                |secret| format!("with the Secret {secret} of the target cluster"),
-            );
+            let secret = registry.pull.as_ref().and_then(|pull| pull.secret.as_deref());
+            let secret = secret.map(|secret| format!("the Secret {secret}"));
+            let options = registry.pull.iter().flat_map(|pull| &pull.options).flat_map(PullOptions::fields);
+            let means: Vec<String> =
+                secret.into_iter().chain(options.map(|(name, value)| format!("{name} {value}"))).collect();
+            let how = if means.is_empty() {
+                "anonymously, because it has no targetPullSecretName".to_owned()
+            } else {
+                format!("with {} of the target cluster", means.join(" and "))
+            };
             let message = format!("Charts and images of {} are pulled {how}", registry.host);
             Wanted::yes(registry_resolved::TYPE, registry_resolved::RESOLVED, message)
         }

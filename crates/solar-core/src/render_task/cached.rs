@@ -8,11 +8,13 @@ use solar_api as api;
 use crate::actor::ActorKind;
 use crate::coordinates::Coordinates;
 use crate::hash::PayloadHash;
+use crate::identity::{self, Identity, Workload};
 use crate::interner::Interner;
 use crate::object::{ControllerRef, Meta, ObjectName, OwnerKind, SharedList, annotation};
 use crate::packed::Packed;
+use crate::pull_access::PullAccess;
 use crate::table::{CachedObject, IndexKey};
-use crate::{content, names};
+use crate::{content, layout, names};
 
 /// The actors of RenderTasks.
 pub const RENDER_TASK: ActorKind = ActorKind("RenderTask");
@@ -24,6 +26,36 @@ pub struct InstalledRelease {
     pub name: Arc<str>,
     /// The repository of its charts, without the host.
     pub repository: Arc<str>,
+    /// Its [`Identity`] as text.
+    pub identity: Arc<str>,
+    /// Whether the cluster may run it with another identity.
+    pub is_assumed: bool,
+    /// The tag of its chart, if the identity lacks the part that this chart contains.
+    pub incomplete: Option<Arc<str>>,
+}
+
+impl InstalledRelease {
+    /// Returns the release with the unique name `name` in a bootstrap chart.
+    pub fn of(name: &str, release: &api::BootstrapRelease) -> Self {
+        let repository = release.repository.split_once('/').map_or("", |(_, repository)| repository);
+        let recorded = release.identity.as_deref().and_then(Identity::parse);
+        let identity = recorded.unwrap_or_else(|| Identity::of_earlier_template(name, repository, None));
+        Self {
+            name: name.into(),
+            repository: repository.into(),
+            identity: identity.to_string().into(),
+            // A cluster that is behind may have other names from the time when they could still change.
+            is_assumed: release.identity_assumed || recorded.is_none(),
+            incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
+        }
+    }
+
+    /// Adds the part of the identity that the release chart contains.
+    pub fn complete(&mut self, workload: Workload<'_>) {
+        if self.incomplete.take().is_some() {
+            self.identity = format!("{}/{workload}", self.identity).into();
+        }
+    }
 }
 
 /// A RenderTask.
@@ -44,10 +76,14 @@ pub struct CachedRenderTask {
     artifact: ObjectName,
     /// Content hash of the chart, without its version.
     pub content: PayloadHash,
+    /// The name of a bootstrap chart, if it is not the last segment of the repository.
+    inherited_name: Option<Box<str>>,
+    /// The [`Workload`] of a release chart, as text.
+    pub workload: Option<Arc<str>>,
     /// The releases in a bootstrap chart, by unique name.
     pub installs: Box<[InstalledRelease]>,
     /// The hosts from which a release chart pulls with a Secret of the target cluster, and the names of these Secrets.
-    pub pull_secrets: SharedList<(Box<str>, Box<str>)>,
+    pub pull_secrets: SharedList<(Box<str>, PullAccess)>,
     /// The Registry whose credentials are used to push.
     pub registry: Option<ObjectName>,
     /// The Secret that is used to push if the task names no Registry.
@@ -68,6 +104,11 @@ impl CachedRenderTask {
         &self.artifact
     }
 
+    /// Returns the name of a bootstrap chart.
+    pub fn bootstrap_name(&self) -> &str {
+        self.inherited_name.as_deref().unwrap_or_else(|| layout::chart_name(&self.coordinates.repository))
+    }
+
     /// Returns the Secret that is used to push, if the task names no Registry.
     pub fn pushes_by_secret(&self) -> Option<&ObjectName> {
         self.push_secret.as_ref().filter(|_| self.registry.is_none())
@@ -81,10 +122,8 @@ impl From<&api::RenderTask> for CachedRenderTask {
         let namespace = &meta.name.namespace;
         let coordinates = Coordinates::new(&spec.base_url, &spec.repository, &spec.tag);
         let releases = spec.bootstrap.iter().flat_map(|bootstrap| &bootstrap.input.releases);
-        let installs = releases.map(|(name, release)| InstalledRelease {
-            name: name.as_str().into(),
-            repository: release.repository.split_once('/').map_or("", |(_, repository)| repository).into(),
-        });
+        let installs = releases.map(|(name, release)| InstalledRelease::of(name, release));
+        let name = spec.bootstrap.as_ref().map(|bootstrap| bootstrap.chart.name.as_str());
         let resources = spec.release.iter().map(|release| &release.input.resources);
         let secrets = resources.flat_map(content::secrets_of);
         Self {
@@ -95,9 +134,11 @@ impl From<&api::RenderTask> for CachedRenderTask {
             artifact: meta.name.sibling(names::artifact_at(namespace, &coordinates)),
             coordinates: Arc::new(coordinates),
             content: content::of_task(spec),
+            inherited_name: name.filter(|name| *name != layout::chart_name(&spec.repository)).map(Into::into),
+            workload: spec.release.as_ref().and_then(workload),
             installs: installs.collect(),
             pull_secrets: Arc::new(
-                secrets.filter_map(|(host, secret)| Some((host.into(), secret?.into()))).collect(),
+                secrets.filter_map(|(host, secret)| Some((host.into(), secret?))).collect(),
             ),
             registry: spec.registry_ref.as_ref().map(|reference| ObjectName::referred(reference, namespace)),
             push_secret: spec.push_secret_ref.as_ref().map(|secret| meta.name.sibling(secret.name.as_str())),
@@ -108,6 +149,16 @@ impl From<&api::RenderTask> for CachedRenderTask {
             meta,
         }
     }
+}
+
+fn workload(config: &api::ReleaseConfig) -> Option<Arc<str>> {
+    let resource = config.input.resources.get(&config.input.entrypoint.resource_name)?;
+    let workload = Workload {
+        component: &config.input.component.name,
+        namespace: &config.target_namespace,
+        chart: &identity::chart_name(&resource.repository, resource.helm.as_ref()),
+    };
+    Some(workload.to_string().into())
 }
 
 impl CachedObject for CachedRenderTask {
@@ -124,7 +175,9 @@ impl CachedObject for CachedRenderTask {
         for release in &mut self.installs {
             with.text(&mut release.name);
             with.text(&mut release.repository);
+            with.text(&mut release.identity);
         }
+        self.workload.iter_mut().for_each(|workload| with.text(workload));
         with.pull_secrets(&mut self.pull_secrets);
         if self.type_ == api::RenderTaskType::Release {
             // The tasks for a shared chart have equal statuses if they finish in the same second.

@@ -8,9 +8,10 @@ use solar_api as api;
 
 use super::chart::{self, Chart, ChartState, Stage};
 use super::events;
+use super::installation::{Installation, Record};
 use super::owned::Owned;
 use super::plan::{AssignedVersion, Missing, NewBootstrapTask, TargetStep};
-use super::release_charts::{self, ReleaseCharts};
+use super::release_charts::{self, ReleaseChart, ReleaseCharts};
 use super::releases::Releases;
 use super::version::{self, Version};
 use super::view::View;
@@ -21,6 +22,7 @@ use crate::layout;
 use crate::names;
 use crate::object::ObjectName;
 use crate::registry::CachedRegistry;
+use crate::render_task::InstalledRelease;
 
 /// A removed release waits at most this many removal delays, even if others are removed meanwhile.
 const MAX_DELAYS: u32 = 5;
@@ -36,12 +38,14 @@ pub(super) enum BootstrapState {
         /// When to create the chart.
         after: Duration,
     },
-    /// The version of the chart is unknown.
+    /// The version of the chart is unknown, or the content of the chart before it.
     VersionUnknown {
         /// The render registry.
         registry: ObjectName,
         /// The repository of the Target's bootstrap charts.
         repository: Box<str>,
+        /// The version before the next chart; 0 if it is unknown.
+        up_to: i64,
         /// Why the earlier versions could not be found.
         cause: Option<String>,
     },
@@ -59,7 +63,10 @@ pub(super) struct Bootstrap {
     pub(super) version: i64,
     pub(super) state: ChartState,
     releases: BTreeMap<String, api::BootstrapRelease>,
+    name: String,
     description: String,
+    /// What the cluster runs so far.
+    earlier: Option<Installation>,
     /// Why earlier versions were skipped, one sentence each.
     skipped: Vec<String>,
     /// Whether the chart uninstalls releases.
@@ -99,9 +106,9 @@ impl BootstrapState {
     /// Returns the steps that follow the status.
     pub(super) fn steps(&self) -> Vec<TargetStep> {
         match self {
-            Self::VersionUnknown { registry, repository, .. } => {
+            Self::VersionUnknown { registry, repository, up_to, .. } => {
                 let (registry, repository) = (registry.clone(), repository.clone());
-                vec![TargetStep::LookUpBootstrapHistory { registry, repository }]
+                vec![TargetStep::LookUpBootstrapHistory { registry, repository, up_to: *up_to }]
             }
             Self::Wanted(bootstrap) if bootstrap.state.create => vec![bootstrap.create()],
             Self::Unknown | Self::Removes { .. } | Self::NoVersionLeft { .. } | Self::Wanted(_) => Vec::new(),
@@ -140,14 +147,21 @@ impl Bootstrap {
 
     fn create(&self) -> TargetStep {
         let Chart { coordinates, registry, task, content } = &self.state.chart;
+        let releases = self.releases.iter().map(|(name, release)| InstalledRelease::of(name, release));
+        let own = Installation {
+            version: self.version,
+            chart: self.name.as_str().into(),
+            releases: releases.collect(),
+        };
         let order = NewBootstrapTask {
             name: task.clone(),
             coordinates: coordinates.clone(),
             registry: registry.clone(),
             given: AssignedVersion { version: self.version, input: *content },
             releases: self.releases.clone(),
+            installation: Arc::new(self.earlier.iter().cloned().fold(own, Installation::after)),
             uninstalls: self.uninstalls,
-            chart: release_charts::chart_config(coordinates, self.description.clone()),
+            chart: release_charts::chart_config(&self.name, coordinates, self.description.clone()),
         };
         TargetStep::CreateBootstrapTask(order)
     }
@@ -159,6 +173,7 @@ pub(super) fn plan(
     view: &View<'_>,
     owned: &Owned,
     registry: Option<&CachedRegistry>,
+    record: &Record,
     releases: &Releases,
     release_charts: &ReleaseCharts,
     all_rendered: bool,
@@ -173,23 +188,37 @@ pub(super) fn plan(
     }
     let uninstalls = !releases.removed.is_empty();
     let releases = input(registry, release_charts);
-    let input = content::bootstrap_input(&releases, view.target.userdata);
+    // The two names only differ for an empty chart, because the change is held back otherwise.
+    let name =
+        record.installation.as_ref().map_or_else(|| view.target.bootstrap_name(), |it| it.chart.to_string());
+    let input = content::bootstrap_input(&name, &releases, view.target.userdata);
     let repository = layout::bootstrap_repository(view.name());
+    let unknown = |up_to| BootstrapState::VersionUnknown {
+        registry: registry.meta.name.clone(),
+        repository: repository.as_str().into(),
+        up_to,
+        cause: view.memory.history_failure.clone(),
+    };
     let version = match version::of_input(view, owned, registry, &repository, input) {
         Version::Is(version) => version,
-        Version::Unknown => {
-            return BootstrapState::VersionUnknown {
-                registry: registry.meta.name.clone(),
-                repository: repository.into(),
-                cause: view.memory.history_failure.clone(),
-            };
-        }
+        Version::Unknown => return unknown(0),
         Version::NoneLeft => return BootstrapState::NoVersionLeft { repository: repository.into() },
     };
     let mut skipped = Vec::new();
     let (version, state) = free_version(view, owned, registry, &repository, input, version, &mut skipped);
-    let description = format!("Releases of Target {}", view.name());
-    BootstrapState::Wanted(Box::new(Bootstrap { version, state, releases, description, skipped, uninstalls }))
+    if !record.precedes(version) && view.memory.given != Some(AssignedVersion { version, input }) {
+        return unknown(version - 1);
+    }
+    BootstrapState::Wanted(Box::new(Bootstrap {
+        version,
+        releases,
+        name,
+        description: format!("Releases of Target {}", view.name()),
+        earlier: record.installation.as_ref().filter(|_| state.create).cloned(),
+        state,
+        skipped,
+        uninstalls,
+    }))
 }
 
 /// Returns how long to wait before the releases `removed` are uninstalled, or `None` if the time is over for all of them. If
@@ -239,17 +268,20 @@ fn input(
         Stage::Rendered { digest } => Some((chart, digest)),
         _ => None,
     });
-    let entry = |coordinates: &Coordinates, digest: &str| api::BootstrapRelease {
-        repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
-        insecure: registry.plain_http,
-        tag: coordinates.tag.to_string(),
-        helm: None,
-        pull_secret_name: registry.target_pull_secret.as_deref().map(Into::into),
-        digest: digest.to_owned(),
+    let pull = registry.pull.as_ref();
+    let entry = |chart: &ReleaseChart, digest: &str| {
+        let coordinates = &chart.state.chart.coordinates;
+        api::BootstrapRelease {
+            repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
+            insecure: registry.plain_http,
+            tag: coordinates.tag.to_string(),
+            helm: None,
+            pull_secret_name: pull.and_then(|pull| pull.secret.clone()),
+            pull_options: pull.and_then(|pull| pull.options.clone()),
+            digest: digest.to_owned(),
+            identity: Some(chart.assigned.identity.clone()),
+            identity_assumed: chart.assigned.is_assumed,
+        }
     };
-    rendered
-        .map(|(chart, digest)| {
-            (chart.bound.unique_name().to_owned(), entry(&chart.state.chart.coordinates, digest))
-        })
-        .collect()
+    rendered.map(|(chart, digest)| (chart.bound.unique_name().to_owned(), entry(chart, digest))).collect()
 }

@@ -8,6 +8,7 @@ use solar_api as api;
 use crate::actor::ActorKind;
 use crate::hash::PayloadHash;
 use crate::interner::Interner;
+use crate::layout;
 use crate::object::{Meta, ObjectName, annotation};
 use crate::packed::Packed;
 use crate::table::{CachedObject, IndexKey};
@@ -26,6 +27,10 @@ pub struct CachedTarget {
     pub registry: ObjectName,
     /// Hash of the userdata.
     pub userdata: PayloadHash,
+    /// The earlier Targets of this cluster, the oldest first.
+    pub former_names: Box<[ObjectName]>,
+    /// The identities that annotations state, by unique name.
+    pub stated_identities: Box<[(Box<str>, Box<str>)]>,
     /// Whether the suspend annotation is `"true"`.
     pub suspended: bool,
     /// Value of the reconcile annotation.
@@ -41,12 +46,28 @@ impl CachedTarget {
     pub fn has_userdata(&self) -> bool {
         self.userdata != PayloadHash::of_object(None)
     }
+
+    /// Returns the name in Chart.yaml of the bootstrap charts. It is that of the cluster's first Target.
+    pub fn bootstrap_name(&self) -> String {
+        let first = self.former_names.first().unwrap_or(&self.meta.name);
+        layout::chart_name(&layout::bootstrap_repository(first)).to_owned()
+    }
 }
 
 impl From<&api::Target> for CachedTarget {
     fn from(target: &api::Target) -> Self {
         let meta = Meta::of(&target.metadata);
+        let stated = target.metadata.annotations.iter().flatten().filter_map(|(key, value)| {
+            Some((key.strip_prefix(api::names::IDENTITY_ANNOTATION_PREFIX)?.into(), value.trim().into()))
+        });
         Self {
+            former_names: target
+                .spec
+                .former_names
+                .iter()
+                .map(|name| meta.name.sibling(name.as_str()))
+                .collect(),
+            stated_identities: stated.collect(),
             labels: target.metadata.labels.clone().unwrap_or_default(),
             registry: ObjectName::referred(&target.spec.render_registry_ref, &meta.name.namespace),
             userdata: PayloadHash::of_object(target.spec.userdata.as_ref()),
@@ -75,6 +96,7 @@ impl CachedObject for CachedTarget {
         let here = IndexKey::Namespace(self.meta.name.namespace.clone());
         let mut keys = vec![IndexKey::Registry(self.registry.clone()), here];
         keys.extend(IndexKey::into_another(&self.meta.name, Some(&self.registry)));
+        keys.extend(self.former_names.iter().cloned().map(IndexKey::Target));
         keys
     }
 }

@@ -35,6 +35,7 @@ pub(super) fn of_change(
         let reason = match rendered.reason.as_str() {
             releases_rendered::RELEASE_FAILED => Some(RENDER_FAILED),
             releases_rendered::REGISTRY_BINDING_CONFLICT => Some(REGISTRY_BINDING_CONFLICT),
+            releases_rendered::HELD_BACK => Some(releases_rendered::HELD_BACK),
             _ => None,
         };
         events.extend(reason.map(|reason| warning(reason, &rendered.message)));

@@ -11,6 +11,7 @@ use super::registry::RenderRegistry;
 use super::release_charts::{ReleaseChart, ReleaseCharts};
 use super::releases::Releases;
 use super::view::View;
+use super::workloads::Workloads;
 use crate::backoff;
 use crate::condition::{self, Status, Wanted};
 use crate::hash;
@@ -39,6 +40,7 @@ pub(super) fn releases_rendered(
     view: &View<'_>,
     registry: &RenderRegistry,
     releases: &Releases,
+    workloads: &Workloads,
     release_charts: &ReleaseCharts,
 ) -> ReleasesRendered {
     let fault = unresolved(view, registry)
@@ -46,6 +48,7 @@ pub(super) fn releases_rendered(
         .or_else(|| conflict(releases))
         .or_else(|| listed(reason::RELEASE_FAILED, releases.invalid.values().cloned()))
         .or_else(|| missing(releases))
+        .or_else(|| listed(reason::HELD_BACK, workloads.holds.iter().map(ToString::to_string)))
         .or_else(|| unmatched(release_charts))
         .or_else(|| failed(release_charts))
         .or_else(|| pending(release_charts));

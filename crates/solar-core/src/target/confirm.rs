@@ -21,6 +21,8 @@ pub enum StillBound {
     NotWatched(ObjectName),
     /// The plan was made without this ReleaseBinding. The watch will show it.
     Unknown(ObjectName),
+    /// This other Target replaces it, and may have taken over its ReleaseBindings. The cluster may not be connected to it yet.
+    Replaced(ObjectName),
     /// A ReleaseBinding was edited, and now names a Target that does not exist. This may be a typo.
     ToMissingTarget {
         /// The ReleaseBinding.
@@ -42,6 +44,12 @@ pub fn still_bound(
     watched: Option<&[Arc<str>]>,
     is_empty: bool,
 ) -> Option<StillBound> {
+    let mut successors = cache.targets.by(&IndexKey::Target(target.clone()));
+    // A cluster may get an earlier name back. Then the Target with this name is the newer one, and lists the other.
+    let own = cache.targets.get(target).map_or(0, |target| target.former_names.len());
+    if let Some(successor) = successors.find(|successor| successor.former_names.len() > own) {
+        return Some(StillBound::Replaced(successor.meta.name.clone()));
+    }
     let bindings = cache.render_bindings.by(&IndexKey::Owner(target.clone()));
     let artifacts = bindings
         .filter(|binding| binding.replaced.is_none())

@@ -5,12 +5,13 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::cached::CachedTarget;
+use super::installation::Record;
 use super::owned::Owned;
 use super::plan::{Missing, TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::view::View;
 use super::{
     bootstrap_chart, condition_events, conditions, deletion, outdated, registry, release_charts, releases,
-    status,
+    status, workloads,
 };
 use crate::cache::Cache;
 use crate::object::ObjectName;
@@ -59,13 +60,16 @@ pub fn debounce(cache: &Cache, target: &ObjectName) -> Duration {
 
 fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let registry = registry::resolve(view);
-    let releases = releases::collect(view, owned);
-    let release_charts = release_charts::plan(view, owned, registry.usable.as_deref(), &releases);
-    let rendered = conditions::releases_rendered(view, &registry, &releases, &release_charts);
+    let record = Record::of(&owned.tasks, view.memory.known.as_ref());
+    let releases = releases::collect(view, owned, &record);
+    let workloads = workloads::plan(view, &record, &releases);
+    let release_charts = release_charts::plan(view, owned, registry.usable.as_deref(), &releases, &workloads);
+    let rendered = conditions::releases_rendered(view, &registry, &releases, &workloads, &release_charts);
     let bootstrap_chart = bootstrap_chart::plan(
         view,
         owned,
         registry.usable.as_deref(),
+        &record,
         &releases,
         &release_charts,
         rendered.all_rendered(),
@@ -96,6 +100,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     ];
     // While something else is wrong, nothing is uninstalled, and the delay does not begin.
     let is_faulty = registry.usable.is_none()
+        || !workloads.holds.is_empty()
         || !(releases.missing.is_empty() && releases.invalid.is_empty() && releases.ungranted.is_empty());
     let removed = releases.removed.into_iter().filter(|_| !is_faulty).map(Missing::Release);
     TargetPlan {

@@ -9,11 +9,13 @@
 //! | `cached`, `triggers` | the cached part of a Target, and the actors that a change affects |
 //! | `plan`, `view`, `owned` | input and result of a decision, and the tasks and bindings of the Target |
 //! | `registry`, `releases` | the render registry, and the releases to install |
+//! | `installation`, `history`, `predecessors` | the record of what the cluster runs, from tasks, the registry and deleted Targets |
+//! | `identities`, `workloads` | the names that workloads keep, and the changes that are held back |
 //! | `chart`, `release_charts`, `bootstrap_chart`, `version` | the progress of each chart, and the version of the bootstrap chart |
 //! | `outdated`, `deletion` | charts and tasks to delete |
 //! | `conditions`, `status`, `readiness` | the status, and the number of Targets by readiness |
 //! | `events`, `condition_events`, `acceptance` | events, and the condition `Accepted` of ReleaseBindings |
-//! | `state`, `predecessors` | what the actor keeps between reconciles, and the versions of deleted Targets |
+//! | `state` | what the actor keeps between reconciles |
 //! | `task_spec`, `confirm` | the specs of new tasks, and checks before steps that cannot be undone |
 
 mod acceptance;
@@ -26,6 +28,9 @@ mod confirm;
 mod decide;
 mod deletion;
 mod events;
+mod history;
+pub mod identities;
+mod installation;
 mod outdated;
 mod owned;
 mod plan;
@@ -40,6 +45,7 @@ mod task_spec;
 mod triggers;
 mod version;
 mod view;
+mod workloads;
 
 pub use acceptance::{Acceptance, SentAcceptances};
 pub use cached::{CachedTarget, TARGET};
@@ -47,13 +53,15 @@ pub use chart::RETRY_AFTER_REFUSAL;
 pub use conditions::{awaited_artifact, concerns_task};
 pub use confirm::{StillBound, has_dependents, still_bound, unwatched_registry_binding};
 pub use decide::{debounce, decide};
+pub use history::{EarlierCharts, HistoryLookUp};
+pub use installation::{Installation, Known};
 pub use plan::{
     AssignedVersion, BindAnswer, BindRequest, Missing, NewBootstrapTask, NewReleaseTask, RefusedTask,
     TargetMemory, TargetOptions, TargetPlan, TargetStep,
 };
 pub use predecessors::Predecessors;
 pub use readiness::{Readiness, ReadinessCounts, since};
-pub use state::{HistoryLookUp, REPEAT_AFTER, RecentAction, TargetState};
+pub use state::{REPEAT_AFTER, RecentAction, TargetState};
 pub use status::{failure, postponable};
 pub use task_spec::{MAX_NESTING, SpecError, bootstrap_task, release_task};
 pub use version::{known_version, latest_bootstrap, unused_version};

@@ -8,10 +8,12 @@ use jiff::Timestamp;
 use solar_api as api;
 
 use super::acceptance::Acceptance;
+use super::installation::{Installation, Known};
 use crate::coordinates::Coordinates;
 use crate::event::NewEvent;
 use crate::hash::PayloadHash;
 use crate::object::{ObjectName, Revision};
+use crate::pull_access::PullAccess;
 use crate::render_binding::Replaced;
 
 /// Options for Targets, set once at start.
@@ -81,6 +83,9 @@ pub struct TargetMemory {
     /// The result of [`TargetStep::LookUpBootstrapHistory`]: the highest version among artifacts and registry tags of the
     /// Target's bootstrap repository; 0 if there is none.
     pub history: Option<i64>,
+    /// What the cluster runs according to that look-up, or to the last [`TargetStep::CreateBootstrapTask`]. It is dropped once
+    /// the cache shows a task that supersedes it.
+    pub known: Option<Known>,
     /// Why the last such look-up failed, in one sentence.
     pub history_failure: Option<String>,
     /// The last assigned bootstrap version. It is set before [`TargetStep::CreateBootstrapTask`], whatever its result,
@@ -138,12 +143,14 @@ pub enum TargetStep {
     CreateReleaseTask(NewReleaseTask),
     /// Write the status. There is at most one write in a plan, and none without a difference.
     WriteStatus(api::TargetStatus),
-    /// Find earlier bootstrap versions. The result is available in the next reconcile.
+    /// Find earlier bootstrap versions, and read the newest chart. The result is available in the next reconcile.
     LookUpBootstrapHistory {
         /// The render registry.
         registry: ObjectName,
         /// The Target's bootstrap repository.
         repository: Box<str>,
+        /// The version before the next chart; 0 if it is unknown.
+        up_to: i64,
     },
     /// Create the task of a bootstrap chart. The Target is bound to its artifact.
     CreateBootstrapTask(NewBootstrapTask),
@@ -234,8 +241,10 @@ pub struct NewReleaseTask {
     pub component_version: ObjectName,
     /// The revision of the ComponentVersion's spec.
     pub component_version_revision: Revision,
+    /// The component in the name of the workload's HelmRelease.
+    pub component: String,
     /// Pull secret by normalised host. Other hosts are pulled anonymously.
-    pub pull_secrets: BTreeMap<Box<str>, Box<str>>,
+    pub pull_secrets: BTreeMap<Box<str>, PullAccess>,
     /// Whether the last chart pulls from a host with a Secret that no RegistryBinding defines any more.
     pub drops_secret: bool,
     /// The content of Chart.yaml.
@@ -255,6 +264,8 @@ pub struct NewBootstrapTask {
     pub given: AssignedVersion,
     /// Rendered release charts by unique name.
     pub releases: BTreeMap<String, api::BootstrapRelease>,
+    /// What the cluster may run once the task exists.
+    pub installation: Arc<Installation>,
     /// Whether the last chart installs releases that this one lacks.
     pub uninstalls: bool,
     /// The content of Chart.yaml.

@@ -7,16 +7,19 @@ use std::time::Duration;
 use solar_api as api;
 
 use super::chart::{self, Chart, ChartState, Stage};
+use super::identities::Assigned;
 use super::owned::{self, Owned};
 use super::plan::{Missing, NewReleaseTask, TargetStep};
 use super::releases::{BoundRelease, Releases};
 use super::view::View;
+use super::workloads::Workloads;
 use crate::content::ReleaseContent;
 use crate::coordinates::Coordinates;
 use crate::hash::{ContentHash, PayloadHash};
 use crate::layout;
 use crate::names;
 use crate::object::ObjectName;
+use crate::pull_access::PullAccess;
 use crate::registry::CachedRegistry;
 use crate::render_task::CachedRenderTask;
 use crate::table::IndexKey;
@@ -24,8 +27,9 @@ use crate::table::IndexKey;
 /// The chart of a release.
 pub(super) struct ReleaseChart {
     pub(super) bound: BoundRelease,
+    pub(super) assigned: Assigned,
     pub(super) state: ChartState,
-    secrets: BTreeMap<Box<str>, Box<str>>,
+    secrets: BTreeMap<Box<str>, PullAccess>,
     drops_secret: bool,
 }
 
@@ -103,16 +107,21 @@ impl ReleaseChart {
             component_version_revision: version.meta.revision(),
             pull_secrets: self.secrets.clone(),
             drops_secret: self.drops_secret,
-            chart: chart_config(coordinates, format!("Release {}", release.meta.name)),
+            component: self.assigned.component.clone(),
+            chart: chart_config(
+                &self.assigned.release_chart,
+                coordinates,
+                format!("Release {}", release.meta.name),
+            ),
         };
         TargetStep::CreateReleaseTask(order)
     }
 }
 
 /// Returns the content of Chart.yaml. It may only contain what determines the tag.
-pub(super) fn chart_config(coordinates: &Coordinates, description: String) -> api::ChartConfig {
+pub(super) fn chart_config(name: &str, coordinates: &Coordinates, description: String) -> api::ChartConfig {
     api::ChartConfig {
-        name: layout::chart_name(&coordinates.repository).to_owned(),
+        name: name.to_owned(),
         description,
         version: coordinates.tag.to_string(),
         app_version: coordinates.tag.to_string(),
@@ -126,6 +135,7 @@ pub(super) fn plan(
     owned: &Owned,
     registry: Option<&CachedRegistry>,
     releases: &Releases,
+    workloads: &Workloads,
 ) -> ReleaseCharts {
     let mut stage = ReleaseCharts::default();
     let Some(registry) = registry.filter(|_| releases.secrets.conflicts.is_empty()) else {
@@ -136,7 +146,7 @@ pub(super) fn plan(
         tasks.entry(&task.coordinates.repository).or_default().push(task);
     }
     let secrets = &releases.secrets;
-    for bound in &releases.accepted {
+    for (bound, assigned) in &workloads.assigned {
         let hosts = bound.version.hosts.iter();
         let mut unmatched = hosts.filter(|(host, _)| !secrets.by_host.contains_key(*host)).peekable();
         // The missing Registry may be the one for this host. A chart without its pull secret would be wrong.
@@ -152,7 +162,7 @@ pub(super) fn plan(
             let used = last.iter().flat_map(|task| task.pull_secrets.iter()).find(|(it, _)| **it == **host);
             drops_secret |= used.is_some();
             let ungranted =
-                used.and_then(|(_, secret)| secrets.ungranted.get(&(host.clone(), Some((&**secret).into()))));
+                used.and_then(|(_, secret)| secrets.ungranted.get(&(host.clone(), Some(secret.clone()))));
             let waits = stage.waits_for_binding(view, host, used.is_some(), ungranted.is_some());
             waits.then(|| Unmatched {
                 release: release.clone(),
@@ -164,7 +174,7 @@ pub(super) fn plan(
         if let Some(unmatched) = awaited.collect::<Vec<_>>().into_iter().next() {
             stage.unmatched.push(unmatched);
         } else {
-            let chart = release_chart(view, owned, &tasks, registry, bound, releases);
+            let chart = release_chart(view, owned, &tasks, registry, bound, assigned, releases);
             stage.charts.push(ReleaseChart { drops_secret, ..chart });
         }
     }
@@ -180,13 +190,15 @@ fn release_chart(
     tasks: &TasksByRepository<'_>,
     registry: &CachedRegistry,
     bound: &BoundRelease,
+    assigned: &Assigned,
     releases: &Releases,
 ) -> ReleaseChart {
-    let secrets: BTreeMap<Box<str>, Box<str>> = (bound.version.hosts.keys())
+    let secrets: BTreeMap<Box<str>, PullAccess> = (bound.version.hosts.keys())
         .filter_map(|host| Some((host.clone(), releases.secrets.by_host.get(host)?.clone()?)))
         .collect();
     let content = ReleaseContent {
-        component: &bound.version.component.name,
+        chart: &assigned.release_chart,
+        component: &assigned.component,
         resources: bound.version.resources,
         entrypoint: &bound.version.entrypoint,
         values: bound.release.values,
@@ -212,7 +224,7 @@ fn release_chart(
     let mut states = (generation..=i64::MAX).map(state_at);
     let free = states.find(|state| !matches!(state.stage, Stage::Collision { .. }));
     let state = free.unwrap_or_else(|| state_at(generation));
-    ReleaseChart { bound: bound.clone(), state, secrets, drops_secret: false }
+    ReleaseChart { bound: bound.clone(), assigned: assigned.clone(), state, secrets, drops_secret: false }
 }
 
 /// Returns the name of the task for the chart at `coordinates`: that of the existing task, or the first unused one.

@@ -7,6 +7,7 @@ use solar_api::conditions::{accepted, releases_resolved as reason};
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::acceptance::Acceptance;
+use super::installation::Record;
 use super::owned::Owned;
 use super::version;
 use super::view::View;
@@ -115,7 +116,7 @@ impl Releases {
     }
 }
 
-pub(super) fn collect(view: &View<'_>, owned: &Owned) -> Releases {
+pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releases {
     let key = IndexKey::Target(view.name().clone());
     let (visible, ungranted): (Vec<_>, Vec<_>) =
         view.cache.release_bindings.by(&key).cloned().partition(|binding| is_visible(view, binding));
@@ -145,7 +146,7 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned) -> Releases {
         bindings: visible.len(),
         ungranted,
         invalid: invalid(view, owned, &bound, &accepted, &filtered),
-        removed: removed(view, owned, &accepted, &bound),
+        removed: removed(view, owned, record, &accepted, &bound),
         accepted,
         filtered,
         missing,
@@ -207,29 +208,37 @@ fn installed_repositories<'a>(view: &View<'a>, owned: &'a Owned) -> BTreeSet<&'a
     }
 }
 
-/// Returns the unique names of installed releases that are not in `accepted`. Without the task of the last bootstrap chart,
-/// one empty name stands for all releases that may be installed, even by an earlier Target of this name.
+/// Returns the unique names of installed releases that `accepted` does not continue. Without the task of the last bootstrap
+/// chart, one empty name stands for all releases that may be installed, even by an earlier Target of this name.
 fn removed(
     view: &View<'_>,
     owned: &Owned,
+    record: &Record,
     accepted: &[BoundRelease],
     bound: &[BoundRelease],
 ) -> Vec<Arc<str>> {
-    let accepted: BTreeMap<&str, &BoundRelease> =
-        accepted.iter().map(|bound| (bound.unique_name(), bound)).collect();
     // A chart that waits for the registry has waited for this delay already.
-    let Some(installed) = owned.planned() else {
+    let planned = owned.planned();
+    if planned.is_none() {
         let has_chart = view.target.status.get().chart_url.is_some();
         let was_emptied = accepted.is_empty() && has_chart;
         // The version comes from a restored task, which was deleted because it arrived before the bindings.
         let was_restored = !has_chart && version::stored(view) > 0 && view.memory.given.is_none();
-        let was_rebuilt = view.memory.history.is_some_and(|highest| highest > 0);
-        return if was_emptied || was_restored || was_rebuilt { vec!["".into()] } else { Vec::new() };
-    };
-    let removed = installed.iter().filter(|installed| {
-        let successor = accepted.get(&*installed.name);
-        successor.is_none_or(|successor| has_waited(view, successor, installed, bound))
-    });
+        let was_rebuilt = !has_chart && view.memory.history.is_some_and(|highest| highest > 0);
+        if was_emptied || was_restored || was_rebuilt {
+            return vec!["".into()];
+        }
+    }
+    let staying: BTreeSet<String> =
+        accepted.iter().map(|it| repository(view, &it.release.meta.name)).collect();
+    let accepted: BTreeMap<&str, &BoundRelease> =
+        accepted.iter().map(|bound| (bound.unique_name(), bound)).collect();
+    let installed = planned.unwrap_or(record.releases()).iter();
+    let removed =
+        installed.filter(|installed| !staying.contains(&*installed.repository)).filter(|installed| {
+            let successor = accepted.get(&*installed.name);
+            successor.is_none_or(|successor| has_waited(view, successor, installed, bound))
+        });
     removed.map(|installed| installed.name.clone()).collect()
 }
 
@@ -258,10 +267,7 @@ fn has_waited(
         let accepted = accepted.filter(|accepted| accepted.status == Status::True.as_str());
         accepted.is_some_and(|accepted| is_old(accepted.last_transition_time.0.as_second()))
     };
-    !is_installed(successor)
-        && is_old(successor.binding.created)
-        && !bound.iter().any(is_installed)
-        && !was_accepted()
+    is_old(successor.binding.created) && !bound.iter().any(is_installed) && !was_accepted()
 }
 
 /// Returns the `Accepted` conditions of `bound`.

@@ -11,6 +11,8 @@ use super::acceptance::SentAcceptances;
 use super::cached::CachedTarget;
 use super::chart::RETRY_AFTER_REFUSAL;
 use super::decide::decide;
+use super::history::HistoryLookUp;
+use super::installation::{Installation, Known};
 use super::plan::{
     AssignedVersion, BindAnswer, Missing, RefusedTask, TargetMemory, TargetOptions, TargetPlan, TargetStep,
 };
@@ -18,6 +20,7 @@ use super::status;
 use crate::backoff::FailedCheck;
 use crate::cache::Cache;
 use crate::grant;
+use crate::layout;
 use crate::moment::Moment;
 use crate::object::ObjectName;
 use crate::pending::PostponedWrite;
@@ -68,13 +71,12 @@ fn repeat_after(backlog: usize) -> Duration {
     (WAIT_PER_MESSAGE * u32::try_from(backlog).unwrap_or(u32::MAX)).clamp(REPEAT_AFTER, LONGEST_WAIT)
 }
 
-/// The result of a look-up of earlier bootstrap versions.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HistoryLookUp {
-    /// Host of the registry that was asked. The result does not count for another one.
-    pub host: Box<str>,
-    /// The highest version, as in [`TargetMemory::history`].
-    pub highest: i64,
+/// The highest bootstrap version that a look-up has found, and the circumstances under which it counts.
+#[derive(Clone, Debug)]
+struct History {
+    host: Box<str>,
+    former_names: Box<[ObjectName]>,
+    highest: i64,
 }
 
 /// A look-up of earlier bootstrap versions that failed.
@@ -97,7 +99,9 @@ struct Refused {
 /// What a Target's actor keeps between reconciles, even when one fails.
 #[derive(Debug, Default)]
 pub struct TargetState {
-    history: Option<HistoryLookUp>,
+    history: Option<History>,
+    /// What the cluster runs, and the lowest bootstrap version whose task supersedes that.
+    known: Option<(Known, i64)>,
     failed_lookup: Option<FailedLookUp>,
     /// Kept as long as possible, so that a deleted task is created again with the same version.
     given: Option<AssignedVersion>,
@@ -167,6 +171,14 @@ impl TargetState {
     fn drop_outdated(&mut self, cache: &Cache, target: &CachedTarget, now: Moment) {
         let tasks = cache.render_tasks.by(&IndexKey::Owner(target.meta.name.clone()));
         let tasks: TasksByUid<'_> = tasks.map(|task| (&*task.meta.uid, &**task)).collect();
+        if self.history.take_if(|history| history.former_names != target.former_names).is_some() {
+            self.known = None;
+        }
+        self.known.take_if(|(_, superseded_by)| {
+            let mut versions =
+                tasks.values().filter_map(|task| layout::parse_bootstrap_tag(&task.coordinates.tag));
+            versions.any(|version| version >= *superseded_by)
+        });
         let Self { answers, recent, .. } = self;
         answers.retain(|artifact, (answer, since)| match answer {
             BindAnswer::Bound => {
@@ -203,6 +215,7 @@ impl TargetState {
             ask_again: ask_again.collect(),
             refused: refused.collect(),
             history: history.map(|history| history.highest),
+            known: self.known.as_ref().map(|(known, _)| known.clone()),
             history_failure: self.failed_lookup.as_ref().map(|failed| failed.cause.clone()),
             given: self.given,
             missing: self.missing.iter().map(|(missing, since)| (missing.clone(), past(*since))).collect(),
@@ -271,6 +284,15 @@ impl TargetState {
         self.given = Some(version);
     }
 
+    /// Notes what the cluster may run once the task of the assigned version exists. The next chart may be planned before the
+    /// cache shows that task.
+    pub fn expect(&mut self, installation: Arc<Installation>) {
+        let version = installation.version;
+        if self.known.as_ref().is_none_or(|(known, _)| known.up_to < version) {
+            self.known = Some((Known { up_to: version, installation: Some(installation) }, version));
+        }
+    }
+
     /// Notes that the RenderTask `task` was created.
     pub fn created(&mut self, task: &str) {
         self.refused.remove(task);
@@ -294,8 +316,10 @@ impl TargetState {
     ) {
         let failures = self.failed_lookup.as_ref().map_or(0, |failed| failed.failures);
         match result {
-            Some(Ok(history)) => {
-                self.history = Some(history);
+            Some(Ok(HistoryLookUp { host, former_names, highest, known })) => {
+                self.history = Some(History { host, former_names, highest });
+                let superseded_by = known.up_to.saturating_add(1);
+                self.known = Some((known, superseded_by));
                 self.failed_lookup = None;
             }
             Some(Err(failed)) => {
@@ -343,6 +367,7 @@ impl TargetState {
 
     fn is_settled(&self) -> bool {
         self.missing.is_empty()
+            && self.known.as_ref().is_none_or(|(known, _)| known.installation.is_none())
             && self.failed_lookup.is_none()
             && self.answers.is_empty()
             && self.refused.is_empty()

@@ -34,13 +34,17 @@ pub fn release_task(
 ) -> Result<api::RenderTaskSpec, SpecError> {
     let resources = version.spec.resources.iter().map(|(name, access)| {
         let (host, _) = host::split_repository(&access.repository);
-        let secret = order.pull_secrets.get(host.as_str()).map(ToString::to_string);
-        (name.clone(), api::ResolvedResourceAccess::new(access.clone(), secret))
+        let pull = order.pull_secrets.get(host.as_str());
+        let resource = api::ResolvedResourceAccess {
+            pull_options: pull.and_then(|pull| pull.options.clone()),
+            ..api::ResolvedResourceAccess::new(access.clone(), pull.and_then(|pull| pull.secret.clone()))
+        };
+        (name.clone(), resource)
     });
     let config = api::ReleaseConfig {
         chart: order.chart.clone(),
         input: api::ReleaseInput {
-            component: api::LocalReference { name: version.spec.component_ref.name.clone() },
+            component: api::LocalReference { name: order.component.clone() },
             resources: resources.collect(),
             entrypoint: version.spec.entrypoint.clone(),
         },

@@ -4,13 +4,14 @@ use serde_json::json;
 use solar_api as api;
 use solar_core::content::{self, ReleaseContent};
 use solar_core::hash::{ContentHash, PayloadHash};
+use solar_core::pull_access::PullAccess;
 
 use crate::support;
 
 fn config() -> api::ReleaseConfig {
     let version = support::component_version("team", "web-1", "web");
     api::ReleaseConfig {
-        chart: api::ChartConfig::default(),
+        chart: api::ChartConfig { name: "release-web".into(), ..Default::default() },
         input: api::ReleaseInput {
             component: api::LocalReference { name: "web".into() },
             resources: version
@@ -31,10 +32,12 @@ fn config() -> api::ReleaseConfig {
 #[test]
 fn cached_objects_and_configuration_have_the_same_hash() {
     let config = config();
-    let expected = "e790d60b7c37fdc475dfc69a3bcbb7841d7c66bfacf0affb918cbf77256640ec";
+    let expected = "669ba54cdb0734cd0de18b6d751403b8f85dc04499de0f1a4424955abac79765";
     assert_eq!(content::of_release(&config).to_hex(), expected);
-    let secrets = BTreeMap::from([("ghcr.io".into(), "ghcr-pull".into())]);
+    let secrets =
+        BTreeMap::from([("ghcr.io".into(), PullAccess { secret: Some("ghcr-pull".into()), options: None })]);
     let from_records = ReleaseContent {
+        chart: "release-web",
         component: "web",
         resources: PayloadHash::of(&support::component_version("team", "web-1", "web").spec.resources),
         entrypoint: &config.input.entrypoint,
@@ -53,14 +56,19 @@ fn a_release_without_values_namespace_or_secret_has_the_hash_of_their_absence() 
     for resource in config.input.resources.values_mut() {
         resource.pull_secret_name = None;
     }
-    let expected = "cce2e378c99c81f3d515406389e1b34316be41b8d8beb1c330f883596ccba316";
+    let expected = "982074df4f0d45ae7042edb972c3e72e13badf6bcfa959e0ed6ef12ce17424e1";
     assert_eq!(content::of_release(&config).to_hex(), expected);
 }
 
 #[test]
 fn everything_that_decides_a_chart_changes_its_hash() {
     type Change = fn(&mut api::ReleaseConfig);
-    let changes: [(&str, Change); 8] = [
+    let changes: [(&str, Change); 10] = [
+        ("chart name", |c| c.chart.name = "release-earlier".into()),
+        ("pull options", |c| {
+            let options = api::PullOptions { cert_secret_name: Some("ca".into()), ..Default::default() };
+            c.input.resources.get_mut("chart").unwrap().pull_options = Some(options);
+        }),
         ("component", |c| c.input.component.name = "web2".into()),
         ("resource tag", |c| c.input.resources.get_mut("chart").unwrap().tag = "1.2.4".into()),
         ("insecure", |c| c.input.resources.get_mut("chart").unwrap().insecure = true),
@@ -115,8 +123,8 @@ fn a_bootstrap_input_is_hashed_by_release_and_userdata() {
         ..Default::default()
     };
     let releases = BTreeMap::from([("web".to_owned(), release)]);
-    let hash = content::bootstrap_input(&releases, PayloadHash::of_object(None));
-    assert_eq!(hash.to_hex(), "e02e7d65ef1982c77568f06860bff6c62f5ec795a97a8b729834c47638e7add7");
+    let hash = content::bootstrap_input("bootstrap-berlin", &releases, PayloadHash::of_object(None));
+    assert_eq!(hash.to_hex(), "df7030728f9b8a4927776d0c489555ae14b8e3498163c93e1cbe45d2c51362fa");
     let mut task = support::bootstrap_task_spec();
     task.bootstrap.as_mut().unwrap().input.releases = releases;
     assert_eq!(content::of_task(&task), hash);
@@ -146,7 +154,7 @@ fn a_release_tag_with_a_content_hash_must_fit_its_content() {
     task.release = Some(config());
     task.bootstrap = None;
     for (tag, fits) in
-        [("v0.0.1-e790d60b", true), ("v0.0.9-e790d60b", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
+        [("v0.0.1-669ba54c", true), ("v0.0.9-669ba54c", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
     {
         task.tag = tag.into();
         assert_eq!(content::tag_matches_content(&task), fits, "{tag}");

@@ -15,6 +15,8 @@ mod dependencies;
 mod former_hosts;
 mod grants;
 mod hosts;
+mod identities;
+mod installations;
 mod interner;
 mod leases;
 mod model;

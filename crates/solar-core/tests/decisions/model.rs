@@ -20,8 +20,8 @@ use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
 use solar_core::render_task::CachedRenderTask;
 use solar_core::target::{
-    BindAnswer, BindRequest, CachedTarget, NewBootstrapTask, NewReleaseTask, TargetMemory, TargetOptions,
-    TargetPlan, TargetStep, bootstrap_task, decide, postponable, release_task,
+    BindAnswer, BindRequest, CachedTarget, Known, NewBootstrapTask, NewReleaseTask, TargetMemory,
+    TargetOptions, TargetPlan, TargetStep, bootstrap_task, decide, postponable, release_task,
 };
 use solar_core::{content, host, layout, names};
 
@@ -244,7 +244,9 @@ impl Model {
             TargetStep::Bind(order) => self.bind(target, order),
             TargetStep::CreateReleaseTask(order) => self.create_release_task(target, order),
             TargetStep::WriteStatus(status) => self.write_status(target, status),
-            TargetStep::LookUpBootstrapHistory { repository, .. } => self.look_up(target, repository),
+            TargetStep::LookUpBootstrapHistory { repository, up_to, .. } => {
+                self.look_up(target, repository, *up_to)
+            }
             TargetStep::CreateBootstrapTask(order) => self.create_bootstrap_task(target, order),
             TargetStep::Unbind { artifact } => self.unbind(target, artifact),
             TargetStep::RequestRender { name, request, .. } => {
@@ -455,7 +457,7 @@ impl Model {
         }
     }
 
-    fn look_up(&mut self, target: &ObjectName, repository: &str) {
+    fn look_up(&mut self, target: &ObjectName, repository: &str, up_to: i64) {
         let of_target = self.artifacts.iter().filter(|(name, _)| name.namespace == target.namespace);
         let artifacts =
             of_target.filter(|(_, a)| a.spec.repository == repository).map(|(_, a)| a.spec.tag.clone());
@@ -463,7 +465,10 @@ impl Model {
             self.tags.keys().filter(|c| c.repository.as_ref() == repository).map(|c| c.tag.to_string());
         let versions = artifacts.chain(tags).filter_map(|tag| layout::parse_bootstrap_tag(&tag));
         let highest = versions.max().unwrap_or_default();
-        self.memory.entry(target.clone()).or_default().history = Some(highest);
+        let memory = self.memory.entry(target.clone()).or_default();
+        memory.history = Some(highest);
+        // The charts of this model have no content.
+        memory.known = Some(Known { up_to: if up_to == 0 { highest } else { up_to }, installation: None });
     }
 
     fn mark_replaced(&mut self, target: &ObjectName, artifact: &str, replaced: Replaced) {

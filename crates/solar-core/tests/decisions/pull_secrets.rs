@@ -30,8 +30,11 @@ fn each_bound_host_has_one_pull_secret_or_none() {
     bind(&mut cache, "edge", "b1", "one");
     bind(&mut cache, "edge", "b2", "two");
     let secrets = resolve(&cache, &berlin());
-    let by_host: Vec<_> =
-        secrets.by_host.iter().map(|(host, name)| (host.as_ref(), name.as_deref())).collect();
+    let by_host: Vec<_> = secrets
+        .by_host
+        .iter()
+        .map(|(host, pull)| (host.as_ref(), pull.as_ref().and_then(|it| it.secret.as_deref())))
+        .collect();
     assert_eq!(by_host, [("ghcr.io", Some("pull")), ("quay.io", None)]);
     assert!(secrets.conflicts.is_empty() && secrets.missing.is_empty());
 }
@@ -98,4 +101,23 @@ fn a_nonexistent_registry_is_missing_and_not_anonymous() {
     terminating.metadata.finalizers = Some(vec![solar_api::names::REGISTRY_REF_FINALIZER.into()]);
     cache.insert(CachedRegistry::from(&terminating));
     assert!(resolve(&cache, &berlin()).missing.is_empty(), "a protected Registry still counts");
+}
+
+#[test]
+fn bindings_that_differ_in_another_setting_are_a_conflict_that_names_it() {
+    let mut cache = Cache::default();
+    registry(&mut cache, "edge", "one", "ghcr.io", "pull");
+    let mut two = support::registry("edge", "two", "ghcr.io");
+    two.spec.target_pull_secret_name = Some("pull".into());
+    two.spec.target_provider = Some("generic".into());
+    two.spec.target_proxy_secret_name = Some(String::new());
+    cache.insert(CachedRegistry::from(&two));
+    bind(&mut cache, "edge", "b1", "one");
+    bind(&mut cache, "edge", "b2", "two");
+    assert_eq!(resolve(&cache, &berlin()).conflicts, [], "defaults are no difference");
+
+    two.spec.target_cert_secret_name = Some("ca".into());
+    cache.insert(CachedRegistry::from(&two));
+    let conflict = resolve(&cache, &berlin()).conflicts[0].to_string();
+    assert!(conflict.ends_with("(pull and pull with certSecretName ca)"), "{conflict}");
 }

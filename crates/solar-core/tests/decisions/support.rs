@@ -60,7 +60,7 @@ fn reference(text: &str) -> api::ObjectReference {
 }
 
 pub fn target(namespace: &str, name: &str, registry: &str) -> api::Target {
-    let spec = api::TargetSpec { render_registry_ref: reference(registry), userdata: None };
+    let spec = api::TargetSpec { render_registry_ref: reference(registry), ..Default::default() };
     api::Target { metadata: meta(namespace, name), spec, status: None }
 }
 

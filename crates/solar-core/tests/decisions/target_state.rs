@@ -13,7 +13,7 @@ use solar_core::registry::CachedRegistry;
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
 use solar_core::render_task::CachedRenderTask;
 use solar_core::target::{
-    AssignedVersion, BindAnswer, HistoryLookUp, REPEAT_AFTER, RecentAction, TargetPlan, TargetState,
+    AssignedVersion, BindAnswer, HistoryLookUp, Known, REPEAT_AFTER, RecentAction, TargetPlan, TargetState,
     TargetStep,
 };
 
@@ -21,6 +21,12 @@ use crate::model::{Model, name};
 use crate::support::{at, moment};
 
 const BERLIN: &str = "edge/berlin";
+
+/// The result of a look-up that could read no chart.
+fn found(host: &str, highest: i64) -> HistoryLookUp {
+    let known = Known { up_to: highest, installation: None };
+    HistoryLookUp { host: host.into(), former_names: [].into(), highest, known }
+}
 
 /// A cache in which everything of the Target is ready.
 fn ready() -> (Model, Cache) {
@@ -241,7 +247,7 @@ fn the_history_counts_for_the_registry_where_it_was_found_only() {
     let cache = model.cache();
     for (host, expected) in [("registry.example.com", false), ("other.example.com", true)] {
         let mut state = TargetState::default();
-        let look_up = HistoryLookUp { host: host.into(), highest: 7 };
+        let look_up = found(host, 7);
         state.looked_up(Some(Ok(look_up)), String::new(), moment(0), 0.0);
         assert_eq!(is_asked(&plan(&mut state, &model, &cache, moment(1))), expected, "{host}");
     }
@@ -277,7 +283,7 @@ fn a_ready_chart_is_written_at_once_and_its_version_with_it() {
             break;
         }
         let mut state = TargetState::default();
-        let look_up = HistoryLookUp { host: "registry.example.com".into(), highest: 0 };
+        let look_up = found("registry.example.com", 0);
         state.looked_up(Some(Ok(look_up)), String::new(), moment(0), 0.0);
         let reduced = plan(&mut state, &model, &model.cache(), moment(0));
         let status = reduced.steps.iter().find_map(|step| match step {
@@ -319,12 +325,7 @@ fn a_state_is_reduced_to_its_version_only_if_nothing_is_pending() {
     assert_eq!(state.only_version(), None);
     state.assign_version(version);
     for (highest, expected) in [(2, None), (0, Some(version))] {
-        state.looked_up(
-            Some(Ok(HistoryLookUp { host: "host".into(), highest })),
-            String::new(),
-            moment(0),
-            0.0,
-        );
+        state.looked_up(Some(Ok(found("host", highest))), String::new(), moment(0), 0.0);
         assert_eq!(state.only_version(), expected, "a predecessor had {highest} versions");
     }
     state.refused(&"task".into(), "quota", moment(0));

@@ -93,6 +93,7 @@ pub fn release() -> ReleaseConfig {
             ..HelmResource::default()
         }),
         pull_secret_name: Some("regcred".to_owned()),
+        pull_options: None,
     };
     let image = ResolvedResourceAccess {
         repository: "ghcr.io/stefanprodan/podinfo".to_owned(),
@@ -136,6 +137,8 @@ pub fn bootstrap() -> BootstrapConfig {
     let insecure = BootstrapRelease {
         insecure: true,
         pull_secret_name: Some("render-pull".to_owned()),
+        identity: Some("on/release-off/switch/apps/switch".to_owned()),
+        identity_assumed: true,
         ..bootstrap_release("registry:5000/edge/apps/release-on", "v0.0.7-deadbeef")
     };
     let plain = bootstrap_release("registry.example/edge/apps/release-podinfo", "v0.0.1-a1b2c3d4");

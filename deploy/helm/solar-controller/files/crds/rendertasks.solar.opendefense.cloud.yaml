@@ -58,7 +58,9 @@ spec:
                         maxLength: 4096
                         type: string
                       name:
-                        description: Name of the chart, which is the last segment of its repository.
+                        description: >-
+                          Name of the chart. It is the last segment of its repository, unless the chart
+                          replaces one with another name.
                         maxLength: 250
                         minLength: 1
                         type: string
@@ -113,10 +115,47 @@ spec:
                               - name
                               - version
                               type: object
+                            identity:
+                              description: |-
+                                The names that must not change while the workload runs: `NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART`. `NAME` is
+                                part of the names of the HelmReleases, and defaults to the unique name.
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                            identityAssumed:
+                              description: >-
+                                Whether the cluster may run the workload with another identity. In that case it
+                                refuses the chart.
+                              type: boolean
                             insecure:
                               default: false
                               description: Whether the registry uses plain HTTP.
                               type: boolean
+                            pullOptions:
+                              description: What else the target cluster needs to pull the chart.
+                              nullable: true
+                              properties:
+                                certSecretName:
+                                  description: The Secret with certificates.
+                                  maxLength: 253
+                                  nullable: true
+                                  type: string
+                                provider:
+                                  description: The cloud whose identity is used.
+                                  maxLength: 63
+                                  nullable: true
+                                  type: string
+                                proxySecretName:
+                                  description: The Secret with the address of a proxy.
+                                  maxLength: 253
+                                  nullable: true
+                                  type: string
+                                serviceAccountName:
+                                  description: The ServiceAccount whose image pull secrets or cloud identity are used.
+                                  maxLength: 253
+                                  nullable: true
+                                  type: string
+                              type: object
                             pullSecretName:
                               description: >-
                                 Pull secret on the target cluster. If it is absent, the chart is pulled
@@ -222,7 +261,9 @@ spec:
                         maxLength: 4096
                         type: string
                       name:
-                        description: Name of the chart, which is the last segment of its repository.
+                        description: >-
+                          Name of the chart. It is the last segment of its repository, unless the chart
+                          replaces one with another name.
                         maxLength: 250
                         minLength: 1
                         type: string
@@ -239,7 +280,9 @@ spec:
                     description: The component and its resources.
                     properties:
                       component:
-                        description: The component.
+                        description: >-
+                          The component, which gives the workload's HelmRelease its name. A workload
+                          keeps its first one.
                         properties:
                           name:
                             description: Name of the object.
@@ -306,6 +349,31 @@ spec:
                               default: false
                               description: Whether the registry uses plain HTTP.
                               type: boolean
+                            pullOptions:
+                              description: What else the target cluster needs to pull the resource.
+                              nullable: true
+                              properties:
+                                certSecretName:
+                                  description: The Secret with certificates.
+                                  maxLength: 253
+                                  nullable: true
+                                  type: string
+                                provider:
+                                  description: The cloud whose identity is used.
+                                  maxLength: 63
+                                  nullable: true
+                                  type: string
+                                proxySecretName:
+                                  description: The Secret with the address of a proxy.
+                                  maxLength: 253
+                                  nullable: true
+                                  type: string
+                                serviceAccountName:
+                                  description: The ServiceAccount whose image pull secrets or cloud identity are used.
+                                  maxLength: 253
+                                  nullable: true
+                                  type: string
+                              type: object
                             pullSecretName:
                               description: >-
                                 Pull secret on the target cluster. If it is absent, the resource is pulled

@@ -46,6 +46,16 @@ spec:
           spec:
             description: A cluster on which releases are installed.
             properties:
+              formerNames:
+                description: |-
+                  The earlier Targets of this cluster in this namespace, the oldest first. Set it when you create a Target that
+                  replaces another one, and keep it: otherwise Flux would uninstall all workloads.
+                items:
+                  maxLength: 253
+                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                  type: string
+                maxItems: 20
+                type: array
               renderRegistryRef:
                 description: >-
                   The Registry to which charts are pushed. Another namespace needs a

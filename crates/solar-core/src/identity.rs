@@ -1,0 +1,97 @@
+//! The names by which Flux recognises a workload.
+//!
+//! helm-controller uninstalls a Helm release if its name, the name of its chart or its namespace changes. A workload has two
+//! Helm releases: that of its release chart, and its own.
+
+use std::fmt;
+
+use solar_api as api;
+
+use crate::hash::hash8;
+use crate::{host, layout};
+
+/// The names that must not change while a workload runs.
+///
+/// RenderTasks, charts and annotations contain it as `NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Identity<'a> {
+    /// The part after `bootstrap-` in the name of the release chart's HelmRelease.
+    pub name: &'a str,
+    /// The name in Chart.yaml of the release chart.
+    pub release_chart: &'a str,
+    /// The rest, which is unknown if an earlier template was used, and its release chart is gone.
+    pub workload: Option<Workload<'a>>,
+}
+
+/// The part of an [`Identity`] that the release chart contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Workload<'a> {
+    /// The last part in the name of the workload's HelmRelease.
+    pub component: &'a str,
+    /// The namespace of the workload; empty for that of Flux.
+    pub namespace: &'a str,
+    /// The name of the workload's chart; empty if it is unknown.
+    pub chart: &'a str,
+}
+
+impl<'a> Identity<'a> {
+    /// Parses the text form. Returns `None` if it has other parts or other characters.
+    pub fn parse(text: &'a str) -> Option<Self> {
+        let mut parts = text.splitn(3, '/');
+        let (name, release_chart) = (parts.next()?, parts.next()?);
+        let workload = match parts.next() {
+            Some(rest) => Some(Workload::parse(rest)?),
+            None => None,
+        };
+        (is_word(name) && is_word(release_chart)).then_some(Self { name, release_chart, workload })
+    }
+
+    /// Returns the identity that the templates before version 3 gave to a release with the charts in `repository`.
+    pub fn of_earlier_template(name: &'a str, repository: &'a str, workload: Option<Workload<'a>>) -> Self {
+        Self { name, release_chart: layout::chart_name(repository), workload }
+    }
+
+    /// Returns the names of the HelmReleases without their common beginning. All HelmReleases of a cluster share one
+    /// namespace, so no two workloads may have one of these names in common.
+    pub fn helm_releases(&self) -> impl Iterator<Item = String> + use<> {
+        let own = self.workload.map(|workload| format!("{}-{}", self.name, workload.component));
+        [self.name.to_owned()].into_iter().chain(own)
+    }
+}
+
+impl<'a> Workload<'a> {
+    /// Parses `COMPONENT/NAMESPACE/CHART`.
+    pub fn parse(text: &'a str) -> Option<Self> {
+        let mut parts = text.split('/');
+        let (component, namespace, chart) = (parts.next()?, parts.next()?, parts.next()?);
+        let is_valid = is_word(component) && [namespace, chart].iter().all(|it| it.is_empty() || is_word(it));
+        (is_valid && parts.next().is_none()).then_some(Self { component, namespace, chart })
+    }
+}
+
+impl fmt::Display for Identity<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}", self.name, self.release_chart)?;
+        self.workload.map_or(Ok(()), |workload| write!(f, "/{workload}"))
+    }
+}
+
+impl fmt::Display for Workload<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}/{}", self.component, self.namespace, self.chart)
+    }
+}
+
+/// Returns the name of the chart in `repository`: the one in `helm`, or else the last segment of the repository, where `helm
+/// push` puts it. A name with unusual characters is replaced by its hash, because identities appear in commands.
+pub fn chart_name(repository: &str, helm: Option<&api::HelmResource>) -> String {
+    let (_, path) = host::split_repository(repository);
+    let stated = helm.map(|helm| helm.name.trim()).filter(|name| !name.is_empty());
+    let name = stated.unwrap_or_else(|| layout::chart_name(&path));
+    if name.is_empty() || is_word(name) { name.to_owned() } else { hash8(name) }
+}
+
+fn is_word(text: &str) -> bool {
+    let is_plain = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'_' | b'-');
+    (1..=253).contains(&text.len()) && text.bytes().all(is_plain)
+}

@@ -1,0 +1,71 @@
+//! Combines what the registry and the cache say about the earlier bootstrap charts of a cluster.
+
+use std::sync::Arc;
+
+use super::cached::CachedTarget;
+use super::installation::{Installation, Known};
+use super::predecessors;
+use crate::cache::Cache;
+use crate::object::ObjectName;
+use crate::table::IndexKey;
+
+/// The bootstrap charts of one Target name in a registry.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EarlierCharts {
+    /// The highest version among artifacts and tags; 0 if there is none.
+    pub highest: i64,
+    /// The record in the newest chart that can be read.
+    pub installation: Option<Installation>,
+}
+
+/// The result of a look-up of earlier bootstrap charts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HistoryLookUp {
+    /// Host of the registry that was asked. The version does not count for another one.
+    pub host: Box<str>,
+    /// The former names of the Target. The result does not count for other ones.
+    pub former_names: Box<[ObjectName]>,
+    /// The highest version, as in [`TargetMemory::history`](super::TargetMemory::history).
+    pub highest: i64,
+    /// What the cluster runs.
+    pub known: Known,
+}
+
+impl HistoryLookUp {
+    /// Returns the result for `target`. `own` are its charts at `host`, and `former` is the record there for each of its
+    /// former names. `up_to` is that of the step.
+    pub fn new(
+        cache: &Cache,
+        target: &CachedTarget,
+        host: Box<str>,
+        up_to: i64,
+        own: EarlierCharts,
+        former: Vec<Option<Installation>>,
+    ) -> Self {
+        let name = &target.meta.name;
+        let highest = own.highest.max(cache.predecessors().last(name));
+        // A Target that was created without its former names is created again with them. No cluster has its first charts.
+        let is_correction = !target.former_names.is_empty() && target.status.get().chart_url.is_none();
+        let own = newest(cache, name, own.installation)
+            .filter(|own| !is_correction || *own.chart == *target.bootstrap_name());
+        let installation = own.or_else(|| {
+            let mut former = target.former_names.iter().zip(former).rev();
+            former.find_map(|(name, found)| newest(cache, name, found)).map(Installation::inherited)
+        });
+        let up_to = if up_to == 0 { highest } else { up_to };
+        let up_to = up_to.max(installation.as_ref().map_or(0, |installation| installation.version));
+        let known = Known { up_to, installation: installation.map(Arc::new) };
+        Self { host, former_names: target.former_names.clone(), highest, known }
+    }
+}
+
+/// Returns the newest record for the Targets with this name: in the registry, in tasks, or in tasks that were deleted.
+fn newest(cache: &Cache, name: &ObjectName, in_registry: Option<Installation>) -> Option<Installation> {
+    let tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone())).map(AsRef::as_ref);
+    let tasks: Vec<_> = tasks.filter(|task| predecessors::is_of_its_owner(task)).collect();
+    let mut records =
+        [in_registry, Installation::of_tasks(&tasks), cache.predecessors().installation(name).cloned()];
+    // Of two records of the same chart, the complete one counts.
+    records.sort_by_key(|record| record.as_ref().is_none_or(|record| !record.is_complete()));
+    records.into_iter().flatten().reduce(Installation::or_newer)
+}

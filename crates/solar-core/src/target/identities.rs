@@ -1,0 +1,251 @@
+//! Decides under which identity each release runs, and which changes Flux could not make in place.
+//!
+//! A workload gets its [`Identity`] with its first chart, and keeps it until its Release is unbound. A release continues the
+//! workload of the same Release, or else the workload with its unique name.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::fit::fit;
+use crate::identity::{Identity, Workload};
+use crate::layout;
+use crate::object::ObjectName;
+use crate::render_task::InstalledRelease;
+
+/// The longest name in an identity.
+const MAX_NAME: usize = 63;
+
+/// An accepted release.
+#[derive(Clone, Copy, Debug)]
+pub struct Claim<'a> {
+    /// The Release.
+    pub release: &'a ObjectName,
+    /// Its unique name.
+    pub unique_name: &'a str,
+    /// The repository of its charts.
+    pub repository: &'a str,
+    /// The workload that its spec describes.
+    pub workload: Workload<'a>,
+}
+
+/// The identity of an accepted release.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Assigned {
+    /// The whole identity as text.
+    pub identity: String,
+    /// The name of its release chart.
+    pub release_chart: String,
+    /// The component in the name of the workload's HelmRelease.
+    pub component: String,
+    /// Whether the cluster may run the workload with another identity.
+    pub is_assumed: bool,
+}
+
+/// A change that would make Flux uninstall a workload.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Hold {
+    /// The workload runs in another namespace.
+    #[error(
+        "Release {release} would move the workload {unique_name} to another namespace, which Flux cannot do in place: set \
+         spec.targetNamespace to {running:?}, or unbind all Releases with this unique name until the cluster has \
+         uninstalled it"
+    )]
+    Namespace {
+        /// The Release.
+        release: ObjectName,
+        /// Its unique name.
+        unique_name: String,
+        /// The namespace in which the workload runs.
+        running: String,
+    },
+    /// The workload has a chart with another name.
+    #[error(
+        "Release {release} would replace the chart {running} of the workload {unique_name} with the chart {wanted}, which \
+         Flux cannot do in place: let spec.componentVersionRef name a version of the chart {running}, or unbind all \
+         Releases with this unique name until the cluster has uninstalled it"
+    )]
+    Chart {
+        /// The Release.
+        release: ObjectName,
+        /// Its unique name.
+        unique_name: String,
+        /// The chart of the workload.
+        running: String,
+        /// The chart of the Release.
+        wanted: String,
+    },
+    /// Two Releases have a workload each, and now the same unique name.
+    #[error(
+        "Release {release} now shares the unique name {unique_name} with another Release, and both run, so Flux would \
+         uninstall one of them: correct spec.uniqueName or spec.componentVersionRef, or unbind the Release that should go"
+    )]
+    Displaced {
+        /// The Release that would be uninstalled.
+        release: ObjectName,
+        /// The unique name of both.
+        unique_name: String,
+    },
+    /// Two workloads need the same HelmRelease, because an earlier template has allowed that.
+    #[error(
+        "Releases {first} and {second} both use the HelmRelease that ends in {name}, so each would uninstall the other: \
+         unbind one of them until the cluster has uninstalled it"
+    )]
+    SameName {
+        /// One Release.
+        first: ObjectName,
+        /// The other Release.
+        second: ObjectName,
+        /// The end of the HelmRelease's name.
+        name: String,
+    },
+    /// An annotation states no identity.
+    #[error(
+        "The annotation {}{unique_name} is not an identity: copy it from the message of the HelmRelease bootstrap, or \
+         remove it",
+        solar_api::names::IDENTITY_ANNOTATION_PREFIX
+    )]
+    Annotation {
+        /// The unique name in its key.
+        unique_name: String,
+    },
+    /// The cluster has bootstrap charts with another name.
+    #[error(
+        "The bootstrap chart would be renamed from {running} to {wanted}, so Flux would uninstall all workloads: correct \
+         spec.formerNames, which begins with the name of the cluster's first Target. If no cluster has installed \
+         {running}, delete this Target and create it again"
+    )]
+    BootstrapName {
+        /// The name of the earlier charts.
+        running: String,
+        /// The name that follows from the spec.
+        wanted: String,
+    },
+}
+
+/// What is known about a cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct Running<'a> {
+    /// The releases in its last bootstrap charts; `None` without a record.
+    pub releases: Option<&'a [InstalledRelease]>,
+    /// The identities that a user has stated, by unique name. They take precedence.
+    pub stated: &'a [(Box<str>, Box<str>)],
+}
+
+/// The result of [`assign`].
+#[derive(Debug)]
+pub struct Identities<'a> {
+    /// The result for each claim, in their order.
+    pub assigned: Vec<Result<Assigned, Hold>>,
+    /// The installed releases that no claim continues.
+    pub abandoned: Vec<&'a InstalledRelease>,
+}
+
+/// The origin of a claim's identity.
+enum Origin<'a> {
+    /// The claim continues a workload.
+    Continued { identity: Identity<'a>, is_assumed: bool },
+    /// The claim starts a workload.
+    New { is_assumed: bool },
+    /// A user has stated something that is no identity.
+    Invalid,
+}
+
+/// Returns an identity for each of `claims`. If the names of new workloads collide, the earlier claim keeps its name.
+pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities<'a> {
+    let installed = running.releases.unwrap_or_default();
+    let continued = continued(installed, claims);
+    let stated: BTreeMap<&str, &str> = running.stated.iter().map(|(name, text)| (&**name, &**text)).collect();
+    let origin = |(claim, continued): (&Claim<'a>, &Option<usize>)| {
+        let recorded = continued.map(|at| (&*installed[at].identity, installed[at].is_assumed));
+        match stated.get(claim.unique_name).map(|text| (*text, true)).or(recorded) {
+            None => Origin::New { is_assumed: running.releases.is_none() },
+            Some(("", _)) => Origin::New { is_assumed: true },
+            Some((text, is_assumed)) => Identity::parse(text).map_or(Origin::Invalid, |identity| {
+                let workload = identity.workload.or(Some(claim.workload));
+                Origin::Continued { identity: Identity { workload, ..identity }, is_assumed }
+            }),
+        }
+    };
+    let origins: Vec<Origin<'a>> = claims.iter().zip(&continued).map(origin).collect();
+    let continued: BTreeSet<usize> = continued.into_iter().flatten().collect();
+    let abandoned = installed.iter().enumerate().filter(|(at, _)| !continued.contains(at));
+    let abandoned: Vec<&InstalledRelease> = abandoned.map(|(_, release)| release).collect();
+
+    // The HelmReleases of abandoned workloads exist until the cluster has installed the next chart.
+    let leaving = abandoned.iter().filter_map(|release| Identity::parse(&release.identity));
+    let staying = origins.iter().filter_map(|origin| match origin {
+        Origin::Continued { identity, .. } => Some(*identity),
+        Origin::New { .. } | Origin::Invalid => None,
+    });
+    let mut taken: BTreeSet<String> = leaving.chain(staying).flat_map(|it| it.helm_releases()).collect();
+    let mut users = BTreeMap::new();
+    let assigned = claims.iter().zip(origins).map(|(claim, origin)| match origin {
+        Origin::Continued { identity, is_assumed } => {
+            for name in identity.helm_releases() {
+                if let Some(first) = users.insert(name.clone(), claim.release) {
+                    return Err(Hold::SameName { first: first.clone(), second: claim.release.clone(), name });
+                }
+            }
+            in_place(identity, claim).map(|identity| Assigned::new(identity, claim, is_assumed))
+        }
+        Origin::New { is_assumed } => Ok(new_workload(claim, &mut taken, is_assumed)),
+        Origin::Invalid => Err(Hold::Annotation { unique_name: claim.unique_name.to_owned() }),
+    });
+    Identities { assigned: assigned.collect(), abandoned }
+}
+
+impl Assigned {
+    fn new(identity: Identity<'_>, claim: &Claim<'_>, is_assumed: bool) -> Self {
+        Self {
+            identity: identity.to_string(),
+            release_chart: identity.release_chart.to_owned(),
+            component: identity.workload.unwrap_or(claim.workload).component.to_owned(),
+            is_assumed,
+        }
+    }
+}
+
+/// Returns for each claim the position of the installed release that it continues.
+fn continued(installed: &[InstalledRelease], claims: &[Claim<'_>]) -> Vec<Option<usize>> {
+    let by_repository: BTreeMap<&str, usize> = installed.iter().map(|it| &*it.repository).zip(0..).collect();
+    let own: Vec<Option<usize>> =
+        claims.iter().map(|claim| by_repository.get(claim.repository).copied()).collect();
+    let kept: BTreeSet<usize> = own.iter().flatten().copied().collect();
+    let others = installed.iter().map(|it| &*it.name).zip(0..).filter(|(_, at)| !kept.contains(at));
+    let by_name: BTreeMap<&str, usize> = others.collect();
+    claims
+        .iter()
+        .zip(own)
+        .map(|(claim, own)| own.or_else(|| by_name.get(claim.unique_name).copied()))
+        .collect()
+}
+
+/// Returns the identity under which `claim` upgrades the workload with `identity`.
+fn in_place<'a>(identity: Identity<'a>, claim: &Claim<'a>) -> Result<Identity<'a>, Hold> {
+    let (running, wanted) = (identity.workload.unwrap_or(claim.workload), claim.workload);
+    let (release, unique_name) = (claim.release.clone(), claim.unique_name.to_owned());
+    if running.namespace != wanted.namespace {
+        return Err(Hold::Namespace { release, unique_name, running: running.namespace.to_owned() });
+    }
+    // A Release without a chart cannot be rendered, and its RenderTask says why.
+    if running.chart != wanted.chart && !running.chart.is_empty() && !wanted.chart.is_empty() {
+        let (running, wanted) = (running.chart.to_owned(), wanted.chart.to_owned());
+        return Err(Hold::Chart { release, unique_name, running, wanted });
+    }
+    Ok(Identity { workload: Some(Workload { chart: wanted.chart, ..running }), ..identity })
+}
+
+/// Returns the identity of a new workload, and adds its names to `taken`. It is named after the unique name, with a number
+/// if that is taken.
+fn new_workload(claim: &Claim<'_>, taken: &mut BTreeSet<String>, is_assumed: bool) -> Assigned {
+    let release_chart = layout::chart_name(claim.repository);
+    let (mut name, mut number) = (claim.unique_name.to_owned(), 1);
+    loop {
+        let identity = Identity { name: &name, release_chart, workload: Some(claim.workload) };
+        if !identity.helm_releases().any(|name| taken.contains(&name)) {
+            taken.extend(identity.helm_releases());
+            return Assigned::new(identity, claim, is_assumed);
+        }
+        number += 1;
+        name = fit(&format!("{}-{number}", claim.unique_name), MAX_NAME);
+    }
+}

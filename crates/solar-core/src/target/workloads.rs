@@ -1,0 +1,73 @@
+//! Applies [`identities`] to the releases of a Target.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::identities::{self, Assigned, Claim, Hold, Running};
+use super::installation::Record;
+use super::releases::{BoundRelease, Releases, repository};
+use super::view::View;
+use crate::identity::Workload;
+use crate::object::ObjectName;
+use crate::resolver::FilterReason;
+
+/// The workloads of a Target.
+pub(super) struct Workloads {
+    /// The accepted releases that Flux can install or upgrade in place, in the order of the resolver.
+    pub(super) assigned: Vec<(BoundRelease, Assigned)>,
+    /// The changes that are held back. While there are any, the last bootstrap chart stays.
+    pub(super) holds: Vec<Hold>,
+}
+
+pub(super) fn plan(view: &View<'_>, record: &Record, releases: &Releases) -> Workloads {
+    let repositories: Vec<String> =
+        releases.accepted.iter().map(|bound| repository(view, &bound.release.meta.name)).collect();
+    let claims = releases.accepted.iter().zip(&repositories).map(|(bound, repository)| Claim {
+        release: &bound.release.meta.name,
+        unique_name: bound.unique_name(),
+        repository,
+        workload: Workload {
+            component: &bound.version.component.name,
+            namespace: &bound.release.target_namespace,
+            chart: &bound.version.chart,
+        },
+    });
+    let running = Running {
+        releases: record.installation.as_ref().map(|installation| &*installation.releases),
+        stated: &view.target.stated_identities,
+    };
+    let identities = identities::assign(running, &claims.collect::<Vec<_>>());
+
+    let mut workloads =
+        Workloads { assigned: Vec::new(), holds: renamed(view, record).into_iter().collect() };
+    for (bound, result) in releases.accepted.iter().zip(identities.assigned) {
+        match result {
+            Ok(assigned) => workloads.assigned.push((bound.clone(), assigned)),
+            Err(hold) => workloads.holds.push(hold),
+        }
+    }
+    let abandoned = identities.abandoned.iter().map(|release| &*release.repository);
+    workloads.holds.extend(displaced(view, releases, &abandoned.collect()));
+    workloads
+}
+
+/// Returns the hold for a bootstrap chart that would get another name.
+fn renamed(view: &View<'_>, record: &Record) -> Option<Hold> {
+    let (running, wanted) = (&record.installation.as_ref()?.chart, view.target.bootstrap_name());
+    (**running != *wanted).then(|| Hold::BootstrapName { running: running.to_string(), wanted })
+}
+
+/// Returns a hold for each Release that loses its unique name, and whose workload the winner does not continue. `abandoned`
+/// are the repositories of such workloads.
+fn displaced(view: &View<'_>, releases: &Releases, abandoned: &BTreeSet<&str>) -> Vec<Hold> {
+    let losers = releases.filtered.iter().filter_map(|filtered| {
+        let FilterReason::Duplicate { unique_name, winner, .. } = &filtered.reason else { return None };
+        let release = &view.cache.release_bindings.get(&filtered.binding)?.release;
+        let is_displaced = release != winner && abandoned.contains(&*repository(view, release));
+        is_displaced.then_some((release, unique_name))
+    });
+    let hold = |(release, unique_name): (&ObjectName, &String)| Hold::Displaced {
+        release: release.clone(),
+        unique_name: unique_name.clone(),
+    };
+    losers.collect::<BTreeMap<_, _>>().into_iter().map(hold).collect()
+}

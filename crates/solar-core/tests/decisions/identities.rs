@@ -1,0 +1,182 @@
+//! Which identity a release gets, and which changes are held back.
+
+use solar_api::HelmResource;
+use solar_core::identity::{self, Identity, Workload};
+use solar_core::object::ObjectName;
+use solar_core::render_task::InstalledRelease;
+use solar_core::target::identities::{Claim, Hold, Running, assign};
+
+/// A release as `RELEASE UNIQUE-NAME` and its identity or workload. An identity that ends in `?` is assumed.
+type Row = (&'static str, &'static str);
+
+pub fn installed((names, identity): Row) -> InstalledRelease {
+    let (release, unique_name) = names.split_once(' ').unwrap();
+    InstalledRelease {
+        name: unique_name.into(),
+        repository: format!("edge/edge/release-{release}").into(),
+        identity: identity.trim_end_matches('?').into(),
+        is_assumed: identity.ends_with('?'),
+        incomplete: None,
+    }
+}
+
+/// Returns the identity or the hold for each claim, and then the unique names of the abandoned workloads.
+fn outcome(running: Option<&[Row]>, stated: &[Row], claims: &[Row]) -> Vec<String> {
+    let running: Option<Vec<_>> = running.map(|rows| rows.iter().copied().map(installed).collect());
+    let stated: Vec<_> = stated.iter().map(|(name, text)| ((*name).into(), (*text).into())).collect();
+    let names: Vec<_> = claims.iter().map(|(names, _)| names.split_once(' ').unwrap()).collect();
+    let objects: Vec<_> = names.iter().map(|(release, _)| ObjectName::new("edge", *release)).collect();
+    let repositories: Vec<_> =
+        names.iter().map(|(release, _)| format!("edge/edge/release-{release}")).collect();
+    let claims: Vec<_> = (0..claims.len())
+        .map(|at| Claim {
+            release: &objects[at],
+            unique_name: names[at].1,
+            repository: &repositories[at],
+            workload: Workload::parse(claims[at].1).unwrap(),
+        })
+        .collect();
+    let result = assign(Running { releases: running.as_deref(), stated: &stated }, &claims);
+    let assigned = result.assigned.iter().map(|result| match result {
+        Ok(assigned) => format!("{}{}", assigned.identity, if assigned.is_assumed { "?" } else { "" }),
+        Err(Hold::Namespace { running, .. }) => format!("held in namespace {running:?}"),
+        Err(Hold::Chart { running, .. }) => format!("held with chart {running}"),
+        Err(Hold::SameName { name, .. }) => format!("held for the name {name}"),
+        Err(Hold::Annotation { .. }) => "held for its annotation".to_owned(),
+        Err(hold) => panic!("{hold}"),
+    });
+    assigned.chain(result.abandoned.iter().map(|release| format!("without {}", release.name))).collect()
+}
+
+const BLUE: Row = ("blue web", "web/release-blue/app/shop/app");
+const KEPT: &str = "web/release-blue/app/shop/app";
+
+#[test]
+fn a_workload_keeps_its_identity_or_the_change_is_held_back() {
+    for (what, claim, expected) in [
+        ("nothing changes", ("blue web", "app/shop/app"), KEPT),
+        ("a successor", ("green web", "app/shop/app"), KEPT),
+        ("another unique name", ("blue store", "app/shop/app"), KEPT),
+        ("another component with the same chart", ("blue web", "fork/shop/app"), KEPT),
+        ("a successor with another component", ("green web", "fork/shop/app"), KEPT),
+        ("another namespace", ("blue web", "app/moved/app"), "held in namespace \"shop\""),
+        ("no namespace", ("blue web", "app//app"), "held in namespace \"shop\""),
+        ("a successor in another namespace", ("green web", "app/moved/app"), "held in namespace \"shop\""),
+        ("another chart", ("blue web", "app/shop/nginx"), "held with chart app"),
+        ("a successor with another chart", ("green web", "nginx/shop/nginx"), "held with chart app"),
+    ] {
+        assert_eq!(outcome(Some(&[BLUE]), &[], &[claim]), [expected], "{what}");
+    }
+}
+
+#[test]
+fn a_release_continues_its_own_workload_before_that_of_its_unique_name() {
+    let claims = [("green web", "app/shop/app"), ("blue store", "app/shop/app")];
+    assert_eq!(outcome(Some(&[BLUE]), &[], &claims), ["web-2/release-green/app/shop/app", KEPT]);
+
+    let other = ("red store", "store/release-red/app/shop/app");
+    assert_eq!(outcome(Some(&[BLUE, other]), &[], &claims[1..]), [KEPT, "without store"]);
+}
+
+#[test]
+fn a_new_workload_avoids_the_helm_releases_of_all_others() {
+    let long = "a123456789b123456789c123456789d123456789e123456789f123456789xyz";
+    let cases: [(&str, &[Row], &[Row], &[&str]); 5] = [
+        (
+            "its name is that of a running workload",
+            &[BLUE],
+            &[("new web-app", "db//db"), ("blue web", "app/shop/app")],
+            &["web-app-2/release-new/db//db", KEPT],
+        ),
+        (
+            "its workload's name is that of a running release chart",
+            &[("old a-b", "a-b/release-old/c//c")],
+            &[("new a", "b//b"), ("old a-b", "c//c")],
+            &["a-2/release-new/b//b", "a-b/release-old/c//c"],
+        ),
+        (
+            "two new workloads have the same name",
+            &[],
+            &[("one a", "b-c//x"), ("two a-b", "c//x")],
+            &["a/release-one/b-c//x", "a-b-2/release-two/c//x"],
+        ),
+        (
+            "the workload is still being uninstalled",
+            &[BLUE],
+            &[("new web-app", "db//db")],
+            &["web-app-2/release-new/db//db", "without web"],
+        ),
+        (
+            "both run already",
+            &[BLUE, ("old web-app", "web-app/release-old/db//db")],
+            &[("blue web", "app/shop/app"), ("old web-app", "db//db")],
+            &[KEPT, "held for the name web-app"],
+        ),
+    ];
+    for (what, running, claims, expected) in cases {
+        assert_eq!(outcome(Some(running), &[], claims), expected, "{what}");
+    }
+    let running =
+        [("old other", "a123456789b123456789c123456789d123456789e123456789f123456789xyz/release-old/c//c")];
+    let claim = ("new a123456789b123456789c123456789d123456789e123456789f123456789xyz", "d//d");
+    let name = outcome(Some(&running), &[], &[claim])[0].split('/').next().unwrap().to_owned();
+    assert!(name.len() <= 63 && name != long, "{name}");
+}
+
+#[test]
+fn an_identity_is_assumed_without_a_record_and_stays_so() {
+    let (blue, green) = ([("blue web", "app/shop/app")], [("green web", "app/shop/app")]);
+    let assumed = "web/release-blue/app/shop/app?";
+    assert_eq!(outcome(None, &[], &blue), [assumed]);
+    assert_eq!(outcome(Some(&[]), &[], &blue), [KEPT]);
+    assert_eq!(outcome(Some(&[("blue web", assumed)]), &[], &green), [assumed]);
+}
+
+#[test]
+fn unknown_parts_of_an_identity_come_from_the_release() {
+    for running in ["web/release-blue", "web/release-blue/app/shop/"] {
+        assert_eq!(outcome(Some(&[("blue web", running)]), &[], &[("green web", "app/shop/app")]), [KEPT]);
+    }
+}
+
+#[test]
+fn a_stated_identity_replaces_the_recorded_one_and_is_assumed() {
+    for (stated, claim, expected) in [
+        ("old/release-red/app/shop/app", "app/shop/app", "old/release-red/app/shop/app?"),
+        ("web/release-blue/app/first/app", "app/shop/app", "held in namespace \"first\""),
+        ("", "app/moved/app", "web/release-blue/app/moved/app?"),
+        ("web", "app/shop/app", "held for its annotation"),
+        ("web/release blue", "app/shop/app", "held for its annotation"),
+    ] {
+        assert_eq!(
+            outcome(Some(&[BLUE]), &[("web", stated)], &[("blue web", claim)]),
+            [expected],
+            "{stated}"
+        );
+    }
+}
+
+#[test]
+fn an_identity_has_two_or_five_plain_parts() {
+    for text in ["a/b", "a/b/c//", "a.1/B_2/c/d/e"] {
+        assert_eq!(Identity::parse(text).map(|identity| identity.to_string()).as_deref(), Some(text));
+    }
+    for text in ["", "a", "/b", "a/", "a/b/c", "a/b/c/d", "a/b//d/e", "a/b/c/d/e/f", "a/b/c/d/$(e)"] {
+        assert_eq!(Identity::parse(text), None, "{text}");
+    }
+}
+
+#[test]
+fn the_name_of_a_chart_is_the_stated_one_or_that_of_its_repository() {
+    for (repository, stated, expected) in [
+        ("ghcr.io/charts/web", None, "web"),
+        ("oci://ghcr.io/charts/web/", Some(""), "web"),
+        ("mirror.example/blobs/0a1b", Some("web"), "web"),
+        ("", None, ""),
+        // From `printf 'a/b' | sha256sum`.
+        ("ghcr.io/web", Some("a/b"), "c14cddc0"),
+    ] {
+        let helm = stated.map(|name| HelmResource { name: name.into(), ..HelmResource::default() });
+        assert_eq!(identity::chart_name(repository, helm.as_ref()), expected, "{repository}");
+    }
+}

@@ -1,0 +1,114 @@
+//! The record of what a cluster runs.
+
+use serde_json::json;
+use solar_api as api;
+use solar_core::cache::Cache;
+use solar_core::render_task::CachedRenderTask;
+use solar_core::target::{CachedTarget, EarlierCharts, HistoryLookUp, Installation};
+
+use crate::identities::installed;
+use crate::model::name;
+use crate::support;
+
+#[derive(Clone, Copy)]
+enum Push {
+    Done,
+    Pending,
+    TagTaken,
+}
+
+/// Returns a bootstrap task of the Target `berlin` with releases whose charts are named after the version.
+fn task(version: i64, push: Push, releases: &[&str]) -> CachedRenderTask {
+    let mut spec = support::bootstrap_task_spec();
+    (spec.tag, spec.owner_namespace) = (format!("v0.0.{version}"), "edge".into());
+    let release = |name: &&str| {
+        let release = api::BootstrapRelease {
+            repository: format!("registry.example.com/edge/edge/release-{name}"),
+            identity: Some(format!("{name}/v{version}/app//app")),
+            ..api::BootstrapRelease::default()
+        };
+        ((*name).to_owned(), release)
+    };
+    spec.bootstrap.as_mut().unwrap().input.releases = releases.iter().map(release).collect();
+    let condition = |type_: &str, reason: &str| {
+        let time = "2026-01-01T00:00:00Z";
+        json!({ "type": type_, "status": "True", "reason": reason, "message": "", "lastTransitionTime": time })
+    };
+    let conditions = match push {
+        Push::Done => vec![condition("JobSucceeded", "JobSucceeded")],
+        Push::Pending => Vec::new(),
+        Push::TagTaken => vec![condition("JobFailed", "TagTaken")],
+    };
+    let status = serde_json::from_value(json!({ "conditions": conditions })).ok();
+    CachedRenderTask::from(&api::RenderTask {
+        metadata: support::meta("edge", &format!("t{version}")),
+        spec,
+        status,
+    })
+}
+
+fn identities(installation: Option<&Installation>) -> Vec<&str> {
+    installation.iter().flat_map(|it| &it.releases).map(|release| &*release.identity).collect()
+}
+
+#[test]
+fn the_record_has_the_last_pushed_chart_and_all_that_may_follow() {
+    use Push::{Done, Pending, TagTaken};
+    let cases: [(&[CachedRenderTask], &[&str]); 4] = [
+        (&[task(9, Done, &["a", "b"]), task(10, Done, &["a"])], &["a/v10/app//app"]),
+        (&[task(1, Done, &["a", "b"]), task(2, Pending, &["a"])], &["a/v2/app//app", "b/v1/app//app"]),
+        (&[task(1, Pending, &["a"]), task(2, Pending, &["b"])], &["b/v2/app//app", "a/v1/app//app"]),
+        (&[task(1, Done, &["a"]), task(2, TagTaken, &["a", "b"])], &["a/v1/app//app"]),
+    ];
+    for (tasks, expected) in cases {
+        let record = Installation::of_tasks(&tasks.iter().collect::<Vec<_>>());
+        assert_eq!(identities(record.as_ref()), expected);
+    }
+}
+
+#[test]
+fn the_last_pushed_task_is_remembered_until_a_newer_one_is_pushed() {
+    let mut cache = Cache::default();
+    let remembered =
+        |cache: &Cache| identities(cache.predecessors().installation(&name("edge/berlin"))).join(" ");
+    for task in [task(1, Push::Done, &["a"]), task(2, Push::Done, &["a"]), task(3, Push::Pending, &["a"])] {
+        cache.insert(task);
+    }
+    for (deleted, expected) in [("edge/t1", ""), ("edge/t2", "a/v2/app//app"), ("edge/t3", "a/v2/app//app")] {
+        cache.remove::<CachedRenderTask>(&name(deleted));
+        assert_eq!(remembered(&cache), expected, "{deleted}");
+    }
+    cache.insert(task(4, Push::Done, &["a"]));
+    assert_eq!(remembered(&cache), "");
+}
+
+#[test]
+fn a_look_up_prefers_the_own_charts_and_then_those_of_the_last_former_name() {
+    let record = |version, chart: &str, identity| {
+        Some(Installation { version, chart: chart.into(), releases: vec![installed(("a a", identity))] })
+    };
+    let (first, second) = (record(7, "bootstrap-first", "a/first"), record(3, "bootstrap-first", "a/second"));
+    let mut target = support::target("edge", "berlin", "reg");
+    target.spec.former_names = vec!["first".into(), "second".into()];
+    let target = CachedTarget::from(&target);
+    for (what, own, former, expected) in [
+        ("own", record(2, "bootstrap-first", "a/own"), [first.clone(), second.clone()], ("a/own", 2, false)),
+        ("last former", None, [first.clone(), second.clone()], ("a/second", 0, true)),
+        ("first former", None, [first.clone(), None], ("a/first", 0, true)),
+        (
+            "own without former names",
+            record(2, "bootstrap-berlin", "a/own"),
+            [None, second],
+            ("a/second", 0, true),
+        ),
+    ] {
+        let own = EarlierCharts { highest: 2, installation: own };
+        let found = HistoryLookUp::new(&Cache::default(), &target, "host".into(), 0, own, former.into());
+        let record = found.known.installation.unwrap();
+        assert_eq!(
+            (&*record.releases[0].identity, record.version, record.releases[0].is_assumed),
+            expected,
+            "{what}"
+        );
+    }
+}

@@ -1,0 +1,86 @@
+//! Reads from packaged charts what they install. It understands the charts of all template versions.
+
+use std::collections::BTreeMap;
+
+use serde::Deserialize;
+use serde::de::DeserializeOwned;
+use solar_api::BootstrapRelease;
+
+use crate::package::{self, CHART_YAML};
+
+/// What a bootstrap chart installs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BootstrapContent {
+    /// The name in Chart.yaml.
+    pub name: String,
+    /// The address and identity of each release by its unique name. Pull settings are left out.
+    pub releases: BTreeMap<String, BootstrapRelease>,
+}
+
+/// Where a release chart installs its workload.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReleaseContent {
+    /// The component in the name of the workload's HelmRelease.
+    pub component: String,
+    /// The namespace; empty for that of Flux.
+    pub target_namespace: String,
+}
+
+#[derive(Deserialize)]
+struct Named {
+    name: String,
+}
+
+/// Reads a bootstrap chart. Returns `None` for anything else.
+pub fn read_bootstrap(tgz: &[u8]) -> Option<BootstrapContent> {
+    #[derive(Deserialize)]
+    struct Values {
+        releases: BTreeMap<String, Release>,
+    }
+    #[derive(Deserialize)]
+    struct Release {
+        url: String,
+        r#ref: Reference,
+        identity: Option<String>,
+        #[serde(default)]
+        assumed: bool,
+    }
+    #[derive(Deserialize)]
+    struct Reference {
+        tag: String,
+        digest: String,
+    }
+    let (name, values) = read::<Values>(tgz)?;
+    let releases = values.releases.into_iter().map(|(name, release)| {
+        let release = BootstrapRelease {
+            repository: release.url.trim_start_matches("oci://").to_owned(),
+            tag: release.r#ref.tag,
+            digest: release.r#ref.digest,
+            identity: release.identity,
+            identity_assumed: release.assumed,
+            ..BootstrapRelease::default()
+        };
+        (name, release)
+    });
+    Some(BootstrapContent { name, releases: releases.collect() })
+}
+
+/// Reads a release chart. Returns `None` for anything else.
+pub fn read_release(tgz: &[u8]) -> Option<ReleaseContent> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Values {
+        component: Named,
+        #[serde(default)]
+        target_namespace: String,
+    }
+    let (_, values) = read::<Values>(tgz)?;
+    Some(ReleaseContent { component: values.component.name, target_namespace: values.target_namespace })
+}
+
+/// Returns the name of a chart and its values.yaml.
+fn read<V: DeserializeOwned>(tgz: &[u8]) -> Option<(String, V)> {
+    let files = package::unpack(tgz).ok()?;
+    let chart: Named = serde_saphyr::from_slice(files.get(CHART_YAML)?).ok()?;
+    Some((chart.name, serde_saphyr::from_slice(files.get("values.yaml")?).ok()?))
+}
