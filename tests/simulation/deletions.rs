@@ -30,7 +30,19 @@ impl Deletions {
     /// Records a deletion that the controller notices after at most `noticed_after`.
     pub fn note(&self, lies: (String, String), now: Timestamp, noticed_after: Duration) {
         let until = now.checked_add(noticed_after + HEALED_AFTER).unwrap();
-        self.0.lock().unwrap().all.insert(lies, until);
+        // Another registry may have lost a tag with the same name, which takes longer to notice.
+        let mut state = self.0.lock().unwrap();
+        state.all.entry(lies).and_modify(|earlier| *earlier = until.max(*earlier)).or_insert(until);
+    }
+
+    /// Records that the controller has no credentials for a tag at `now`. If the tag may be missing, the time for its
+    /// repair begins again. Returns whether it may be missing.
+    pub fn postpone(&self, lies: &(String, String), now: Timestamp) -> bool {
+        let may_be_lost = self.may_be_lost(lies, now);
+        if may_be_lost {
+            self.note(lies.clone(), now, Duration::ZERO);
+        }
+        may_be_lost
     }
 
     /// Returns whether the last check found a bound tag that may be missing for a while.
@@ -52,4 +64,46 @@ pub fn is_bound_too_late(binding: &Value, now: Timestamp) -> bool {
     let created = binding["metadata"]["creationTimestamp"].as_str().unwrap_or_default();
     let created: Timestamp = created.parse().unwrap();
     now.duration_since(created).unsigned_abs() < KNOWN_AFTER
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(second: i64) -> Timestamp {
+        Timestamp::from_second(second).unwrap()
+    }
+
+    fn tag() -> (String, String) {
+        ("team-a/web".to_owned(), "v1".to_owned())
+    }
+
+    #[test]
+    fn the_time_for_a_repair_begins_when_the_credentials_are_back() {
+        let deletions = Deletions::default();
+        deletions.note(tag(), at(0), Duration::ZERO);
+        assert!(deletions.postpone(&tag(), at(1_000)));
+        assert!(deletions.postpone(&tag(), at(2_000)));
+        assert!(deletions.may_be_lost(&tag(), at(3_199)));
+        assert!(!deletions.may_be_lost(&tag(), at(3_200)));
+    }
+
+    #[test]
+    fn missing_credentials_excuse_neither_an_unknown_loss_nor_an_overdue_repair() {
+        let deletions = Deletions::default();
+        assert!(!deletions.postpone(&tag(), at(0)));
+        assert!(!deletions.may_be_lost(&tag(), at(1)));
+        deletions.note(tag(), at(0), Duration::ZERO);
+        assert!(!deletions.postpone(&tag(), at(1_200)));
+        assert!(!deletions.may_be_lost(&tag(), at(1_201)));
+    }
+
+    #[test]
+    fn a_later_deletion_does_not_shorten_the_time_for_a_repair() {
+        let deletions = Deletions::default();
+        deletions.note(tag(), at(0), Duration::from_mins(30));
+        deletions.note(tag(), at(10), Duration::ZERO);
+        assert!(deletions.may_be_lost(&tag(), at(2_999)));
+        assert!(!deletions.may_be_lost(&tag(), at(3_000)));
+    }
 }

@@ -119,13 +119,27 @@ fn lost_tags(world: &World, tags: &Tags) -> Vec<String> {
         let Some(tags) = tags.get(main_host(host)) else { continue };
         let lies = (repository.to_owned(), tag.to_owned());
         let held = tags.get(&lies).map(Digest::as_str);
-        if held != Some(digest) && !world.deletions.may_be_lost(&lies, world.now()) {
+        if held != Some(digest)
+            && !is_lost_out_of_reach(world, artifact)
+            && !world.deletions.may_be_lost(&lies, world.now())
+        {
             lost.push(format!(
                 "{host}/{repository}:{tag} is bound and should hold {digest}, but holds {held:?}"
             ));
         }
     }
     lost
+}
+
+/// Returns whether the artifact's tag was deleted, and the controller cannot notice it: the Registry of the artifact or
+/// its grant is missing. The time for the repair then begins again.
+fn is_lost_out_of_reach(world: &World, artifact: &Value) -> bool {
+    let (namespace, registry) = referred(artifact, "/spec/registryRef");
+    let is_granted =
+        namespace == name_of(artifact).0 || exists(world, "ReferenceGrant", namespace, "teams-use-charts");
+    let has_credentials = is_granted && world.server.get_object("Registry", namespace, registry).is_some();
+    let lies = (text(artifact, "/spec/repository").to_owned(), text(artifact, "/spec/tag").to_owned());
+    !has_credentials && world.deletions.postpone(&lies, world.now())
 }
 
 fn bound_artifacts(world: &World) -> BTreeSet<(String, String)> {
@@ -479,8 +493,9 @@ fn has_no_next_attempt(world: &World, artifact: &Value) -> bool {
 
 /// Checks that the registries contain exactly the tags and digests in the statuses of the RenderArtifacts.
 ///
-/// There are two exceptions. If the process was killed between the push and the status write, the status has no digest,
-/// and the tag may exist if no other attempt follows. And if a cleanup has failed, its tag may already be deleted.
+/// There are three exceptions. If the process was killed between the push and the status write, the status has no
+/// digest, and the tag may exist if no other attempt follows. If a cleanup has failed, its tag may already be deleted.
+/// And without credentials, the controller cannot notice that a tag is lost.
 fn tags_are_the_artifacts(world: &World) -> Result<(), String> {
     let mut stated = BTreeSet::new();
     let mut may_be_gone = BTreeSet::new();
@@ -497,7 +512,7 @@ fn tags_are_the_artifacts(world: &World) -> Result<(), String> {
             may_be_there.extend(rests.then_some(chart.0));
             continue;
         }
-        if is_stuck {
+        if is_stuck || is_lost_out_of_reach(world, artifact) {
             may_be_gone.insert(chart.clone());
             // The tag may also contain a placeholder manifest, which is deleted by its digest.
             may_be_there.insert(chart.0.clone());
