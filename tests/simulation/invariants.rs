@@ -173,11 +173,24 @@ fn misdirected_credentials(world: &World) -> Option<String> {
 /// Returns the charts that each live Target offers to its cluster.
 fn installations(world: &World) -> Vec<Installation> {
     let tasks = objects(world, "RenderTask");
-    let installation = |target: &Value| Installation {
-        namespace: name_of(target).0.to_owned(),
-        uid: text(target, "/metadata/uid").to_owned(),
-        url: text(target, "/status/chartURL").to_owned(),
-        charts: bootstrap_of(&tasks, target).map(charts_of).unwrap_or_default(),
+    let bindings = objects(world, "RenderBinding");
+    let installation = |target: &Value| {
+        let (namespace, name) = name_of(target);
+        let own = bindings.iter().filter(|it| it["spec"]["ownerName"] == name && name_of(it).0 == namespace);
+        let bound: Vec<_> = own.map(|binding| text(binding, "/spec/renderArtifactRef/name")).collect();
+        let is_unbound = |(host, repository, tag): &&Chart| {
+            !bound.contains(&names::artifact(namespace, host, repository, tag).as_str())
+        };
+        let in_store =
+            |(host, repository, tag): &Chart| (main_host(host).to_owned(), repository.clone(), tag.clone());
+        let charts = bootstrap_of(&tasks, target).map(charts_of).unwrap_or_default();
+        Installation {
+            namespace: namespace.to_owned(),
+            uid: text(target, "/metadata/uid").to_owned(),
+            url: text(target, "/status/chartURL").to_owned(),
+            charts: charts.iter().map(in_store).collect(),
+            unbound: charts.iter().filter(is_unbound).map(in_store).collect(),
+        }
     };
     let targets = objects(world, "Target");
     targets.iter().filter(|target| !is_terminating(target)).map(installation).collect()
@@ -193,11 +206,10 @@ fn bootstrap_of<'a>(tasks: &'a [Value], target: &Value) -> Option<&'a Value> {
     })
 }
 
-/// Returns the bootstrap chart that `task` has pushed, and the release charts in it.
+/// Returns the bootstrap chart that `task` has pushed, and the release charts in it, with the hostnames in the task.
 fn charts_of(task: &Value) -> BTreeSet<Chart> {
-    let chart = |host: &str, repository: &str, tag: &str| {
-        (main_host(host).to_owned(), repository.to_owned(), tag.to_owned())
-    };
+    let chart =
+        |host: &str, repository: &str, tag: &str| (host.to_owned(), repository.to_owned(), tag.to_owned());
     let spec = &task["spec"];
     let releases = spec.pointer("/bootstrap/input/releases").and_then(Value::as_object);
     let releases = releases.into_iter().flat_map(|releases| releases.values()).filter_map(|release| {

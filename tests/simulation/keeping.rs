@@ -29,6 +29,8 @@ pub struct Installation {
     pub url: String,
     /// The bootstrap chart and the release charts in it.
     pub charts: BTreeSet<Chart>,
+    /// The charts among them for which the Target has no RenderBinding.
+    pub unbound: BTreeSet<Chart>,
 }
 
 /// The charts that clusters use, or have used recently.
@@ -49,6 +51,9 @@ struct State {
 struct Cluster {
     namespace: String,
     installed: BTreeSet<Chart>,
+    /// The installed charts whose RenderBindings a user has deleted. A Target that is not ready may not bind them again,
+    /// and only a binding can record their replacement.
+    pruned: BTreeSet<Chart>,
     replaced: BTreeMap<Chart, Timestamp>,
     versions: Versions,
 }
@@ -83,16 +88,20 @@ impl Keeping {
     pub fn check(&self, installations: Vec<Installation>, now: Timestamp) {
         let State { clusters, disturbed, .. } = &mut *self.0.lock().unwrap();
         let mut before = std::mem::take(clusters);
-        for Installation { namespace, uid, url, charts } in installations {
-            let Cluster { installed, mut replaced, mut versions, .. } =
+        for Installation { namespace, uid, url, charts, mut unbound } in installations {
+            let Cluster { installed, pruned, mut replaced, mut versions, .. } =
                 before.remove(&uid).unwrap_or_default();
             let is_undisturbed = disturbed.get(&namespace).is_none_or(|until| *until < now);
             versions.update(&url, is_undisturbed.then_some(&charts));
             if is_undisturbed {
-                replaced.extend(installed.difference(&charts).map(|chart| (chart.clone(), now)));
+                let kept = installed.difference(&charts).filter(|chart| !pruned.contains(*chart));
+                replaced.extend(kept.map(|chart| (chart.clone(), now)));
+                // A binding that disappears now was deleted by the controller, which is no excuse.
+                unbound.retain(|chart| pruned.contains(chart));
             }
             replaced.retain(|chart, _| !charts.contains(chart));
-            clusters.insert(uid, Cluster { namespace, installed: charts, replaced, versions });
+            clusters
+                .insert(uid, Cluster { namespace, installed: charts, pruned: unbound, replaced, versions });
         }
     }
 
@@ -124,5 +133,46 @@ impl Keeping {
         let state = self.0.lock().unwrap();
         let replaced = state.clusters.values().filter_map(|cluster| cluster.replaced.get(chart).copied());
         replaced.max().filter(|at| now.duration_since(*at).unsigned_abs() < KEPT_FOR)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(second: i64) -> Timestamp {
+        Timestamp::from_second(second).unwrap()
+    }
+
+    fn chart(version: i64) -> Chart {
+        ("charts".to_owned(), "team-a/bootstrap-a".to_owned(), format!("v0.0.{version}"))
+    }
+
+    fn installed(version: i64, is_bound: bool) -> Vec<Installation> {
+        vec![Installation {
+            namespace: "team-a".to_owned(),
+            uid: "uid".to_owned(),
+            url: format!("oci://charts/team-a/bootstrap-a:v0.0.{version}"),
+            charts: [chart(version)].into(),
+            unbound: (!is_bound).then(|| chart(version)).into_iter().collect(),
+        }]
+    }
+
+    #[test]
+    fn a_replaced_chart_must_be_kept_unless_its_binding_is_missing_since_a_user_deleted_it() {
+        for (what, is_bound_at_once, is_bound_later, is_kept) in [
+            ("the user has deleted another object", true, true, true),
+            ("the Target has bound the chart again", false, true, true),
+            ("the controller has deleted the binding", true, false, true),
+            ("the Target has not bound the chart again", false, false, false),
+        ] {
+            let keeping = Keeping::default();
+            keeping.check(installed(1, true), at(0));
+            keeping.forget("team-a", at(10));
+            keeping.check(installed(1, is_bound_at_once), at(11));
+            keeping.check(installed(1, is_bound_later), at(100));
+            keeping.check(installed(2, true), at(200));
+            assert_eq!(keeping.is_kept(&chart(1), at(201)), is_kept.then(|| at(200)), "{what}");
+        }
     }
 }
