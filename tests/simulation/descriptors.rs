@@ -34,18 +34,17 @@ pub fn digest(component: &str) -> String {
 /// The start and the end of a time in which a descriptor was missing.
 type Absence = (Timestamp, Option<Timestamp>);
 
-/// Merges absences that look like one to the checks, because the descriptor only existed between two of them.
-fn as_checked(absences: Vec<Absence>) -> Vec<Absence> {
-    let mut seen: Vec<Absence> = Vec::new();
-    for (from, until) in absences {
-        match seen.last_mut() {
-            Some((_, end)) if end.is_some_and(|end| from < end.saturating_add(INTERVAL).unwrap_or(end)) => {
-                *end = until;
-            }
-            _ => seen.push((from, until)),
-        }
-    }
-    seen
+/// Returns whether the descriptor was missing at some time from `first` to `last`.
+fn was_absent(absences: &[Absence], first: Timestamp, last: Timestamp) -> bool {
+    absences.iter().any(|(from, until)| *from <= last && until.is_none_or(|until| first <= until))
+}
+
+/// A response of the registry to a check.
+struct Response {
+    /// Namespace and name of the ComponentVersion, with a slash between them.
+    version: String,
+    digest: String,
+    at: Timestamp,
 }
 
 /// When each descriptor was missing, and the last known ComponentVersions.
@@ -53,12 +52,40 @@ pub struct Descriptors {
     absent: BTreeMap<&'static str, Vec<Absence>>,
     /// Each ComponentVersion as of the last call of [`Self::check`], by namespace and uid.
     seen: BTreeMap<(String, String), Value>,
+    /// The ComponentVersion whose check was polled last.
+    checking: String,
+    /// The incarnation that has received the last response.
+    actor: String,
+    /// The responses to that incarnation. An earlier one may have been killed before it wrote its results.
+    responses: Vec<Response>,
 }
 
 impl Descriptors {
     pub fn new(now: Timestamp) -> Self {
         let absent = COMPONENTS.into_iter().map(|component| (component, vec![(now, None)])).collect();
-        Self { absent, seen: BTreeMap::new() }
+        Self {
+            absent,
+            seen: BTreeMap::new(),
+            checking: String::new(),
+            actor: String::new(),
+            responses: Vec::new(),
+        }
+    }
+
+    /// Records that the task with this label is polled. Requests do not say for which ComponentVersion they are sent.
+    pub fn polls(&mut self, label: &str) {
+        if let Some(version) = label.strip_prefix("check of ") {
+            version.clone_into(&mut self.checking);
+        }
+    }
+
+    /// Records that the check that is being polled learns the state of `digest` at the time `at`.
+    pub fn responds(&mut self, actor: &str, digest: &str, at: Timestamp) {
+        if self.actor != actor {
+            actor.clone_into(&mut self.actor);
+            self.responses.clear();
+        }
+        self.responses.push(Response { version: self.checking.clone(), digest: digest.to_owned(), at });
     }
 
     /// Records that the descriptor exists from now on.
@@ -77,17 +104,18 @@ impl Descriptors {
         }
     }
 
-    /// Returns when the descriptor of `version` was missing.
-    fn absences(&self, version: &Value) -> Vec<Absence> {
+    /// Returns when the descriptor of `version` was missing. The field at `path` contains its digest.
+    fn absences(&self, version: &Value, path: &str) -> Vec<Absence> {
         let name = text(version, "/spec/componentName").trim_start_matches("acme.org/").to_owned();
-        if text(version, "/spec/digest") != digest(&name) {
+        if !text(version, path).contains(&digest(&name)) {
             return vec![(Timestamp::MIN, None)];
         }
         self.absent.get(&*name).cloned().unwrap_or_default()
     }
 
-    /// Returns an error for each ComponentVersion that became False although its descriptor was not missing during the
-    /// whole grace period.
+    /// Returns an error for each ComponentVersion that became False too early. The descriptor must have been missing at
+    /// the start and at the end of the grace period, and at each check in between. Restarts and a slow API server delay
+    /// checks, so the descriptor may have existed unnoticed for any time.
     pub fn check(&mut self, versions: &[Value]) -> Vec<String> {
         let mut broken = Vec::new();
         let mut seen = BTreeMap::new();
@@ -118,19 +146,27 @@ impl Descriptors {
         let enough = |since: Timestamp| {
             since.checked_add(GRACE).is_ok_and(|due| due <= turned.saturating_add(second).unwrap_or(turned))
         };
-        let pended = text(before, "/status/conditions/0/reason") == "DescriptorMissingPending"
-            && time(before, "/status/descriptorMissingSince").is_some_and(enough);
-        if !pended {
+        let pended = text(before, "/status/conditions/0/reason") == "DescriptorMissingPending";
+        let since = time(before, "/status/descriptorMissingSince").filter(|since| pended && enough(*since));
+        let Some(since) = since else {
             return Some(format!(
                 "Available became False before the grace period was over: {before} {after}"
             ));
-        }
-        let absences = as_checked(self.absences(after));
-        let was_absent = absences.iter().any(|(from, until)| {
-            enough(*from)
-                && until.is_none_or(|until| until.saturating_add(second).is_ok_and(|until| until >= turned))
+        };
+        // The spec may have another digest by now.
+        let message = "/status/conditions/0/message";
+        let absences = self.absences(after, message);
+        let name = format!("{}/{}", text(after, "/metadata/namespace"), text(after, "/metadata/name"));
+        let mut between = self.responses.iter().filter(|response| {
+            response.version == name
+                && text(after, message).contains(&response.digest)
+                && (since..turned).contains(&response.at)
         });
-        (!was_absent)
+        // The start is rounded up, and the end is rounded down.
+        let is_justified = was_absent(&absences, since - second, since)
+            && was_absent(&absences, turned, turned + second)
+            && between.all(|response| was_absent(&absences, response.at, response.at));
+        (!is_justified)
             .then(|| format!("Available became False although the descriptor existed: {absences:?} {after}"))
     }
 
@@ -145,7 +181,7 @@ impl Descriptors {
             &["RegistryNotConfigured", "RegistryUnreachable"]
         } else if !registry {
             &["RegistryNotConfigured"]
-        } else if self.absences(version).last().is_some_and(|(_, until)| until.is_none()) {
+        } else if self.absences(version, "/spec/digest").last().is_some_and(|(_, until)| until.is_none()) {
             &["DescriptorMissingPending", "DescriptorMissing"]
         } else {
             &["DescriptorAvailable"]
@@ -182,4 +218,57 @@ fn text<'a>(value: &'a Value, path: &str) -> &'a str {
 
 fn time(value: &Value, path: &str) -> Option<Timestamp> {
     text(value, path).parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn at(second: i64) -> Timestamp {
+        Timestamp::from_second(second).unwrap()
+    }
+
+    /// Returns a ComponentVersion whose grace period lasts from second 100 to second 140.
+    fn version(is_over: bool) -> Value {
+        let (status, reason) =
+            if is_over { ("False", "DescriptorMissing") } else { ("Unknown", "DescriptorMissingPending") };
+        json!({
+            "metadata": { "namespace": "team-a", "name": "web-0", "uid": "uid" },
+            "spec": { "componentName": "acme.org/web", "digest": digest("web") },
+            "status": {
+                "descriptorMissingSince": (!is_over).then(|| at(100).to_string()),
+                "conditions": [{
+                    "status": status,
+                    "reason": reason,
+                    "message": format!("{} is missing", digest("web")),
+                    "lastTransitionTime": at(if is_over { 140 } else { 100 }).to_string(),
+                }],
+            },
+        })
+    }
+
+    #[test]
+    fn false_is_wrong_if_the_descriptor_existed_at_a_check_of_the_grace_period() {
+        let own = "check of team-a/web-0";
+        for (what, (from, until), (label, actor), errors) in [
+            ("between two checks", (101, 129), (own, "second"), 0),
+            ("at a check", (125, 135), (own, "second"), 1),
+            ("at a check of another version", (125, 135), ("check of team-a/web-1", "second"), 0),
+            ("at a check of a killed process", (125, 135), (own, "first"), 0),
+            ("at the start", (95, 105), (own, "second"), 1),
+            ("at the end", (135, 145), (own, "second"), 1),
+        ] {
+            let mut descriptors = Descriptors::new(at(0));
+            descriptors.appears("web", at(from));
+            descriptors.disappears("web", at(until));
+            assert!(descriptors.check(&[version(false)]).is_empty());
+            descriptors.polls(label);
+            descriptors.responds(actor, &digest("web"), at(130));
+            descriptors.polls(own);
+            descriptors.responds("second", &digest("web"), at(140));
+            assert_eq!(descriptors.check(&[version(true)]).len(), errors, "the descriptor existed {what}");
+        }
+    }
 }

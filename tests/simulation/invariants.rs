@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use oci_embedded::{Presented, RegistryStore};
+use oci_embedded::{Fault, Presented, RegistryOperation, RegistryStore, RequestInfo};
 use oci_registry::Digest;
 use serde_json::Value;
 use solar_core::object::ObjectName;
@@ -258,6 +258,22 @@ pub fn may_delete(world: &World, host: &str, repository: &str, tag: &str) {
     if let Some(binding) = here.or(elsewhere) {
         let what = format!("{host}/{repository}:{tag} is deleted while {:?} holds it", name_of(&binding));
         world.broken.lock().unwrap().push(what);
+    }
+}
+
+/// Checks the ComponentVersions before the registry responds to a request for a descriptor, and records the response.
+///
+/// A delayed status write can show a grace period just before its end, which the regular checks would miss.
+pub fn checks_descriptor(world: &World, request: &RequestInfo, fault: &Fault) {
+    let latency = match fault {
+        Fault::None => Duration::ZERO,
+        Fault::Latency(latency) => *latency,
+        _ => return,
+    };
+    if request.operation == RegistryOperation::HeadManifest {
+        let mut descriptors = world.descriptors.lock().unwrap();
+        world.broken.lock().unwrap().extend(descriptors.check(&objects(world, "ComponentVersion")));
+        descriptors.responds(&request.actor, &request.reference, world.now() + latency);
     }
 }
 

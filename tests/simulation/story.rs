@@ -406,6 +406,7 @@ impl Story {
             let (world, kill) = (world.clone(), kill.clone());
             move |label: &str| {
                 let verdict = if world.is_spinning() { Verdict::Freeze } else { kill.on_poll(label) };
+                world.descriptors.lock().unwrap().polls(label);
                 world.trace.line(format_args!("poll {label} {verdict:?}"));
                 verdict
             }
@@ -843,6 +844,7 @@ fn hook_up(world: &Arc<World>, plan: Plan, seed: u64) {
         world.registries.descriptors.set_faults(move |request| {
             let Some(world) = weak.upgrade() else { return OciFault::None };
             let fault = descriptor_fault(&world, &mut rng, request);
+            invariants::checks_descriptor(&world, request, &fault);
             world.trace.line(format_args!(
                 "descriptors {} {} {} {fault:?}",
                 request.actor, request.operation, request.repository
