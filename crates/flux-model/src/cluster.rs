@@ -1,0 +1,347 @@
+//! The HelmReleases of a cluster, and how helm-controller reconciles them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::chart::{BootstrapValues, Chart, Entry, ReleaseValues, object_name};
+use crate::event::{Cause, Event, Workload};
+use crate::{Charts, Reference};
+
+/// The name of the top HelmRelease.
+const BOOTSTRAP: &str = "bootstrap";
+
+/// A cluster with the objects that `solar-controller bootstrap` prints.
+#[derive(Clone, Debug)]
+pub struct Cluster {
+    /// The namespace of all HelmReleases.
+    namespace: String,
+    bootstrap: Option<Bootstrap>,
+    /// The middle and inner HelmReleases by name.
+    objects: BTreeMap<String, HelmRelease>,
+    installations: u64,
+    /// The events of the current call.
+    events: Vec<Event>,
+}
+
+/// The installed bootstrap chart.
+#[derive(Clone, Debug)]
+struct Bootstrap {
+    tgz: Vec<u8>,
+    chart: String,
+    /// The unique name for each of its HelmReleases.
+    middles: BTreeMap<String, String>,
+}
+
+/// After a name collision, `spec` and `installed` can belong to different levels.
+#[derive(Clone, Debug)]
+struct HelmRelease {
+    spec: Spec,
+    installed: Option<Installed>,
+}
+
+/// What the last chart has written to a HelmRelease and its OCIRepository.
+#[derive(Clone, Debug)]
+enum Spec {
+    Middle(Arc<Middle>),
+    Inner(Inner),
+}
+
+#[derive(Debug)]
+struct Middle {
+    unique_name: String,
+    entry: Entry,
+    userdata: Arc<str>,
+}
+
+#[derive(Clone, Debug)]
+struct Inner {
+    /// The name of the middle HelmRelease.
+    owner: String,
+    middle: Arc<Middle>,
+    chart: Arc<Chart<ReleaseValues>>,
+    values: Arc<Value>,
+}
+
+/// The Helm release of a HelmRelease.
+#[derive(Clone, Debug)]
+enum Installed {
+    /// A release chart, with the name and the spec of the HelmRelease that it contains.
+    ReleaseChart(String, Inner),
+    Workload(Box<Workload>),
+}
+
+impl Installed {
+    fn chart_name(&self) -> &str {
+        match self {
+            Self::ReleaseChart(_, inner) => &inner.chart.name,
+            Self::Workload(workload) => &workload.chart,
+        }
+    }
+
+    /// Returns the name of the HelmRelease whose chart has asked for this release.
+    fn owner(&self) -> &str {
+        match self {
+            Self::ReleaseChart(..) => BOOTSTRAP,
+            Self::Workload(workload) => &workload.owner,
+        }
+    }
+}
+
+/// A cluster whose HelmReleases are in `flux-system`.
+impl Default for Cluster {
+    fn default() -> Self {
+        Self::in_namespace("flux-system")
+    }
+}
+
+impl Cluster {
+    /// Returns an empty cluster whose HelmReleases are in `namespace`. Workloads without a target namespace run there.
+    pub fn in_namespace(namespace: &str) -> Self {
+        Self {
+            namespace: namespace.to_owned(),
+            bootstrap: None,
+            objects: BTreeMap::new(),
+            installations: 0,
+            events: Vec::new(),
+        }
+    }
+
+    /// Returns the running workloads, ordered by the names of their HelmReleases.
+    pub fn workloads(&self) -> impl Iterator<Item = &Workload> {
+        self.objects.values().filter_map(|object| match &object.installed {
+            Some(Installed::Workload(workload)) => Some(&**workload),
+            Some(Installed::ReleaseChart(..)) | None => None,
+        })
+    }
+
+    /// Installs a packaged bootstrap chart or upgrades to it, and returns what has happened, in order.
+    ///
+    /// A release chart is only pulled if its URL or digest has changed. A call with the installed chart only repeats
+    /// what has failed. Where the real Flux has a race, the model takes the order that deletes more.
+    pub fn install(&mut self, bootstrap: &[u8], charts: &impl Charts) -> Vec<Event> {
+        let is_installed = self.bootstrap.as_ref().is_some_and(|installed| installed.tgz == bootstrap);
+        let obsolete = if is_installed { Vec::new() } else { self.upgrade_bootstrap(bootstrap) };
+        let middles = self.bootstrap.iter().flat_map(|installed| installed.middles.keys());
+        for name in middles.cloned().collect::<Vec<_>>() {
+            self.reconcile_middle(&name, charts);
+        }
+        for (name, cause) in obsolete {
+            self.delete(&name, BOOTSTRAP, cause);
+        }
+        std::mem::take(&mut self.events)
+    }
+
+    /// Writes the middle HelmReleases of a chart. Returns those that only the previous chart has.
+    fn upgrade_bootstrap(&mut self, tgz: &[u8]) -> Vec<(String, Cause)> {
+        let Some(Chart { name: chart, values }) = Chart::<BootstrapValues>::read(tgz) else {
+            self.fail(BOOTSTRAP, "");
+            return Vec::new();
+        };
+        // This happens before the templates run, so the guard cannot prevent it.
+        if let Some(renamed) = self.bootstrap.take_if(|installed| installed.chart != chart) {
+            for name in renamed.middles.keys() {
+                self.delete(name, BOOTSTRAP, Cause::IdentityChanged);
+            }
+        }
+        let identities = self.guard(&values);
+        if !identities.is_empty() {
+            self.events.push(Event::Refused { identities });
+            return Vec::new();
+        }
+
+        let userdata: Arc<str> = values.userdata.into();
+        let unique_names: BTreeSet<String> = values.releases.keys().cloned().collect();
+        let mut middles = BTreeMap::new();
+        for (unique_name, entry) in values.releases {
+            let name = middle_name(&unique_name, &entry);
+            middles.insert(name.clone(), unique_name.clone());
+            self.write(
+                &name,
+                Spec::Middle(Arc::new(Middle { unique_name, entry, userdata: userdata.clone() })),
+            );
+        }
+        let previous = self.bootstrap.take().into_iter().flat_map(|previous| previous.middles);
+        let obsolete = previous.filter(|(name, _)| !middles.contains_key(name)).map(|(name, unique_name)| {
+            (name, if unique_names.contains(&unique_name) { Cause::IdentityChanged } else { Cause::Removed })
+        });
+        let obsolete = obsolete.collect();
+        self.bootstrap = Some(Bootstrap { tgz: tgz.to_vec(), chart, middles });
+        obsolete
+    }
+
+    /// Returns the running identities that differ from assumed ones, as `guard.yaml` does.
+    fn guard(&self, values: &BootstrapValues) -> BTreeMap<String, String> {
+        let middles = || {
+            self.objects.iter().filter_map(|(name, object)| match &object.spec {
+                Spec::Middle(middle) => Some((name, middle, &object.installed)),
+                Spec::Inner(_) => None,
+            })
+        };
+        let differs = |(unique_name, entry): (&String, &Entry)| {
+            let assumed = entry.identity.as_deref().filter(|_| entry.assumed)?;
+            let wanted = middle_name(unique_name, entry);
+            let (_, middle, installed) = middles()
+                .find(|(name, ..)| **name == wanted)
+                .or_else(|| middles().rfind(|(_, middle, _)| middle.unique_name == *unique_name))?;
+            let running = middle.entry.identity.clone().unwrap_or_else(|| {
+                let mut parts = assumed.split('/').skip(1);
+                let chart = parts.next().unwrap_or_default();
+                let chart = installed.as_ref().map_or(chart, Installed::chart_name);
+                [&middle.unique_name, chart].into_iter().chain(parts).collect::<Vec<_>>().join("/")
+            });
+            (running != assumed).then(|| (unique_name.clone(), running))
+        };
+        values.releases.iter().filter_map(differs).collect()
+    }
+
+    fn reconcile_middle(&mut self, name: &str, charts: &impl Charts) {
+        let Some(HelmRelease { spec: Spec::Middle(middle), installed }) = self.objects.get(name) else {
+            return;
+        };
+        let middle = middle.clone();
+        let previous = match installed {
+            Some(Installed::ReleaseChart(inner_name, inner)) => Some((inner_name.clone(), inner.clone())),
+            Some(Installed::Workload(_)) | None => None,
+        };
+        let Some((inner, is_upgrade)) =
+            render(name, &middle, previous.as_ref().map(|(_, inner)| inner), charts)
+        else {
+            return self.fail(name, &middle.entry.url);
+        };
+        self.uninstall_unless(name, BOOTSTRAP, |installed| installed.chart_name() == inner.chart.name);
+
+        let inner_name = object_name(name, &inner.chart.values.component.name);
+        let kept = self.set_installed(name, Installed::ReleaseChart(inner_name.clone(), inner.clone()));
+        let is_own = |object: &HelmRelease| matches!(&object.spec, Spec::Inner(inner) if inner.owner == name);
+        // Without an upgrade, Helm does not take back a HelmRelease that another chart has overwritten or deleted.
+        if is_upgrade || self.objects.get(&inner_name).is_some_and(is_own) {
+            self.write(&inner_name, Spec::Inner(inner.clone()));
+            self.reconcile_inner(&inner_name, &inner, charts);
+        }
+        if let Some(Installed::ReleaseChart(obsolete, _)) = kept
+            && obsolete != inner_name
+        {
+            self.delete(&obsolete, name, Cause::IdentityChanged);
+        }
+    }
+
+    fn reconcile_inner(&mut self, name: &str, inner: &Inner, charts: &impl Charts) {
+        let ReleaseValues { chart: source, target_namespace, .. } = &inner.chart.values;
+        let has_source =
+            |url: &str, reference: &Reference| url == source.url && *reference == source.reference;
+        let known = self.workload(name).filter(|running| has_source(&running.url, &running.reference));
+        let known = known.map(|running| running.chart.clone());
+        let Some(chart) = known.or_else(|| charts.workload_chart(&source.url, &source.reference)) else {
+            return self.fail(name, &source.url);
+        };
+        let namespace = target_namespace.as_ref().unwrap_or(&self.namespace).clone();
+        let moved = self.workload(name).filter(|running| running.namespace != namespace).cloned();
+        self.uninstall_unless(name, &inner.owner, |installed| {
+            installed.chart_name() == chart && moved.is_none()
+        });
+        self.events.extend(moved.map(Event::LeftBehind));
+
+        let mut workload = Workload {
+            helm_release: name.to_owned(),
+            owner: inner.owner.clone(),
+            unique_name: inner.middle.unique_name.clone(),
+            release_chart: inner.middle.entry.url.clone(),
+            namespace,
+            chart,
+            url: source.url.clone(),
+            reference: source.reference.clone(),
+            values: inner.values.clone(),
+            uid: self.installations + 1,
+            revision: 1,
+        };
+        if let Some(running) = self.workload(name) {
+            (workload.uid, workload.revision) = (running.uid, running.revision);
+            if !has_source(&running.url, &running.reference) || running.values != workload.values {
+                workload.revision += 1;
+                self.events.push(Event::Upgraded(workload.clone()));
+            }
+        } else {
+            self.installations += 1;
+            self.events.push(Event::Installed(workload.clone()));
+        }
+        self.set_installed(name, Installed::Workload(Box::new(workload)));
+    }
+
+    fn workload(&self, name: &str) -> Option<&Workload> {
+        match self.objects.get(name)?.installed.as_ref()? {
+            Installed::Workload(workload) => Some(workload),
+            Installed::ReleaseChart(..) => None,
+        }
+    }
+
+    /// Creates a HelmRelease, or overwrites its spec.
+    fn write(&mut self, name: &str, spec: Spec) {
+        if let Some(object) = self.objects.get_mut(name) {
+            object.spec = spec;
+        } else {
+            self.objects.insert(name.to_owned(), HelmRelease { spec, installed: None });
+        }
+    }
+
+    /// Returns the previous release.
+    fn set_installed(&mut self, name: &str, installed: Installed) -> Option<Installed> {
+        self.objects.get_mut(name)?.installed.replace(installed)
+    }
+
+    /// Uninstalls the release of a HelmRelease, unless it belongs to `owner` and `fits` its spec.
+    fn uninstall_unless(&mut self, name: &str, owner: &str, fits: impl Fn(&Installed) -> bool) {
+        let Some(object) = self.objects.get_mut(name) else { return };
+        if let Some(installed) = object.installed.take_if(|it| it.owner() != owner || !fits(it)) {
+            self.uninstall(name, installed, owner, Cause::IdentityChanged);
+        }
+    }
+
+    /// Deletes a HelmRelease because the chart of `by` no longer contains it. Helm does not check who wrote it last.
+    fn delete(&mut self, name: &str, by: &str, cause: Cause) {
+        if let Some(installed) = self.objects.remove(name).and_then(|object| object.installed) {
+            self.uninstall(name, installed, by, cause);
+        }
+    }
+
+    fn uninstall(&mut self, name: &str, installed: Installed, by: &str, cause: Cause) {
+        let cause = if installed.owner() == by { cause } else { Cause::NameCollision };
+        match installed {
+            Installed::ReleaseChart(inner_name, _) => self.delete(&inner_name, name, cause),
+            Installed::Workload(workload) => self.events.push(Event::Uninstalled(*workload, cause)),
+        }
+    }
+
+    fn fail(&mut self, name: &str, url: &str) {
+        self.events.push(Event::Failed { helm_release: name.to_owned(), url: url.to_owned() });
+    }
+}
+
+fn middle_name(unique_name: &str, entry: &Entry) -> String {
+    object_name(BOOTSTRAP, entry.name.as_deref().unwrap_or(unique_name))
+}
+
+/// Returns the inner HelmRelease in the release chart of `middle`, and whether Helm has to install or upgrade that chart.
+/// Returns `None` if the chart cannot be pulled or read.
+fn render(
+    name: &str,
+    middle: &Arc<Middle>,
+    previous: Option<&Inner>,
+    charts: &impl Charts,
+) -> Option<(Inner, bool)> {
+    let entry = &middle.entry;
+    let previous = previous
+        .filter(|it| it.middle.entry.url == entry.url && it.middle.entry.reference == entry.reference);
+    let chart = match previous {
+        Some(previous) => previous.chart.clone(),
+        None => Arc::new(Chart::read(&charts.pull(&entry.url, &entry.reference)?)?),
+    };
+    let previous = previous.filter(|it| it.middle.entry.target_values == entry.target_values);
+    let values = match previous {
+        Some(previous) => previous.values.clone(),
+        None => Arc::new(chart.values.effective(&entry.target_values)?),
+    };
+    let is_upgrade = previous.is_none_or(|it| it.middle.userdata != middle.userdata);
+    Some((Inner { owner: name.to_owned(), middle: middle.clone(), chart, values }, is_upgrade))
+}

@@ -1,0 +1,47 @@
+//! A model of a cluster on which Flux installs the bootstrap charts of one Target.
+//!
+//! A cluster has three levels of HelmReleases: `bootstrap`, one for each release chart (the middle), and one for each
+//! workload (the inner). [`Cluster::install`] follows a bootstrap chart through them, with these rules of
+//! helm-controller:
+//!
+//! - It uninstalls a release if the name in Chart.yaml or the target namespace changes.
+//! - After a change of the target namespace, the old objects stay.
+//! - All HelmReleases share one namespace, and a chart takes over an existing HelmRelease with the same name.
+//!
+//! The model does not run Helm. It reads Chart.yaml and values.yaml, and knows what the templates of versions 1 to 3 make
+//! of them. It shares no code with the renderer, so that it can find the renderer's mistakes. It has no I/O and no clock,
+//! and therefore no drift correction. Values always arrive as written, although templates 1 and 2 lost some.
+//!
+//! `tests/consumers/model.rs` compares the model with the real Flux.
+
+mod chart;
+mod cluster;
+mod event;
+
+use bytes::Bytes;
+use serde::Deserialize;
+
+pub use cluster::Cluster;
+pub use event::{Cause, Event, Workload};
+
+/// The `ref` of an OCIRepository. The digest takes precedence.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
+pub struct Reference {
+    /// The tag.
+    pub tag: Option<String>,
+    /// The digest of the manifest. Every release chart has one.
+    pub digest: Option<String>,
+}
+
+/// The registries from which a cluster pulls. A `url` has the form `oci://HOST/REPOSITORY`.
+pub trait Charts {
+    /// Returns a packaged release chart, or `None` if it cannot be pulled.
+    fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes>;
+
+    /// Returns the name in Chart.yaml of a workload's chart, or `None` if it cannot be pulled.
+    ///
+    /// The default is the last segment of `url`, where `helm push` puts a chart.
+    fn workload_chart(&self, url: &str, _reference: &Reference) -> Option<String> {
+        url.rsplit('/').next().map(str::to_owned)
+    }
+}

@@ -1,0 +1,285 @@
+//! What the model does with sequences of bootstrap charts. The charts only have Chart.yaml and values.yaml.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use flate2::Compression;
+use flate2::write::GzEncoder;
+use flux_model::{Charts, Cluster, Event, Reference};
+use serde_json::{Value, json};
+
+/// A release in a bootstrap chart, with the content of its release chart.
+#[derive(Clone)]
+struct Release {
+    unique_name: String,
+    chart: String,
+    entry: Value,
+    values: Value,
+}
+
+/// A release of template 1 or 2 whose workload is the chart `app` in the namespace `web`.
+fn release(unique_name: &str, chart: &str) -> Release {
+    let values = json!({
+        "component": { "name": "app" },
+        "chart": { "url": "oci://apps/app", "ref": { "tag": "1.0.0" } },
+        "targetNamespace": "web",
+        "valuesJSON": "{}",
+    });
+    Release { unique_name: unique_name.to_owned(), chart: chart.to_owned(), entry: json!({}), values }
+}
+
+fn web() -> Release {
+    release("web", "release-web")
+}
+
+impl Release {
+    fn with(mut self, field: &str, value: impl Into<Value>) -> Self {
+        self.values[field] = value.into();
+        self
+    }
+
+    fn with_chart(self, url: &str, tag: &str) -> Self {
+        self.with("chart", json!({ "url": url, "ref": { "tag": tag } }))
+    }
+
+    /// Turns it into a release of template 3.
+    fn identity(mut self, identity: &str) -> Self {
+        self.entry["name"] = identity.split('/').next().into();
+        self.entry["identity"] = identity.into();
+        self
+    }
+
+    fn assumed(mut self, identity: &str) -> Self {
+        self.entry["assumed"] = true.into();
+        self.identity(identity)
+    }
+}
+
+fn package(name: &str, values: &Value) -> Bytes {
+    let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), Compression::fast()));
+    for (file, text) in [("Chart.yaml", format!("name: {name}\n")), ("values.yaml", values.to_string())] {
+        let mut header = tar::Header::new_gnu();
+        header.set_size(text.len() as u64);
+        archive.append_data(&mut header, format!("{name}/{file}"), text.as_bytes()).unwrap();
+    }
+    archive.into_inner().unwrap().finish().unwrap().into()
+}
+
+#[derive(Default)]
+struct Registry {
+    by_digest: BTreeMap<String, Bytes>,
+    pulls: Cell<usize>,
+}
+
+impl Registry {
+    /// Stores the release charts, and returns the bootstrap chart.
+    fn push(&mut self, name: &str, releases: &[Release]) -> Bytes {
+        let mut entries = serde_json::Map::new();
+        for Release { unique_name, chart, entry, values } in releases {
+            let digest = format!("{chart} {values}");
+            self.by_digest.insert(digest.clone(), package(chart, values));
+            let mut entry = entry.clone();
+            entry["url"] = format!("oci://charts/{chart}").into();
+            entry["ref"] = json!({ "digest": digest });
+            entries.insert(unique_name.clone(), entry);
+        }
+        package(name, &json!({ "releases": entries }))
+    }
+}
+
+impl Charts for Registry {
+    fn pull(&self, _: &str, reference: &Reference) -> Option<Bytes> {
+        self.pulls.set(self.pulls.get() + 1);
+        self.by_digest.get(reference.digest.as_ref()?).cloned()
+    }
+
+    fn workload_chart(&self, url: &str, _: &Reference) -> Option<String> {
+        url.rsplit('/').next().filter(|name| *name != "missing").map(str::to_owned)
+    }
+}
+
+#[derive(Default)]
+struct Scene {
+    registry: Registry,
+    cluster: Cluster,
+}
+
+impl Scene {
+    fn install(&mut self, releases: &[Release]) -> Vec<String> {
+        let chart = self.registry.push("bootstrap-edge", releases);
+        self.install_chart(&chart)
+    }
+
+    fn install_chart(&mut self, chart: &[u8]) -> Vec<String> {
+        self.cluster.install(chart, &self.registry).iter().map(Event::to_string).collect()
+    }
+}
+
+/// The releases of a first chart, those of a second one, and the events that the second one causes.
+type Case<'a> = (&'a [Release], &'a [Release], &'a [&'a str]);
+
+fn check(cases: &[Case<'_>]) {
+    for (at, (before, after, expected)) in cases.iter().enumerate() {
+        let mut scene = Scene::default();
+        assert_eq!(scene.install(before).len(), before.len(), "case {at}");
+        assert_eq!(scene.install(after), *expected, "case {at}");
+    }
+}
+
+const INSTALLED: &str = "installed bootstrap-web-app";
+const UPGRADED: &str = "upgraded bootstrap-web-app";
+const CHANGED: &str = "uninstalled bootstrap-web-app: identity changed";
+const REMOVED: &str = "uninstalled bootstrap-web-app: removed";
+const IDENTITY: &str = "web/release-web/app/web/app";
+
+#[test]
+fn a_workload_is_only_upgraded_if_its_chart_or_its_values_change() {
+    let one = || web().with("valuesJSON", r#"{"a": 1}"#);
+    check(&[
+        (&[], &[web()], &[INSTALLED]),
+        (&[web()], &[], &[REMOVED]),
+        (&[web()], &[web()], &[]),
+        (&[web()], &[one()], &[UPGRADED]),
+        (&[web()], &[web().with("valuesTemplate", "a: 1")], &[UPGRADED]),
+        (&[web()], &[web().with("valuesTemplate", "# empty")], &[]),
+        (&[one()], &[one().with("valuesTemplate", "a: 2")], &[]),
+        (&[web()], &[web().with_chart("oci://apps/app", "2.0.0")], &[UPGRADED]),
+        (&[web()], &[web().with_chart("oci://mirror/app", "1.0.0")], &[UPGRADED]),
+        (&[web()], &[web().with("inlineValues", false).identity(IDENTITY)], &[]),
+        (&[web()], &[release("shop", "release-web").identity(IDENTITY)], &[]),
+        (&[web().with("targetNamespace", Value::Null)], &[web().with("targetNamespace", "flux-system")], &[]),
+    ]);
+}
+
+#[test]
+fn a_change_of_identity_uninstalls_the_workload() {
+    let moved = || web().with("targetNamespace", "shop");
+    check(&[
+        (&[web()], &[release("web", "release-green")], &[CHANGED, INSTALLED]),
+        (&[web()], &[web().with_chart("oci://apps/other", "1.0.0")], &[CHANGED, INSTALLED]),
+        (
+            &[web()],
+            &[web().with("component", json!({ "name": "db" }))],
+            &["installed bootstrap-web-db", CHANGED],
+        ),
+        (&[web()], &[moved()], &[CHANGED, "left behind bootstrap-web-app in web", INSTALLED]),
+        // The inner HelmRelease is deleted before it gets the new namespace.
+        (&[web()], &[Release { chart: "release-green".into(), ..moved() }], &[CHANGED, INSTALLED]),
+        (&[web()], &[release("shop", "release-web")], &["installed bootstrap-shop-app", REMOVED]),
+        (&[web()], &[web().identity("web-2/release-web")], &["installed bootstrap-web-2-app", CHANGED]),
+    ]);
+}
+
+#[test]
+fn a_renamed_bootstrap_chart_uninstalls_all_workloads_before_its_guard_runs() {
+    let mut scene = Scene::default();
+    scene.install(&[web(), release("db", "release-db")]);
+    let renamed = scene.registry.push("bootstrap-other", &[web().assumed("web/release-green/app/web/app")]);
+    assert_eq!(
+        scene.install_chart(&renamed),
+        ["uninstalled bootstrap-db-app: identity changed", CHANGED, INSTALLED]
+    );
+}
+
+#[test]
+fn releases_with_a_helm_release_in_common_uninstall_each_other() {
+    let other = || release("web-app", "release-other");
+    let lost = "uninstalled bootstrap-web-app: name collision";
+    let (other_installed, other_lost) =
+        ("installed bootstrap-web-app-app", "uninstalled bootstrap-web-app-app: name collision");
+    let long = || web().with("component", json!({ "name": "app-app" }));
+    check(&[
+        (&[web()], &[web(), other()], &[lost, other_installed]),
+        (&[other()], &[web(), other()], &[other_lost, INSTALLED]),
+        (&[web()], &[other()], &[lost, other_installed, other_lost]),
+        (&[long()], &[long(), other()], &[other_lost, other_installed]),
+        (
+            &[web()],
+            &[web(), other().identity("web-app-2/release-other")],
+            &["installed bootstrap-web-app-2-app"],
+        ),
+    ]);
+}
+
+#[test]
+fn the_guard_refuses_an_assumed_identity_that_differs_from_the_running_one() {
+    let green = || release("web", "release-green").assumed("web/release-green/app/web/app");
+    let refused = "refused web=web/release-web/app/web/app";
+    let moved = || web().with("targetNamespace", "shop").assumed("web/release-web/app/shop/app");
+    let numbered = web().identity("web-2/release-web/app/web/app");
+    check(&[
+        (&[], &[green()], &[INSTALLED]),
+        (&[web()], &[web().assumed(IDENTITY)], &[]),
+        (&[web().identity(IDENTITY)], &[web().assumed(IDENTITY)], &[]),
+        (&[web()], &[green(), release("db", "release-db")], &[refused]),
+        (&[web().identity(IDENTITY)], &[green()], &[refused]),
+        (&[web().identity(IDENTITY)], &[moved()], &[refused]),
+        (&[numbered], &[web().assumed(IDENTITY)], &["refused web=web-2/release-web/app/web/app"]),
+        // The HelmReleases of earlier templates do not show the namespace.
+        (&[web()], &[moved()], &[CHANGED, "left behind bootstrap-web-app in web", INSTALLED]),
+    ]);
+}
+
+#[test]
+fn long_names_are_shortened_on_both_levels() {
+    let mut scene = Scene::default();
+    scene.install(&[
+        release(&"a".repeat(39), "one"),
+        release(&format!("{}-{}", "b".repeat(31), "c".repeat(12)), "two"),
+    ]);
+    let names: Vec<_> = scene.cluster.workloads().map(|it| [&*it.owner, &it.helm_release]).collect();
+    let expected = [
+        [
+            "bootstrap-aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
+            "bootstrap-aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa-app",
+        ],
+        [
+            "bootstrap-bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb-0ffbdd4597",
+            "bootstrap-bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb-1f12b5acc0",
+        ],
+    ];
+    assert_eq!(names, expected);
+}
+
+#[test]
+fn a_chart_that_cannot_be_pulled_changes_nothing_and_is_tried_again() {
+    let mut scene = Scene::default();
+    scene.install(&[web()]);
+    assert_eq!(scene.install_chart(b"no chart"), ["failed bootstrap"]);
+    assert_eq!(
+        scene.install(&[web().with_chart("oci://apps/missing", "1.0.0")]),
+        ["failed bootstrap-web-app"]
+    );
+
+    let chart = scene.registry.push("bootstrap-edge", &[web().with("valuesJSON", r#"{"a": 1}"#)]);
+    let stored = std::mem::take(&mut scene.registry.by_digest);
+    assert_eq!(scene.install_chart(&chart), ["failed bootstrap-web"]);
+    scene.registry.by_digest = stored;
+    assert_eq!(scene.install_chart(&chart), [UPGRADED]);
+}
+
+#[test]
+fn an_unchanged_release_chart_is_not_pulled_again() {
+    let mut scene = Scene::default();
+    scene.install(&[web()]);
+    scene.install(&[web(), release("db", "release-db")]);
+    assert_eq!(scene.registry.pulls.get(), 2);
+}
+
+#[test]
+fn a_workload_shows_its_merged_values_and_its_last_origin() {
+    let mut scene = Scene::default();
+    scene.install(&[web()]);
+    let mut changed = web()
+        .with("valuesTemplate", "map: {a: 1, b: 1, c: 1}\nlist: [1, 2]\ngone: 1")
+        .with("valuesJSON", r#"{"map": {"b": 2, "c": 2}, "list": [3], "gone": null}"#);
+    changed.entry["targetValuesJSON"] = r#"{"map": {"c": 3}}"#.into();
+    scene.install(std::slice::from_ref(&changed));
+    scene.install(&[Release { unique_name: "shop".into(), ..changed.identity(IDENTITY) }]);
+
+    let workload = scene.cluster.workloads().next().unwrap();
+    assert_eq!(*workload.values, json!({ "map": { "a": 1, "b": 2, "c": 3 }, "list": [3], "gone": null }));
+    assert_eq!((&*workload.unique_name, &*workload.release_chart), ("shop", "oci://charts/release-web"));
+    assert_eq!((workload.uid, workload.revision), (1, 2));
+}
