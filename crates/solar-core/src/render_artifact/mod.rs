@@ -6,6 +6,7 @@
 //! [`ArtifactStep::Wait`].
 
 mod cached;
+mod earlier_versions;
 mod former_hosts;
 mod memory;
 mod next;
@@ -17,6 +18,7 @@ mod view;
 
 pub(crate) use cached::PULLABLE;
 pub use cached::{CachedRenderArtifact, RENDER_ARTIFACT};
+pub use earlier_versions::earlier_version;
 pub use former_hosts::{Comparison, FormerHosts};
 pub use memory::{
     ArtifactMemory, ArtifactOptions, Cleanup, CleanupProblem, TagCheck, Ticket, UNANSWERED_WRITE, Written,

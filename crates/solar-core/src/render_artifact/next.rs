@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::earlier_versions::earlier_version;
 use super::memory::{ArtifactMemory, ArtifactOptions};
 use super::pruning::{remember_binding, wait_for_owner};
 use super::requests::pin;
@@ -21,6 +22,9 @@ use solar_api::names::RENDER_ARTIFACT_FINALIZER;
 
 /// How long the address of a chart may wait for its digest, which is written together with it.
 const ADDRESS_DELAY: Duration = Duration::from_secs(10);
+
+/// How often the newest bootstrap chart checks whether a Target has bound an earlier one again.
+const ORDER_CHECK: Duration = Duration::from_secs(30);
 
 /// A step of the actor of a RenderArtifact.
 #[derive(Clone, Debug, PartialEq)]
@@ -293,6 +297,9 @@ fn terminating(
     }
     if let Some(duplicate) = duplicate(cache, artifact) {
         return ArtifactStep::LeaveTagTo(duplicate);
+    }
+    if earlier_version(cache, artifact).is_some() {
+        return ArtifactStep::Wait(Some(now + ORDER_CHECK));
     }
     match earlier_of_waits(memory, now) {
         Some(until) => ArtifactStep::Wait(Some(until)),

@@ -1,5 +1,6 @@
 //! The actors that a change of a RenderArtifact affects.
 
+use super::earlier_versions;
 use crate::actor::ActorKind;
 use crate::cache::Cache;
 use crate::protection::Protected;
@@ -27,6 +28,11 @@ impl Triggers for CachedRenderArtifact {
                     add(to, RENDER_ARTIFACT, &other.meta.name);
                 }
             }
+        }
+        // The newest bootstrap chart is deleted last.
+        let versions = old.filter(|_| new.is_none()).map(|gone| earlier_versions::versions(cache, gone));
+        for (_, other) in versions.into_iter().flatten().filter(|(_, other)| other.meta.terminating) {
+            add(to, RENDER_ARTIFACT, &other.meta.name);
         }
         let digest = |artifact: &Self| artifact.status.get().digest;
         if has_changed || old.and_then(digest) != new.and_then(digest) {

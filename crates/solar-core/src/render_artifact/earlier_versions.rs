@@ -1,0 +1,63 @@
+//! The order in which the bootstrap charts of a Target are deleted.
+//!
+//! A cluster installs the highest version that it finds. If the newest chart were deleted first, the cluster would return to an
+//! earlier one, and uninstall the releases that were bound since.
+
+use std::sync::Arc;
+
+use solar_api::conditions::oci_cleanup;
+use solar_api::names::RENDER_ARTIFACT_FINALIZER;
+
+use crate::cache::Cache;
+use crate::condition;
+use crate::layout;
+use crate::render_artifact::CachedRenderArtifact;
+use crate::table::IndexKey;
+
+/// Returns the artifacts of all versions of a bootstrap chart, each with its version. Other charts have none.
+pub(super) fn versions<'a>(
+    cache: &'a Cache,
+    artifact: &CachedRenderArtifact,
+) -> Vec<(i64, &'a Arc<CachedRenderArtifact>)> {
+    if version(artifact).is_none() {
+        return Vec::new();
+    }
+    let key = IndexKey::repository(&artifact.meta.name.namespace, &artifact.coordinates.repository);
+    cache.render_artifacts.by(&key).filter_map(|other| Some((version(other)?, other))).collect()
+}
+
+/// Returns an earlier version that has to be deleted before the tag of `artifact`, which is the newest one.
+pub fn earlier_version<'a>(
+    cache: &'a Cache,
+    artifact: &CachedRenderArtifact,
+) -> Option<&'a CachedRenderArtifact> {
+    let own = version(artifact)?;
+    let versions = versions(cache, artifact);
+    let is_here = |other: &CachedRenderArtifact| other.coordinates.base_url == artifact.coordinates.base_url;
+    let is_newer = |(version, other): &(i64, &Arc<CachedRenderArtifact>)| {
+        *version > own && is_here(other) && other.status.get().digest.is_some()
+    };
+    if versions.iter().any(is_newer) {
+        return None;
+    }
+    // Another host may be the same registry, but it may also be switched off.
+    let has_failed = |other: &CachedRenderArtifact| {
+        condition::find(&other.status.get().conditions, oci_cleanup::TYPE).is_some()
+    };
+    let earlier = versions.into_iter().filter(|(version, _)| *version < own).map(|(_, other)| &**other);
+    earlier.filter(|other| is_here(other) || !has_failed(other)).find(|other| is_leaving(cache, other))
+}
+
+fn version(artifact: &CachedRenderArtifact) -> Option<i64> {
+    layout::parse_bootstrap_tag(&artifact.coordinates.tag)
+}
+
+/// Returns whether the tag of `artifact` will be deleted, because no Target keeps it.
+fn is_leaving(cache: &Cache, artifact: &CachedRenderArtifact) -> bool {
+    let mut bindings = cache.render_bindings.by(&IndexKey::Artifact(artifact.meta.name.clone()));
+    artifact.meta.has_finalizer(RENDER_ARTIFACT_FINALIZER)
+        && bindings.all(|binding| {
+            cache.is_orphaned(binding)
+                || cache.targets.get(&binding.owner).is_some_and(|it| it.meta.terminating)
+        })
+}
