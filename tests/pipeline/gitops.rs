@@ -29,6 +29,7 @@ fn release(name: &str, unique_name: &str) -> Value {
     let spec = json!({
         "componentVersionRef": { "name": "web-1" },
         "uniqueName": unique_name,
+        "targetNamespace": "web",
         "values": { "replicaCount": 7 },
     });
     object("Release", "fleet", name, spec)

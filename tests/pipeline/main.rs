@@ -28,12 +28,15 @@ mod restore;
 mod scene;
 #[path = "../support/status_edits.rs"]
 mod status_edits;
+#[path = "../support/stored_charts.rs"]
+mod stored_charts;
 #[path = "../support/mod.rs"]
 mod support;
 mod tag_deletion;
 mod takeover;
 mod targets;
 mod triggers;
+mod workloads;
 
 use kube_embedded::{Fault, FaultRule, Verb};
 use serde_json::json;

@@ -155,7 +155,7 @@ fn a_profile_that_switches_its_release_does_not_wait_for_the_removal_delay() {
         sim.server.install(profile("canary", "web", json!({ "ring": "canary" }))).unwrap();
         sim.until("one is ready", |sim| scene::is_ready(sim, "one")).await;
         scene::pass(Duration::from_secs(600)).await;
-        let spec = json!({ "componentVersionRef": { "name": "web-1" }, "uniqueName": "web" });
+        let spec = json!({ "componentVersionRef": { "name": "web-1" }, "uniqueName": "web", "targetNamespace": "web" });
         sim.server.install(object("Release", "fleet", "next", spec)).unwrap();
         let change = json!({ "spec": { "releaseRef": { "name": "next" } } });
         sim.patch("profiles", "fleet", "canary", change).await;

@@ -70,7 +70,7 @@ fn objects_that_lost_their_last_reference_while_the_controller_was_down_lose_the
         pass(Duration::from_secs(60)).await;
         let spec = sim.server.get_object("ComponentVersion", "fleet", "web-1").unwrap()["spec"].clone();
         sim.server.install(object("ComponentVersion", "fleet", "web-2", spec)).unwrap();
-        let spec = json!({ "componentVersionRef": { "name": "web-2" }, "uniqueName": "web" });
+        let spec = json!({ "componentVersionRef": { "name": "web-2" }, "uniqueName": "web", "targetNamespace": "web" });
         sim.server.install(object("Release", "fleet", "next", spec)).unwrap();
         sim.server.install(scene::registry("fleet", "charts-2", "push")).unwrap();
         sim.running.shut_down().await;

@@ -260,7 +260,8 @@ fn of_two_conflicting_releases_the_one_with_the_higher_priority_is_rendered() {
     on_paused_time(|| async {
         let sim = ready().await;
         let spec = json!({
-            "componentVersionRef": { "name": "web-1" }, "uniqueName": "web", "values": { "other": true },
+            "componentVersionRef": { "name": "web-1" }, "uniqueName": "web", "targetNamespace": "web",
+            "values": { "other": true },
         });
         sim.server.install(object("Release", "fleet", "other", spec)).unwrap();
         let spec = json!({ "targetRef": { "name": "one" }, "releaseRef": { "name": "other" } });

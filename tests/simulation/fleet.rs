@@ -238,6 +238,15 @@ pub enum UserAction {
         /// Merge patch.
         patch: Value,
     },
+    /// Changes a field of a Release in a way that Flux may not be able to follow in place.
+    Disrupt {
+        /// Namespace and name.
+        name: (String, String),
+        /// The field of the spec.
+        field: &'static str,
+        /// Its new value.
+        value: Value,
+    },
     /// Deletes an object.
     Delete {
         /// Kind.
@@ -282,6 +291,16 @@ pub fn action(
         |kind, name: Option<(String, String)>, patch| Some(UserAction::Change { kind, name: name?, patch });
     let delete = |kind, name: Option<(String, String)>| Some(UserAction::Delete { kind, name: name? });
     match roll {
+        0..2 if !hot => {
+            let value = json!(["apps", "moved"][rng.usize(0..2)]);
+            Some(UserAction::Disrupt { name: pick(rng, "Release")?, field: "targetNamespace", value })
+        }
+        2..4 => {
+            let name = pick(rng, "Release").filter(|(namespace, _)| namespace == "team-a")?;
+            let value =
+                json!({ "name": (["web-0", "web-2", "probe-0"][rng.usize(0..3)]), "namespace": null });
+            Some(UserAction::Disrupt { name, field: "componentVersionRef", value })
+        }
         0..19 => {
             let patch = json!({ "spec": { "values": { "replicas": rng.u32(1..3) } } });
             let name = pick(rng, "Release");

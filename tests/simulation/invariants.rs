@@ -64,6 +64,10 @@ pub fn hold(world: &World) -> bool {
     if !same_objects {
         broken.extend(world.descriptors.lock().unwrap().check(&objects(world, "ComponentVersion")));
         world.keeping.check(installations(world), world.now());
+        observe_bindings(world);
+    }
+    if checked.tags != now.tags {
+        broken.extend(world.clusters.lock().unwrap().follow(&world.registries, now.tags.values().flatten()));
     }
     // A tag that `deletions` excuses for a while must be checked again even if nothing has changed.
     let has_changed = !same_objects || checked.tags != now.tags || world.deletions.excuse_any();
@@ -74,6 +78,11 @@ pub fn hold(world: &World) -> bool {
     }
     assert!(broken.is_empty(), "{}\n{}", broken.join("\n"), describe(world));
     has_changed
+}
+
+/// Tells the clusters which Releases are bound now.
+pub fn observe_bindings(world: &World) {
+    world.clusters.lock().unwrap().observe(&objects(world, "Target"), &objects(world, "ReleaseBinding"));
 }
 
 /// Returns the tags that have neither a RenderArtifact nor a RenderBinding, and will not get one from a backup.
@@ -455,12 +464,19 @@ fn causes(world: &World, target: &Value) -> Vec<Cause> {
     // After three kills during the same task, the controller does not try again until a user requests it.
     let given_up = "attempts ended without a result".to_owned();
     let mut causes = only(&["ReleaseFailed", "Failed"], vec![given_up]);
+    causes.extend(held_back(world));
     if !exists(world, "ReferenceGrant", "platform", "teams-use-charts") {
         // An old tag is kept until it is known that nobody needs it under another hostname.
         let says = ["both hosts are one registry", "no ReferenceGrant in namespace platform"].map(Into::into);
         causes.extend(only(&["Pending"], says.into()));
     }
     causes
+}
+
+/// Returns the causes for which a Target may hold back a change.
+fn held_back(world: &World) -> Vec<Cause> {
+    let fields = world.disruptive.lock().unwrap();
+    fields.iter().map(|field| Cause { reasons: &["HeldBack"], says: vec![format!("spec.{field}")] }).collect()
 }
 
 /// Returns the missing dependency of a ReleaseBinding, as it appears in the message of the Target.
@@ -650,6 +666,10 @@ pub fn all_ready(world: &World) -> Result<(), String> {
     profiles_bind_what_they_select(world)?;
     for target in objects(world, "Target").iter() {
         let ready = condition(target, "Ready");
+        // Its cluster still runs the workload of a changed Release.
+        if ready.is_some_and(|ready| text(ready, "/reason") == "HeldBack") && !held_back(world).is_empty() {
+            continue;
+        }
         if ready.is_none_or(|ready| text(ready, "/status") != "True") {
             return Err(format!("{:?}: {ready:?}", name_of(target)));
         }

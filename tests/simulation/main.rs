@@ -5,6 +5,7 @@
 //! `make sim SEED=n` replays a seed.
 
 mod backup;
+mod clusters;
 mod deletions;
 mod descriptors;
 mod fleet;
@@ -15,6 +16,8 @@ mod kill;
 mod packages;
 mod pages;
 mod registries;
+#[path = "../support/stored_charts.rs"]
+mod stored_charts;
 mod story;
 mod trace;
 

@@ -27,6 +27,7 @@ use tokio::runtime::{Builder, Runtime};
 use tokio::time::Instant;
 
 use crate::backup::Backup;
+use crate::clusters::Clusters;
 use crate::deletions::Deletions;
 use crate::descriptors::{self, Descriptors};
 use crate::fleet::{self, OWN_HOST, SHARED_HOST, UserAction};
@@ -110,6 +111,10 @@ pub struct World {
     pub descriptors: Mutex<Descriptors>,
     /// What users have written into packages.
     pub packages: Mutex<Packages>,
+    /// The clusters of the Targets.
+    pub clusters: Mutex<Clusters>,
+    /// The fields of Releases that users have changed although Flux cannot do that in place.
+    pub disruptive: Mutex<BTreeSet<&'static str>>,
     /// The tags that the controller has deleted.
     pub deletions: Deletions,
     /// The charts that clusters use, or have used recently.
@@ -276,6 +281,8 @@ impl Story {
             backup: Mutex::default(),
             descriptors: Mutex::new(Descriptors::new(epoch)),
             packages: Mutex::default(),
+            clusters: Mutex::default(),
+            disruptive: Mutex::default(),
             deletions: Deletions::default(),
             keeping: Keeping::default(),
             left_behind: Mutex::default(),
@@ -497,7 +504,12 @@ impl Story {
             return;
         };
         self.world.trace.line(format_args!("user {action:?}"));
+        invariants::observe_bindings(&self.world);
         match action {
+            UserAction::Disrupt { name, field, value } => {
+                self.world.disruptive.lock().unwrap().insert(field);
+                self.request("PATCH", "Release", &name, &json!({ "spec": { field: value } })).await;
+            }
             UserAction::Change { kind, name, patch } => self.request("PATCH", kind, &name, &patch).await,
             // An artifact that was restored without its finalizer cannot delete its tag yet.
             UserAction::Delete { kind: "RenderArtifact", name } if self.has_no_finalizer(&name) => {}
@@ -506,6 +518,7 @@ impl Story {
                     self.world.keeping.forget(&name.0, self.world.now());
                 }
                 self.request("DELETE", kind, &name, &json!({})).await;
+                invariants::observe_bindings(&self.world);
             }
             UserAction::Reapply => self.apply_everything().await,
             // The deletions that such a registry has postponed would be lost together with the controller, or take effect

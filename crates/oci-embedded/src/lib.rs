@@ -208,6 +208,11 @@ impl RegistryStore {
         found.map(|(_, manifest)| manifest.bytes.clone())
     }
 
+    /// Returns the bytes of a blob.
+    pub fn blob(&self, repository: &str, digest: &Digest) -> Option<Bytes> {
+        self.lock().registry.content.repository(repository)?.blobs.get(digest).cloned()
+    }
+
     /// Returns all tags as (repository, tag) with their digests.
     pub fn all_tags(&self) -> BTreeMap<(String, String), Digest> {
         let state = self.lock();

@@ -2,7 +2,7 @@
 
 use proptest::prelude::*;
 use serde_json::json;
-use solar_api::names::SUSPEND_ANNOTATION;
+use solar_api::names::{IDENTITY_ANNOTATION_PREFIX, SUSPEND_ANNOTATION};
 
 use crate::model::{Model, name, put};
 use crate::support;
@@ -236,7 +236,8 @@ proptest! {
         model.release_bindings.clear();
         model.releases.clear();
         for target in model.targets.values_mut() {
-            target.metadata.annotations = None;
+            // The unique name may belong to a workload with another chart.
+            target.metadata.annotations = Some([(format!("{IDENTITY_ANNOTATION_PREFIX}web"), String::new())].into());
         }
         for target in model.targets.clone().keys() {
             model.bind_release("edge", "web", &target.to_string());

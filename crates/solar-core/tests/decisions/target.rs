@@ -1724,7 +1724,7 @@ fn a_withdrawn_chart_that_was_pushed_is_followed_by_a_newer_one() {
 fn a_pending_chart_that_replaces_a_release_is_withdrawn_when_its_priority_is_lowered_again() {
     let mut model = ready();
     model.bind_release("edge", "new", BERLIN);
-    model.releases.get_mut(&name("edge/new")).unwrap().spec.unique_name = Some("web".into());
+    model.releases.get_mut(&name("edge/new")).unwrap().spec.component_version_ref.name = "web".into();
     model.settle();
     let set_priority = |model: &mut Model, priority| {
         model.releases.get_mut(&name("edge/new")).unwrap().spec.priority = priority;
@@ -1922,13 +1922,15 @@ fn an_installed_release_is_not_uninstalled_because_it_becomes_invalid() {
 
 /// A renamed or relabelled object is often deleted and created again.
 #[test]
-fn a_release_of_higher_priority_replaces_an_installed_one() {
+fn a_running_release_of_higher_priority_does_not_take_the_unique_name_of_another_running_one() {
     let mut model = ready();
+    let tags = model.tag_names();
     let release = &mut model.releases.get_mut(&name("edge/web")).unwrap().spec;
     (release.unique_name, release.priority) = (Some("db".into()), 1);
     model.settle();
-    assert_eq!(model.verdict(BERLIN, "Ready"), "True/Ready");
-    assert_eq!((model.status(BERLIN).bootstrap_version, model.tags.len()), (2, 2), "{:?}", model.tag_names());
+    assert_eq!(model.verdict(BERLIN, "Ready"), "False/HeldBack");
+    assert!(model.message(BERLIN, "Ready").starts_with("Release edge/db now shares the unique name db"));
+    assert_eq!(model.tag_names(), tags);
 }
 
 /// Its second binding is filtered as a duplicate of the first one.

@@ -8,6 +8,9 @@ releases:
       tag: "v0.0.7-deadbeef"
       digest: "sha256:0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
     pullSecretName: "render-pull"
+    name: "on"
+    identity: "on/release-off/switch/apps/switch"
+    assumed: true
   "podinfo":
     label: "podinfo"
     url: "oci://registry.example/edge/apps/release-podinfo"

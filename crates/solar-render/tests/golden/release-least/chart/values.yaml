@@ -9,3 +9,4 @@ chart:
     digest: "sha256:00ff00ff00ff00ff00ff00ff00ff00ff00ff00ff00ff00ff00ff00ff00ff00ff"
 # Values of the release as JSON text, handed on as it stands.
 valuesJSON: "{}"
+inlineValues: false

@@ -29,6 +29,7 @@ valuesJSON: |-
     "text": "line one\nline two {{ .Values.x }}\n",
     "version": "1e3"
   }
+inlineValues: false
 # Values of the component as YAML text, handed on as it stands.
 valuesTemplate: |
   image:

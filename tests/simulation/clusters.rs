@@ -1,0 +1,100 @@
+//! A model cluster for each Target, and the rule: a workload is only uninstalled because a user has unbound its Release.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use flux_model::{Cluster, Event};
+use oci_registry::Digest;
+use serde_json::Value;
+use solar_core::layout;
+use solar_core::object::ObjectName;
+
+use crate::registries::Registries;
+use crate::stored_charts::StoredCharts;
+
+/// The clusters, by the repository of their bootstrap charts. A cluster outlives its Target.
+#[derive(Default)]
+pub struct Clusters(BTreeMap<String, Edge>);
+
+#[derive(Default)]
+struct Edge {
+    cluster: Cluster,
+    /// The bootstrap charts that have been in a registry.
+    seen: BTreeSet<Digest>,
+    /// The uids of its Targets.
+    targets: BTreeSet<String>,
+    /// The repositories of the Releases that are bound, and of those that were unbound at some time.
+    bound: BTreeSet<String>,
+    unbound: BTreeSet<String>,
+}
+
+impl Clusters {
+    /// Notes which Releases are bound to which cluster.
+    pub fn observe(&mut self, targets: &[Value], bindings: &[Value]) {
+        let name = |object: &Value, path: &str| {
+            let text = |path| object.pointer(path).and_then(Value::as_str).unwrap_or_default();
+            ObjectName::new(text("/metadata/namespace"), text(path))
+        };
+        for target in targets {
+            let edge =
+                self.0.entry(layout::bootstrap_repository(&name(target, "/metadata/name"))).or_default();
+            edge.targets.insert(target["metadata"]["uid"].to_string());
+        }
+        let mut bound: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+        for binding in bindings {
+            let (target, release) =
+                (name(binding, "/spec/targetRef/name"), name(binding, "/spec/releaseRef/name"));
+            let releases = bound.entry(layout::bootstrap_repository(&target)).or_default();
+            releases.insert(layout::release_repository(&target.namespace, &release));
+        }
+        for (repository, edge) in &mut self.0 {
+            let before = std::mem::replace(&mut edge.bound, bound.remove(repository).unwrap_or_default());
+            edge.unbound.extend(before.difference(&edge.bound).cloned());
+        }
+    }
+
+    /// Lets each cluster install the highest bootstrap version if it is new, in whichever registry. Returns what breaks the
+    /// rule.
+    pub fn follow<'a>(
+        &mut self,
+        registries: &Registries,
+        tags: impl Iterator<Item = (&'a (String, String), &'a Digest)>,
+    ) -> Vec<String> {
+        let mut newest: BTreeMap<&String, (i64, Option<&Digest>)> = BTreeMap::new();
+        for ((repository, tag), digest) in tags {
+            let (Some(version), Some(edge)) = (layout::parse_bootstrap_tag(tag), self.0.get_mut(repository))
+            else {
+                continue;
+            };
+            let found = (version, edge.seen.insert(digest.clone()).then_some(digest));
+            let highest = newest.entry(repository).or_insert(found);
+            *highest = found.max(*highest);
+        }
+        let charts = StoredCharts(registries.stores.values().collect());
+        let mut broken = Vec::new();
+        for (repository, (version, digest)) in newest {
+            let Some(chart) = digest.and_then(|digest| charts.chart(repository, digest)) else { continue };
+            let edge = self.0.get_mut(repository).unwrap();
+            let events = edge.cluster.install(&chart, &charts);
+            let wrong = events.iter().filter(|event| !edge.allows(event));
+            broken.extend(
+                wrong.map(|event| format!("the cluster of {repository} has {event} with version {version}")),
+            );
+        }
+        broken
+    }
+}
+
+impl Edge {
+    fn allows(&self, event: &Event) -> bool {
+        match event {
+            Event::Installed(_) | Event::Upgraded(_) | Event::Failed { .. } => true,
+            // The cluster may have missed the version without the Release. Then its next binding replaces the workload.
+            Event::Uninstalled(workload, _) | Event::LeftBehind(workload) => {
+                let repository = workload.release_chart.splitn(4, '/').nth(3).unwrap_or_default();
+                self.unbound.contains(repository)
+            }
+            // The controller can only lose its record together with a Target.
+            Event::Refused { .. } => self.targets.len() > 1 || !self.unbound.is_empty(),
+        }
+    }
+}
