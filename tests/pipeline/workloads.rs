@@ -280,6 +280,37 @@ fn without_its_tasks_a_target_reads_the_identities_from_the_registry() {
 }
 
 #[test]
+fn a_target_from_an_older_backup_continues_the_workloads_of_later_charts() {
+    story(|mut edge| async move {
+        let kinds = ["Target", "RenderTask", "RenderArtifact", "RenderBinding"];
+        let backup: Vec<Value> = kinds.iter().flat_map(|kind| edge.sim.server.objects(kind)).collect();
+        for (name, priority) in [("blue", 0), ("green", 1)] {
+            edge.release(name, json!({ "uniqueName": "shop", "priority": priority }));
+            edge.bind(name);
+            assert_eq!(edge.follow().await.len(), 1);
+        }
+
+        edge.sim.server.fence("controller");
+        (edge.sim.server, _) = test_servers();
+        edge.sim.client = edge.sim.server.client("default");
+        install_platform(&edge.sim);
+        edge.delete("releases/web").await;
+        for object in backup {
+            let (name, kind) = (&object["metadata"]["name"], &object["kind"]);
+            let metadata = json!({ "name": name, "namespace": "fleet" });
+            let saved = json!({ "apiVersion": object["apiVersion"], "kind": kind, "metadata": metadata, "spec": object["spec"] });
+            edge.sim.server.install(saved).unwrap();
+        }
+        edge.release("web", json!({}));
+        edge.bind("web");
+        edge.release("green", json!({ "uniqueName": "shop", "values": { "more": 1 } }));
+        edge.bind("green");
+        edge.restart();
+        assert_eq!(edge.follow().await, ["upgraded bootstrap-shop-web"]);
+    });
+}
+
+#[test]
 fn a_target_that_is_created_again_continues_the_workloads() {
     story(|mut edge| async move {
         edge.take_over().await;

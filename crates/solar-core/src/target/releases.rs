@@ -233,7 +233,9 @@ fn removed(
         accepted.iter().map(|it| repository(view, &it.release.meta.name)).collect();
     let accepted: BTreeMap<&str, &BoundRelease> =
         accepted.iter().map(|bound| (bound.unique_name(), bound)).collect();
-    let installed = planned.unwrap_or(record.releases()).iter();
+    // After a restore, the registry may have later charts than the tasks.
+    let is_later = record.installation.as_ref().map(|it| it.version) > version::newest_task(owned);
+    let installed = planned.filter(|_| !is_later).unwrap_or(record.releases()).iter();
     let removed =
         installed.filter(|installed| !staying.contains(&*installed.repository)).filter(|installed| {
             let successor = accepted.get(&*installed.name);
