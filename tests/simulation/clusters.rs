@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use flux_model::{Cluster, Event};
+use flux_model::{Cause, Cluster, Event};
 use oci_registry::Digest;
 use serde_json::Value;
 use solar_core::layout;
@@ -18,6 +18,8 @@ pub struct Clusters(BTreeMap<String, Edge>);
 #[derive(Default)]
 struct Edge {
     cluster: Cluster,
+    /// The version of the installed bootstrap chart.
+    version: i64,
     /// The bootstrap charts that have been in a registry.
     seen: BTreeSet<Digest>,
     /// The uids of its Targets.
@@ -75,25 +77,36 @@ impl Clusters {
             let Some(chart) = digest.and_then(|digest| charts.chart(repository, digest)) else { continue };
             let edge = self.0.get_mut(repository).unwrap();
             let events = edge.cluster.install(&chart, &charts);
-            let wrong = events.iter().filter(|event| !edge.allows(event));
+            let wrong = events.iter().filter(|event| !edge.allows(event, version));
             broken.extend(
                 wrong.map(|event| format!("the cluster of {repository} has {event} with version {version}")),
             );
+            if !events.iter().any(|event| matches!(event, Event::Refused { .. })) {
+                edge.version = version;
+            }
         }
         broken
     }
 }
 
 impl Edge {
-    fn allows(&self, event: &Event) -> bool {
+    fn allows(&self, event: &Event, version: i64) -> bool {
+        // A cluster that has missed the version without a Release replaces the workload at the next binding.
+        let has_missed_nothing = self.targets.len() == 1 && version == self.version + 1;
         match event {
             Event::Installed(_) | Event::Upgraded(_) | Event::Failed { .. } => true,
-            // The cluster may have missed the version without the Release. Then its next binding replaces the workload.
+            Event::Uninstalled(_, Cause::IdentityChanged | Cause::NameCollision)
+            | Event::LeftBehind(_)
+            | Event::Refused { .. }
+                if has_missed_nothing =>
+            {
+                false
+            }
             Event::Uninstalled(workload, _) | Event::LeftBehind(workload) => {
                 let repository = workload.release_chart.splitn(4, '/').nth(3).unwrap_or_default();
                 self.unbound.contains(repository)
             }
-            // The controller can only lose its record together with a Target.
+            // The guard of the chart has prevented such a replacement, or the record was lost with a Target.
             Event::Refused { .. } => self.targets.len() > 1 || !self.unbound.is_empty(),
         }
     }
