@@ -30,7 +30,8 @@ pub async fn look_up(
     let host = host.ok_or_else(|| format!("Registry {registry} does not exist"))?;
     let own = charts_of(&app, &target.meta.name, &registry, &host).await?;
     let mut former = Vec::new();
-    for name in &target.former_names {
+    let has_own = own.installation.as_ref().is_some_and(|own| *own.chart == *target.bootstrap_name());
+    for name in target.former_names.iter().filter(|_| !has_own) {
         former.push(charts_of(&app, name, &registry, &host).await?.installation);
     }
     Ok(HistoryLookUp::new(&app.cache.read(), &target, host, up_to, own, former))

@@ -227,6 +227,13 @@ impl ChartJob {
                 task.spec.tag
             )));
         }
+        if is_owned_by_target(&cached) && cached.installs.iter().any(|release| release.incomplete.is_some()) {
+            return Err(JobEnd::Input(
+                "an earlier version of the controller has created this task, so its chart might uninstall workloads: its \
+                 Target creates another one"
+                    .to_owned(),
+            ));
+        }
         self.begins("renders the chart", false);
         let began = Instant::now();
         let render = move || {

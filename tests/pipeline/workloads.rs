@@ -366,6 +366,87 @@ fn a_renamed_target_continues_the_workloads_whether_the_former_one_exists_or_not
 }
 
 #[test]
+fn the_cluster_refuses_other_names_for_a_release_that_is_bound_to_a_renamed_target_later() {
+    story(|mut edge| async move {
+        edge.take_over().await;
+        edge.target = "two";
+        edge.release("db", json!({ "uniqueName": "db" }));
+        edge.bind("db");
+        edge.create_target(&["one"]);
+        edge.sim.until("the Target is ready", |sim| is_ready(sim, "two")).await;
+        edge.seen.extend(edge.versions().into_iter().map(|(_, digest)| digest));
+        edge.bind("next");
+        assert_eq!(edge.follow().await, ["refused web=web/release-web/web/web/web"]);
+    });
+}
+
+#[test]
+fn a_cluster_that_has_missed_an_uninstallation_accepts_the_next_release_with_that_unique_name() {
+    story(|mut edge| async move {
+        edge.delete("releasebindings/one-web").await;
+        pass(Duration::from_secs(30)).await;
+        edge.seen.extend(edge.versions().into_iter().map(|(_, digest)| digest));
+        edge.release("next", json!({}));
+        edge.bind("next");
+        let events = ["uninstalled bootstrap-web-web: identity changed", "installed bootstrap-web-web"];
+        assert_eq!(edge.follow().await, events);
+    });
+}
+
+#[test]
+fn a_target_that_is_created_again_keeps_a_release_that_has_become_invalid() {
+    story(|mut edge| async move {
+        edge.release("db", json!({ "uniqueName": "db" }));
+        edge.bind("db");
+        assert_eq!(edge.follow().await, ["installed bootstrap-db-web"]);
+        edge.delete_target().await;
+        let invalid = json!({ "matchExpressions": [{ "key": "a", "operator": "In" }] });
+        edge.edit("db", json!({ "antiAffinity": invalid })).await;
+        edge.create_target(&[]);
+        assert_eq!(edge.follow().await, NOTHING);
+        let (.., message) = edge.sim.condition("Target", "fleet", "one", "Stalled").unwrap();
+        assert!(message.contains("spec.antiAffinity of Release fleet/db"), "{message}");
+    });
+}
+
+#[test]
+fn a_former_name_can_be_given_to_a_new_cluster() {
+    story(|mut edge| async move {
+        edge.target = "two";
+        edge.bind("web");
+        edge.create_target(&["one"]);
+        assert_eq!(edge.follow().await, NOTHING);
+        edge.delete("targets/one").await;
+        edge.sim
+            .until("its charts are gone", |sim| !sim.tags().iter().any(|tag| tag.contains("bootstrap-one")))
+            .await;
+        (edge.target, edge.cluster) = ("one", Cluster::default());
+        edge.create_target(&[]);
+        assert_eq!(edge.follow().await, ["installed bootstrap-web-web"]);
+        edge.delete("releasebindings/one-web").await;
+        assert_eq!(edge.follow().await, ["uninstalled bootstrap-web-web: removed"]);
+    });
+}
+
+#[test]
+fn wrong_former_names_are_corrected_by_creating_the_target_again() {
+    story(|mut edge| async move {
+        (edge.target, edge.cluster) = ("two", Cluster::default());
+        edge.bind("web");
+        edge.create_target(&["one"]);
+        edge.sim.until("the Target is ready", |sim| is_ready(sim, "two")).await;
+        edge.delete("targets/two").await;
+        edge.sim
+            .until("its charts are gone", |sim| !sim.tags().iter().any(|tag| tag.contains("bootstrap-two")))
+            .await;
+        edge.create_target(&[]);
+        edge.holds_back("its own name in spec.formerNames").await;
+        edge.sim.patch("targets", "fleet", "two", json!({ "spec": { "formerNames": ["two"] } })).await;
+        assert_eq!(edge.follow().await, ["installed bootstrap-web-web"]);
+    });
+}
+
+#[test]
 fn the_newest_bootstrap_chart_of_a_deleted_target_is_deleted_last() {
     story(|mut edge| async move {
         edge.take_over().await;

@@ -27,6 +27,8 @@ pub struct CachedTarget {
     pub registry: ObjectName,
     /// Hash of the userdata.
     pub userdata: PayloadHash,
+    /// When it was created, in seconds since 1970.
+    pub created: i64,
     /// The earlier Targets of this cluster, the oldest first.
     pub former_names: Box<[ObjectName]>,
     /// The identities that annotations state, by unique name.
@@ -61,6 +63,7 @@ impl From<&api::Target> for CachedTarget {
             Some((key.strip_prefix(api::names::IDENTITY_ANNOTATION_PREFIX)?.into(), value.trim().into()))
         });
         Self {
+            created: target.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
             former_names: target
                 .spec
                 .former_names

@@ -45,9 +45,10 @@ pub fn still_bound(
     is_empty: bool,
 ) -> Option<StillBound> {
     let mut successors = cache.targets.by(&IndexKey::Target(target.clone()));
-    // A cluster may get an earlier name back. Then the Target with this name is the newer one, and lists the other.
-    let own = cache.targets.get(target).map_or(0, |target| target.former_names.len());
-    if let Some(successor) = successors.find(|successor| successor.former_names.len() > own) {
+    // A former name may be used again, for the same cluster or for another one. Then this Target is the newer one.
+    let age = |target: &CachedTarget| (target.created, target.former_names.len());
+    let own = cache.targets.get(target).map(|target| age(target));
+    if let Some(successor) = successors.find(|successor| Some(age(successor)) > own) {
         return Some(StillBound::Replaced(successor.meta.name.clone()));
     }
     let bindings = cache.render_bindings.by(&IndexKey::Owner(target.clone()));

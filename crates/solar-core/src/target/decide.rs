@@ -62,7 +62,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let registry = registry::resolve(view);
     let record = Record::of(&owned.tasks, view.memory.known.as_ref());
     let releases = releases::collect(view, owned, &record);
-    let workloads = workloads::plan(view, &record, &releases);
+    let workloads = workloads::plan(view, owned, &record, &releases);
     let release_charts = release_charts::plan(view, owned, registry.usable.as_deref(), &releases, &workloads);
     let rendered = conditions::releases_rendered(view, &registry, &releases, &workloads, &release_charts);
     let bootstrap_chart = bootstrap_chart::plan(

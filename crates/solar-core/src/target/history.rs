@@ -44,12 +44,13 @@ impl HistoryLookUp {
     ) -> Self {
         let name = &target.meta.name;
         let highest = own.highest.max(cache.predecessors().last(name));
-        // A Target that was created without its former names is created again with them. No cluster has its first charts.
+        // A Target that was created with wrong former names is created again with the right ones. No cluster has its first charts.
         let is_correction = !target.former_names.is_empty() && target.status.get().chart_url.is_none();
         let own = newest(cache, name, own.installation)
             .filter(|own| !is_correction || *own.chart == *target.bootstrap_name());
         let installation = own.or_else(|| {
-            let mut former = target.former_names.iter().zip(former).rev();
+            let mut former =
+                target.former_names.iter().zip(former).rev().filter(|(former, _)| *former != name);
             former.find_map(|(name, found)| newest(cache, name, found)).map(Installation::inherited)
         });
         let up_to = if up_to == 0 { highest } else { up_to };

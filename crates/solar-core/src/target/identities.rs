@@ -61,7 +61,8 @@ pub enum Hold {
     #[error(
         "Release {release} would replace the chart {running} of the workload {unique_name} with the chart {wanted}, which \
          Flux cannot do in place: let spec.componentVersionRef name a version of the chart {running}, or unbind all \
-         Releases with this unique name until the cluster has uninstalled it"
+         Releases with this unique name until the cluster has uninstalled it. If it is the same chart, set helm.name of its \
+         resource to {running}"
     )]
     Chart {
         /// The Release.
@@ -111,7 +112,7 @@ pub enum Hold {
     #[error(
         "The bootstrap chart would be renamed from {running} to {wanted}, so Flux would uninstall all workloads: correct \
          spec.formerNames, which begins with the name of the cluster's first Target. If no cluster has installed \
-         {running}, delete this Target and create it again"
+         {running}, delete this Target and create it again, with its own name in spec.formerNames if it has no other"
     )]
     BootstrapName {
         /// The name of the earlier charts.
@@ -126,6 +127,9 @@ pub enum Hold {
 pub struct Running<'a> {
     /// The releases in its last bootstrap charts; `None` without a record.
     pub releases: Option<&'a [InstalledRelease]>,
+    /// Whether a recent chart has uninstalled a release. The cluster may have missed that chart, and must not refuse a new
+    /// workload in its place. Otherwise the identity of a new workload is assumed, because the record may lack it.
+    pub has_uninstalled: bool,
     /// The identities that a user has stated, by unique name. They take precedence.
     pub stated: &'a [(Box<str>, Box<str>)],
 }
@@ -157,7 +161,7 @@ pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities<'a> 
     let origin = |(claim, continued): (&Claim<'a>, &Option<usize>)| {
         let recorded = continued.map(|at| (&*installed[at].identity, installed[at].is_assumed));
         match stated.get(claim.unique_name).map(|text| (*text, true)).or(recorded) {
-            None => Origin::New { is_assumed: running.releases.is_none() },
+            None => Origin::New { is_assumed: running.releases.is_none() || !running.has_uninstalled },
             Some(("", _)) => Origin::New { is_assumed: true },
             Some((text, is_assumed)) => Identity::parse(text).map_or(Origin::Invalid, |identity| {
                 let workload = identity.workload.or(Some(claim.workload));

@@ -42,7 +42,8 @@ impl Installation {
         Some(all)
     }
 
-    /// Returns the record in a bootstrap task, and whether its chart is pushed. Returns `None` if the tag has another chart.
+    /// Returns the record in a bootstrap task, and whether its chart is pushed. Returns `None` if it will not be pushed: the
+    /// tag has another chart, or an earlier version of the controller has created the task without identities.
     pub(crate) fn of_task(task: &CachedRenderTask) -> Option<(Self, bool)> {
         let is_bootstrap = task.type_ == RenderTaskType::Bootstrap;
         let version = layout::parse_bootstrap_tag(&task.coordinates.tag).filter(|_| is_bootstrap)?;
@@ -52,7 +53,8 @@ impl Installation {
         }
         let installation =
             Self { version, chart: task.bootstrap_name().into(), releases: task.installs.to_vec() };
-        Some((installation, condition::is_true(&conditions, reason::JOB_SUCCEEDED)))
+        let is_pushed = condition::is_true(&conditions, reason::JOB_SUCCEEDED);
+        (is_pushed || installation.is_complete()).then_some((installation, is_pushed))
     }
 
     /// Adds the releases that only `earlier` has. The cluster runs them until it installs the newer chart.
@@ -113,6 +115,8 @@ pub struct Known {
 pub(super) struct Record {
     pub(super) installation: Option<Installation>,
     up_to: i64,
+    /// Whether it includes a later chart than the tasks of the Target.
+    is_later: bool,
 }
 
 impl Record {
@@ -122,13 +126,15 @@ impl Record {
         let of_tasks = Installation::of_tasks(&tasks);
         let complete = of_tasks.as_ref().filter(|installation| installation.is_complete());
         let up_to = complete.map(|it| it.version).max(known.map(|known| known.up_to)).unwrap_or(-1);
-        let installation = match (known.and_then(|known| known.installation.as_deref()), of_tasks) {
+        let known = known.and_then(|known| known.installation.as_deref());
+        let is_later = known.map(|it| it.version) > of_tasks.as_ref().map(|it| it.version);
+        let installation = match (known, of_tasks) {
             (Some(known), Some(of_tasks)) if known.version >= of_tasks.version => {
                 Some(known.clone().after(of_tasks))
             }
             (known, of_tasks) => of_tasks.or_else(|| known.cloned()),
         };
-        Self { installation, up_to }
+        Self { installation, up_to, is_later }
     }
 
     /// Returns whether the record includes all charts before `version`.
@@ -136,7 +142,12 @@ impl Record {
         self.up_to >= version - 1
     }
 
-    pub(super) fn releases(&self) -> &[InstalledRelease] {
-        self.installation.as_ref().map_or(&[], |installation| &installation.releases)
+    /// Returns the releases of the record if it is ahead of the tasks, as after a restore. Otherwise returns `of_task`.
+    pub(super) fn or<'a>(
+        &'a self,
+        of_task: Option<&'a [InstalledRelease]>,
+    ) -> Option<&'a [InstalledRelease]> {
+        let later = self.installation.as_ref().filter(|_| self.is_later);
+        later.map(|installation| &*installation.releases).or(of_task)
     }
 }

@@ -132,9 +132,10 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
         }
     }
     let secrets = pull_secret::resolve(view.cache, view.name());
-    let (accepted, filtered) = resolve(view, owned, &bound);
+    let installed = Installed { releases: record.or(owned.installed()), owned };
+    let (accepted, filtered) = resolve(view, installed, &bound);
     acceptances.extend(acceptances_of(view, &bound, &filtered));
-    let ungranted = lost_grants(view, owned, &ungranted, &bound);
+    let ungranted = lost_grants(view, installed, &ungranted, &bound);
     // An empty bootstrap chart needs nothing.
     if !visible.is_empty() {
         missing.extend(secrets.missing.iter().map(|missing| {
@@ -145,7 +146,7 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
     Releases {
         bindings: visible.len(),
         ungranted,
-        invalid: invalid(view, owned, &bound, &accepted, &filtered),
+        invalid: invalid(view, installed, &bound, &accepted, &filtered),
         removed: removed(view, owned, record, &accepted, &bound),
         accepted,
         filtered,
@@ -159,7 +160,7 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
 /// typo must not uninstall it.
 fn invalid(
     view: &View<'_>,
-    owned: &Owned,
+    installed: Installed<'_>,
     bound: &[BoundRelease],
     accepted: &[BoundRelease],
     filtered: &[Filtered],
@@ -167,7 +168,7 @@ fn invalid(
     if filtered.is_empty() {
         return BTreeMap::new();
     }
-    let installed = installed_repositories(view, owned);
+    let repositories = installed.repositories(view);
     let accepted: BTreeSet<&ObjectName> = accepted.iter().map(|bound| &bound.release.meta.name).collect();
     let by_binding: BTreeMap<&ObjectName, &CachedRelease> =
         bound.iter().map(|bound| (&bound.binding.meta.name, &*bound.release)).collect();
@@ -176,7 +177,7 @@ fn invalid(
     let sentence = |filtered: &Filtered| {
         let release = by_binding.get(&filtered.binding)?;
         let name = &release.meta.name;
-        if accepted.contains(name) || !installed.contains(&*repository(view, name)) {
+        if accepted.contains(name) || !repositories.contains(&*repository(view, name)) {
             return None;
         }
         let Some(rival) = filtered.reason.rival(name) else { return Some(filtered.reason.to_string()) };
@@ -184,8 +185,8 @@ fn invalid(
             // It is bound twice, and its other binding decides.
             return None;
         }
-        // Without the task of the last bootstrap chart, it is unknown which of the two it installs.
-        let gives_way = owned.installed().is_none()
+        // Without a record, it is unknown which of the two it installs.
+        let gives_way = installed.releases.is_none()
             || accepted.contains(rival)
                 && priorities.get(rival).is_some_and(|rival| *rival > release.priority);
         (!gives_way).then(|| {
@@ -199,12 +200,21 @@ fn invalid(
     filtered.iter().filter_map(|filtered| Some((filtered.binding.clone(), sentence(filtered)?))).collect()
 }
 
-/// Returns the repositories of the installed releases. Without the task of the last bootstrap chart, every chart in use
-/// counts.
-fn installed_repositories<'a>(view: &View<'a>, owned: &'a Owned) -> BTreeSet<&'a str> {
-    match owned.installed() {
-        Some(installed) => installed.iter().map(|installed| &*installed.repository).collect(),
-        None => owned.repositories_in_use(view),
+/// What the cluster runs.
+#[derive(Clone, Copy)]
+struct Installed<'a> {
+    /// The releases in the last bootstrap chart, if they are known.
+    releases: Option<&'a [InstalledRelease]>,
+    owned: &'a Owned,
+}
+
+impl<'a> Installed<'a> {
+    /// Returns the repositories of the installed releases. If those are unknown, every chart in use counts.
+    fn repositories(self, view: &View<'a>) -> BTreeSet<&'a str> {
+        match self.releases {
+            Some(releases) => releases.iter().map(|release| &*release.repository).collect(),
+            None => self.owned.repositories_in_use(view),
+        }
     }
 }
 
@@ -233,9 +243,7 @@ fn removed(
         accepted.iter().map(|it| repository(view, &it.release.meta.name)).collect();
     let accepted: BTreeMap<&str, &BoundRelease> =
         accepted.iter().map(|bound| (bound.unique_name(), bound)).collect();
-    // After a restore, the registry may have later charts than the tasks.
-    let is_later = record.installation.as_ref().map(|it| it.version) > version::newest_task(owned);
-    let installed = planned.filter(|_| !is_later).unwrap_or(record.releases()).iter();
+    let installed = record.or(planned).unwrap_or_default().iter();
     let removed =
         installed.filter(|installed| !staying.contains(&*installed.repository)).filter(|installed| {
             let successor = accepted.get(&*installed.name);
@@ -316,11 +324,15 @@ fn look_up(view: &View<'_>, binding: &Arc<CachedReleaseBinding>) -> Result<Bound
     Ok(BoundRelease { binding: binding.clone(), release: release.clone(), version: version.clone() })
 }
 
-fn resolve(view: &View<'_>, owned: &Owned, bound: &[BoundRelease]) -> (Vec<BoundRelease>, Vec<Filtered>) {
-    let installed = owned.installed().map(|installed| {
+fn resolve(
+    view: &View<'_>,
+    known: Installed<'_>,
+    bound: &[BoundRelease],
+) -> (Vec<BoundRelease>, Vec<Filtered>) {
+    let installed = known.releases.map(|installed| {
         installed.iter().map(|release| (&*release.repository, &*release.name)).collect::<BTreeSet<_>>()
     });
-    let in_use = if installed.is_none() { owned.repositories_in_use(view) } else { BTreeSet::new() };
+    let in_use = if installed.is_none() { known.repositories(view) } else { BTreeSet::new() };
     let candidates = bound.iter().map(|bound| {
         let repository = &*repository(view, &bound.release.meta.name);
         let is_running = match &installed {
@@ -346,14 +358,14 @@ fn resolve(view: &View<'_>, owned: &Owned, bound: &[BoundRelease]) -> (Vec<Bound
 /// ignored, and those whose release is also bound with a grant.
 fn lost_grants(
     view: &View<'_>,
-    owned: &Owned,
+    installed: Installed<'_>,
     ungranted: &[Arc<CachedReleaseBinding>],
     bound: &[BoundRelease],
 ) -> Vec<String> {
     if ungranted.is_empty() {
         return Vec::new();
     }
-    let installed = installed_repositories(view, owned);
+    let installed = installed.repositories(view);
     let granted: BTreeSet<&ObjectName> = bound.iter().map(|bound| &bound.release.meta.name).collect();
     let lost = ungranted
         .iter()

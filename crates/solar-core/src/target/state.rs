@@ -16,7 +16,7 @@ use super::installation::{Installation, Known};
 use super::plan::{
     AssignedVersion, BindAnswer, Missing, RefusedTask, TargetMemory, TargetOptions, TargetPlan, TargetStep,
 };
-use super::status;
+use super::{predecessors, status};
 use crate::backoff::FailedCheck;
 use crate::cache::Cache;
 use crate::grant;
@@ -175,9 +175,14 @@ impl TargetState {
             self.known = None;
         }
         self.known.take_if(|(_, superseded_by)| {
-            let mut versions =
-                tasks.values().filter_map(|task| layout::parse_bootstrap_tag(&task.coordinates.tag));
-            versions.any(|version| version >= *superseded_by)
+            let repository = layout::bootstrap_repository(&target.meta.name);
+            let own = tasks.values().filter(|task| {
+                *task.coordinates.repository == *repository
+                    && predecessors::is_of_its_owner(task)
+                    && task.controller.as_ref().is_none_or(|controller| controller.uid == target.meta.uid)
+            });
+            own.filter_map(|task| layout::parse_bootstrap_tag(&task.coordinates.tag))
+                .any(|it| it >= *superseded_by)
         });
         let Self { answers, recent, .. } = self;
         answers.retain(|artifact, (answer, since)| match answer {

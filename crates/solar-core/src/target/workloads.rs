@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::identities::{self, Assigned, Claim, Hold, Running};
 use super::installation::Record;
+use super::owned::Owned;
 use super::releases::{BoundRelease, Releases, repository};
 use super::view::View;
 use crate::identity::Workload;
+use crate::layout;
 use crate::object::ObjectName;
 use crate::resolver::FilterReason;
 
@@ -18,7 +20,7 @@ pub(super) struct Workloads {
     pub(super) holds: Vec<Hold>,
 }
 
-pub(super) fn plan(view: &View<'_>, record: &Record, releases: &Releases) -> Workloads {
+pub(super) fn plan(view: &View<'_>, owned: &Owned, record: &Record, releases: &Releases) -> Workloads {
     let repositories: Vec<String> =
         releases.accepted.iter().map(|bound| repository(view, &bound.release.meta.name)).collect();
     let claims = releases.accepted.iter().zip(&repositories).map(|(bound, repository)| Claim {
@@ -33,6 +35,7 @@ pub(super) fn plan(view: &View<'_>, record: &Record, releases: &Releases) -> Wor
     });
     let running = Running {
         releases: record.installation.as_ref().map(|installation| &*installation.releases),
+        has_uninstalled: has_uninstalled(view, owned, record),
         stated: &view.target.stated_identities,
     };
     let identities = identities::assign(running, &claims.collect::<Vec<_>>());
@@ -48,6 +51,20 @@ pub(super) fn plan(view: &View<'_>, record: &Record, releases: &Releases) -> Wor
     let abandoned = identities.abandoned.iter().map(|release| &*release.repository);
     workloads.holds.extend(displaced(view, releases, &abandoned.collect()));
     workloads
+}
+
+/// Returns whether the Target still keeps a replaced chart of a Release that is not installed any more.
+fn has_uninstalled(view: &View<'_>, owned: &Owned, record: &Record) -> bool {
+    let replaced = owned.bindings.iter().filter(|binding| binding.replaced.is_some());
+    let artifacts = replaced.filter_map(|binding| view.cache.render_artifacts.get(&binding.artifact));
+    let charts = artifacts
+        .map(|artifact| &artifact.coordinates)
+        .filter(|it| layout::parse_release_tag(&it.tag).is_some());
+    let mut gone: BTreeSet<&str> = charts.map(|chart| &*chart.repository).collect();
+    for release in record.installation.iter().flat_map(|installation| &installation.releases) {
+        gone.remove(&*release.repository);
+    }
+    !gone.is_empty()
 }
 
 /// Returns the hold for a bootstrap chart that would get another name.

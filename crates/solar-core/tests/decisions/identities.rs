@@ -22,6 +22,15 @@ pub fn installed((names, identity): Row) -> InstalledRelease {
 
 /// Returns the identity or the hold for each claim, and then the unique names of the abandoned workloads.
 fn outcome(running: Option<&[Row]>, stated: &[Row], claims: &[Row]) -> Vec<String> {
+    outcome_after(true, running, stated, claims)
+}
+
+fn outcome_after(
+    has_uninstalled: bool,
+    running: Option<&[Row]>,
+    stated: &[Row],
+    claims: &[Row],
+) -> Vec<String> {
     let running: Option<Vec<_>> = running.map(|rows| rows.iter().copied().map(installed).collect());
     let stated: Vec<_> = stated.iter().map(|(name, text)| ((*name).into(), (*text).into())).collect();
     let names: Vec<_> = claims.iter().map(|(names, _)| names.split_once(' ').unwrap()).collect();
@@ -36,7 +45,7 @@ fn outcome(running: Option<&[Row]>, stated: &[Row], claims: &[Row]) -> Vec<Strin
             workload: Workload::parse(claims[at].1).unwrap(),
         })
         .collect();
-    let result = assign(Running { releases: running.as_deref(), stated: &stated }, &claims);
+    let result = assign(Running { releases: running.as_deref(), has_uninstalled, stated: &stated }, &claims);
     let assigned = result.assigned.iter().map(|result| match result {
         Ok(assigned) => format!("{}{}", assigned.identity, if assigned.is_assumed { "?" } else { "" }),
         Err(Hold::Namespace { running, .. }) => format!("held in namespace {running:?}"),
@@ -124,11 +133,12 @@ fn a_new_workload_avoids_the_helm_releases_of_all_others() {
 }
 
 #[test]
-fn an_identity_is_assumed_without_a_record_and_stays_so() {
+fn a_new_identity_is_assumed_unless_it_may_replace_an_uninstalled_one_and_stays_so() {
     let (blue, green) = ([("blue web", "app/shop/app")], [("green web", "app/shop/app")]);
     let assumed = "web/release-blue/app/shop/app?";
     assert_eq!(outcome(None, &[], &blue), [assumed]);
-    assert_eq!(outcome(Some(&[]), &[], &blue), [KEPT]);
+    assert_eq!(outcome_after(false, Some(&[]), &[], &blue), [assumed]);
+    assert_eq!(outcome_after(true, Some(&[]), &[], &blue), [KEPT]);
     assert_eq!(outcome(Some(&[("blue web", assumed)]), &[], &green), [assumed]);
 }
 
