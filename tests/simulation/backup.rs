@@ -8,6 +8,9 @@ use serde_json::{Value, json};
 
 use crate::fleet::{OWN_KINDS, USER_KINDS};
 
+/// The label of restored RenderBindings.
+pub const RESTORED: &str = "velero.io/restore-name";
+
 /// The objects that are not restored yet, in reverse order.
 #[derive(Default)]
 pub struct Backup(Vec<Value>);
@@ -73,6 +76,9 @@ fn saved(object: &Value, with_finalizers: bool) -> Value {
         if !object["metadata"][field].is_null() {
             saved["metadata"][field] = object["metadata"][field].clone();
         }
+    }
+    if object["kind"] == "RenderBinding" {
+        saved["metadata"]["labels"][RESTORED] = json!("simulation");
     }
     saved
 }

@@ -8,6 +8,9 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde_json::Value;
+use solar_api::names::REPLACED_AT_ANNOTATION;
+
+use crate::backup::RESTORED;
 
 /// A cleanup must respect bindings that are older than this. One attempt takes at most 30 s.
 const KNOWN_AFTER: Duration = Duration::from_secs(60);
@@ -66,8 +69,21 @@ pub fn is_bound_too_late(binding: &Value, now: Timestamp) -> bool {
     now.duration_since(created).unsigned_abs() < KNOWN_AFTER
 }
 
+/// Returns whether `binding` was restored too late for a cleanup that deletes its tag at `now`, and no Target relies on it.
+///
+/// The controller itself never binds a tag while it deletes it. But it adopts a restored binding at any time to mark its
+/// chart as replaced.
+pub fn is_restored_too_late(binding: &Value, now: Timestamp) -> bool {
+    let metadata = &binding["metadata"];
+    let is_in_use =
+        !metadata["ownerReferences"].is_null() && metadata["annotations"][REPLACED_AT_ANNOTATION].is_null();
+    !metadata["labels"][RESTORED].is_null() && !is_in_use && is_bound_too_late(binding, now)
+}
+
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     fn at(second: i64) -> Timestamp {
@@ -96,6 +112,26 @@ mod tests {
         deletions.note(tag(), at(0), Duration::ZERO);
         assert!(!deletions.postpone(&tag(), at(1_200)));
         assert!(!deletions.may_be_lost(&tag(), at(1_201)));
+    }
+
+    #[test]
+    fn a_cleanup_may_only_miss_a_binding_that_was_just_restored_and_is_not_in_use() {
+        for (what, is_restored, is_adopted, is_replaced, age, may_miss) in [
+            ("restored", true, false, false, 59, true),
+            ("restored and marked as replaced", true, true, true, 59, true),
+            ("restored and bound again", true, true, false, 59, false),
+            ("restored before the cleanup", true, false, false, 60, false),
+            ("created by the controller", false, true, false, 0, false),
+            ("created by the controller and marked as replaced", false, true, true, 0, false),
+        ] {
+            let binding = json!({ "metadata": {
+                "creationTimestamp": at(0).to_string(),
+                "labels": is_restored.then(|| json!({ RESTORED: "simulation" })),
+                "ownerReferences": is_adopted.then(|| json!([{ "kind": "Target" }])),
+                "annotations": is_replaced.then(|| json!({ REPLACED_AT_ANNOTATION: at(0).to_string() })),
+            } });
+            assert_eq!(is_restored_too_late(&binding, at(age)), may_miss, "{what}");
+        }
     }
 
     #[test]

@@ -10,7 +10,7 @@ use serde_json::Value;
 use solar_core::object::ObjectName;
 use solar_core::{layout, names};
 
-use crate::deletions::is_bound_too_late;
+use crate::deletions::{is_bound_too_late, is_restored_too_late};
 use crate::fleet::{self, OWN_KINDS, USER_KINDS};
 use crate::keeping::{Chart, Installation};
 use crate::packages;
@@ -261,9 +261,7 @@ pub fn may_delete(world: &World, host: &str, repository: &str, tag: &str) {
     let elsewhere = other_hosts
         .filter_map(bound)
         .find(|binding| has_artifact(binding) && !is_bound_too_late(binding, now));
-    // The controller itself never binds a tag while it deletes it.
-    let is_restored = |binding: &Value| binding["metadata"]["ownerReferences"].is_null();
-    let here = bound(host).filter(|binding| !is_restored(binding) || !is_bound_too_late(binding, now));
+    let here = bound(host).filter(|binding| !is_restored_too_late(binding, now));
     if let Some(binding) = here.or(elsewhere) {
         let what = format!("{host}/{repository}:{tag} is deleted while {:?} holds it", name_of(&binding));
         world.broken.lock().unwrap().push(what);
