@@ -6,6 +6,8 @@ mod bad_input;
 mod conflicting_objects;
 mod contested_status;
 mod failures;
+#[path = "../fixtures/mod.rs"]
+mod fixtures;
 mod gitops;
 mod hostnames;
 mod invalid_objects;
@@ -36,6 +38,7 @@ mod tag_deletion;
 mod takeover;
 mod targets;
 mod triggers;
+mod upgrade;
 mod workloads;
 
 use kube_embedded::{Fault, FaultRule, Verb};
