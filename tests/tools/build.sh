@@ -3,7 +3,7 @@
 #
 #   build.sh          build what is missing
 #   build.sh where    print the folders of the programs, one per line, whether they are built or not
-#   build.sh missing  print what is missing in one line; exit 1 if CI=true and something is missing
+#   build.sh missing  print what is missing; exit 1 if CI=true and something other than helm-controller is missing
 #
 # SOLAR_TOOLS_DIR   the cache folder (default: solar-controller/tools in the user's cache folder)
 # KUBE_VERSION      another Kubernetes version than the one in kubernetes/go.mod, such as 1.35.4
@@ -167,7 +167,10 @@ missing)
     message=
     [ -z "$missing_parts" ] || message="$missing_parts ('make tools' builds them, with Go)"
     [ -z "${debian:-}" ] || message="${message:+$message and}$debian (from the Debian packages docker-registry, prometheus, curl and chromium)"
-    [ -z "$message" ] || { echo "Skipped the tests that need $message" && [ "${CI:-}" != true ]; }
+    [ -z "$message" ] || echo "Skipped the tests that need $message"
+    command -v helm-controller >/dev/null ||
+        echo "Skipped the tests with the real Flux in tests/consumers/model.rs: they need helm-controller on the PATH"
+    [ -z "$message" ] || [ "${CI:-}" != true ]
     ;;
 build)
     [ -n "$(all_missing)" ] || exit 0

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 /// The programs that [`tool`] can find.
-pub const PROGRAMS: [&str; 11] = [
+pub const PROGRAMS: [&str; 12] = [
     "etcd",
     "kube-apiserver",
     "kube-controller-manager",
@@ -13,6 +13,7 @@ pub const PROGRAMS: [&str; 11] = [
     "helm",
     "registry",
     "source-controller",
+    OPTIONAL,
     "docker-registry",
     "promtool",
     "curl",
@@ -20,7 +21,10 @@ pub const PROGRAMS: [&str; 11] = [
 ];
 
 /// Programs that are also taken from the `PATH`.
-const INSTALLED: [&str; 4] = ["docker-registry", "promtool", "curl", "chromium"];
+const INSTALLED: [&str; 5] = [OPTIONAL, "docker-registry", "promtool", "curl", "chromium"];
+
+/// The program that may also be missing in CI: it is neither a Go module nor a Debian package.
+const OPTIONAL: &str = "helm-controller";
 
 fn folders() -> &'static [PathBuf] {
     static FOLDERS: OnceLock<Vec<PathBuf>> = OnceLock::new();
@@ -44,7 +48,7 @@ fn find(part: &str) -> Option<PathBuf> {
 /// `None`.
 ///
 /// # Panics
-/// With `CI=true`, if the program is missing.
+/// With `CI=true`, if a program other than helm-controller is missing.
 pub fn tool(name: &str) -> Option<PathBuf> {
     assert!(PROGRAMS.contains(&name), "{name} is not in PROGRAMS");
     find_or_skip(name)
@@ -72,7 +76,8 @@ fn find_or_skip(part: &str) -> Option<PathBuf> {
     let found = find(part);
     if found.is_none() {
         let how = if INSTALLED.contains(&part) { "install it" } else { "`make tools` builds it" };
-        assert!(std::env::var_os("CI").is_none_or(|ci| ci != "true"), "{part} is missing: {how}");
+        let is_required = part != OPTIONAL && std::env::var_os("CI").is_some_and(|ci| ci == "true");
+        assert!(!is_required, "{part} is missing: {how}");
         eprintln!("skipped: {part} is missing ({how})");
     }
     found

@@ -47,3 +47,40 @@ fn programs_that_are_missing_in_kubebuilder_assets_are_built() {
     assert_eq!(said(&asked("true")), text);
     assert_eq!(asked("true").status.code(), Some(1));
 }
+
+#[test]
+fn a_missing_helm_controller_is_listed_but_does_not_fail_in_ci() {
+    let folder = test_bed::folder("optional");
+    let (bin, cache) = (folder.join("bin"), folder.join("cache"));
+    let install = |folder: &Path, name: &str| {
+        std::fs::create_dir_all(folder).unwrap();
+        std::fs::write(folder.join(name), "").unwrap();
+        std::fs::set_permissions(folder.join(name), std::fs::Permissions::from_mode(0o755)).unwrap();
+    };
+    for name in ["docker-registry", "promtool", "curl", "chromium"] {
+        install(&bin, name);
+    }
+    let path = std::env::var_os("PATH").unwrap();
+    for name in ["bash", "cat", "dirname", "paste", "sed", "sha256sum"] {
+        let found = std::env::split_paths(&path).map(|folder| folder.join(name)).find(|file| file.exists());
+        std::os::unix::fs::symlink(found.unwrap(), bin.join(name)).unwrap();
+    }
+    let run = |argument| {
+        let output = script(argument, |command| {
+            command.env("PATH", &bin).env("SOLAR_TOOLS_DIR", &cache).env("CI", "true");
+        });
+        assert!(output.status.success(), "{}", said(&output));
+        said(&output)
+    };
+    let programs = test_bed::PROGRAMS.into_iter().filter(|name| *name != "helm-controller");
+    let parts: Vec<_> = programs.chain(["source-controller-crds", "helm-controller-crds"]).collect();
+    for module in run("where").lines() {
+        for part in &parts {
+            install(Path::new(module), part);
+        }
+    }
+
+    assert!(run("missing").starts_with("Skipped the tests with the real Flux"));
+    install(&bin, "helm-controller");
+    assert_eq!(run("missing"), "");
+}
