@@ -28,7 +28,8 @@ pub async fn cluster() -> Option<Client> {
     Some(client)
 }
 
-async fn define(client: &Client, crd: &Value) {
+/// Creates a CRD, and waits until it is served.
+pub async fn define(client: &Client, crd: &Value) {
     post(client, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", crd).await.unwrap();
     let (group, plural) = (&crd["spec"]["group"], &crd["spec"]["names"]["plural"]);
     for version in crd["spec"]["versions"].as_array().unwrap() {

@@ -162,6 +162,6 @@ async fn an_api_server_with_the_crds_of_flux_accepts_every_rendered_object() {
             assert!(rejected.contains("unknown field \"sepc\""), "{rejected}");
         }
     }
-    // A release has three objects, or two without values; a bootstrap chart has two per release.
-    assert_eq!(accepted, 2 * (3 + 2 + 3 + 4));
+    // A release has three objects; a bootstrap chart has two per release.
+    assert_eq!(accepted, 2 * (3 + 3 + 3 + 4));
 }

@@ -4,9 +4,13 @@
 mod chart;
 #[path = "../../crates/solar-render/tests/common/mod.rs"]
 mod charts;
+#[path = "../fixtures/mod.rs"]
+mod fixtures;
 mod flux;
 mod helm;
 mod kubectl;
+mod model;
 #[path = "../support/program.rs"]
 mod program;
 mod readme;
+mod story;

@@ -1,0 +1,181 @@
+//! Stories with the real Flux. After each chart, [`Story::install`] compares the workloads with those of the model, so
+//! the expected events below hold for both.
+
+use serde_json::json;
+
+use crate::fixtures::HOST;
+use crate::story::{DEFAULT, Story};
+
+const NOTHING: [&str; 0] = [];
+const INSTALLED: &str = "installed bootstrap-app-app";
+const UPGRADED: &str = "upgraded bootstrap-app-app";
+const CHANGED: &str = "uninstalled bootstrap-app-app: identity changed";
+
+fn mistake(target: &str, version: u32) -> String {
+    format!("oci://{HOST}/mistakes/bootstrap-{target}:v0.0.{version}")
+}
+
+/// A cluster with the first chart of a Target in `tests/fixtures/mistakes`.
+fn before_mistake(namespace: &'static str, target: &str) -> Option<Story> {
+    let mut story = Story::new(namespace)?;
+    story.push_fixtures("mistakes");
+    assert_eq!(story.connect("edge", &mistake(target, 1)), [INSTALLED]);
+    Some(story)
+}
+
+#[test]
+fn with_template_2_a_takeover_deletes_the_workload() {
+    let Some(mut story) = before_mistake("old-takeover", "takeover") else { return };
+    assert_eq!(story.install(&mistake("takeover", 2)), [CHANGED, INSTALLED]);
+}
+
+#[test]
+fn with_template_2_a_chart_with_another_name_deletes_the_workload() {
+    let Some(mut story) = before_mistake("old-chart", "chart") else { return };
+    assert_eq!(story.install(&mistake("chart", 2)), [CHANGED, INSTALLED]);
+}
+
+#[test]
+fn with_template_2_another_namespace_leaves_the_old_objects_behind() {
+    let Some(mut story) = before_mistake("old-namespace", "namespace") else { return };
+    let left = "left behind bootstrap-app-app in mistakes-apps";
+    assert_eq!(story.install(&mistake("namespace", 2)), [CHANGED, left, INSTALLED]);
+}
+
+#[test]
+fn with_template_2_a_name_collision_deletes_the_workload() {
+    let Some(mut story) = before_mistake("old-collision", "collision") else { return };
+    let events = story.install_until_deleted(&mistake("collision", 2));
+    assert_eq!(events, ["uninstalled bootstrap-app-app: name collision", "installed bootstrap-app-app-app"]);
+}
+
+#[test]
+fn with_template_2_the_chart_of_another_target_deletes_the_workload() {
+    let Some(mut story) = before_mistake("old-target", "original") else { return };
+    assert_eq!(story.install_until_deleted(&mistake("renamed", 1)), [CHANGED, INSTALLED]);
+}
+
+/// A cluster that runs the Release `blue` of the Target `edge`, and the URL of its chart.
+fn running(namespace: &'static str) -> Option<(Story, String)> {
+    let mut story = Story::new(namespace)?;
+    story.create_release("blue", json!({ "values": { "name": "web", "message": "blue" } }));
+    story.bind("edge", "blue");
+    story.controller.start();
+    let chart = story.next_chart("edge");
+    assert_eq!(story.connect("edge", &chart), [INSTALLED]);
+    Some((story, chart))
+}
+
+/// Lets the Release `green` take over from `blue`.
+fn take_over(story: &mut Story) {
+    story.create_release("green", json!({ "priority": 5, "values": { "name": "web", "message": "green" } }));
+    story.bind("edge", "green");
+    assert_eq!(story.follow("edge"), [UPGRADED]);
+    assert_eq!(story.values("web")["message"], "green");
+}
+
+#[test]
+fn a_takeover_and_a_rollback_across_it_upgrade_in_place() {
+    let Some((mut story, first)) = running("takeover") else { return };
+    take_over(&mut story);
+    assert_eq!(story.install(&first), [UPGRADED]);
+    assert_eq!(story.values("web")["message"], "blue");
+}
+
+#[test]
+fn a_new_unique_name_and_a_colliding_release_keep_the_workload_until_it_is_unbound() {
+    let Some((mut story, _)) = running("names") else { return };
+    story.edit("Release", "blue", json!({ "uniqueName": "web" }));
+    assert_eq!(story.follow("edge"), NOTHING);
+
+    story.create_release("other", json!({ "uniqueName": "app-app" }));
+    story.bind("edge", "other");
+    assert_eq!(story.follow("edge"), ["installed bootstrap-app-app-2-app"]);
+
+    story.delete("ReleaseBinding", "edge-blue");
+    assert_eq!(story.follow("edge"), ["uninstalled bootstrap-app-app: removed"]);
+}
+
+#[test]
+fn a_target_with_former_names_keeps_the_workloads_of_its_predecessor() {
+    let Some((mut story, _)) = running("former-names") else { return };
+    take_over(&mut story);
+    story.bind("site", "green");
+    story.create_target("site", &["edge"]);
+    assert_eq!(story.follow("site"), NOTHING);
+
+    story.delete("Target", "edge");
+    story.edit("Release", "green", json!({ "values": { "message": "two" } }));
+    assert_eq!(story.follow("site"), [UPGRADED]);
+}
+
+#[test]
+fn without_a_record_the_guard_refuses_another_identity_and_its_command_resolves_that() {
+    let Some((mut story, _)) = running("guard") else { return };
+    take_over(&mut story);
+    story.delete("Target", "edge");
+    story.until_none("RenderArtifact");
+    story.until_none("RenderTask");
+    story.controller.stop();
+    story.create_target("edge", &[]);
+    story.controller.start();
+    assert_eq!(story.follow("edge"), ["refused app=app/release-blue/app/guard-apps/app"]);
+
+    let command = story.refusal().unwrap().replace("TARGET", "edge");
+    story.kubectl(&command.split(' ').collect::<Vec<_>>());
+    assert_eq!(story.follow("edge"), NOTHING);
+    story.edit("Release", "green", json!({ "values": { "message": "two" } }));
+    assert_eq!(story.follow("edge"), [UPGRADED]);
+}
+
+#[test]
+fn values_arrive_as_written_on_every_upgrade() {
+    let Some((mut story, _)) = running("values") else { return };
+    let upgrade = |story: &mut Story, arrived| {
+        assert_eq!(story.follow("edge"), [UPGRADED]);
+        assert_eq!(story.values("web"), arrived);
+    };
+    story.set_values("blue", json!({ "name": "web", "map": { "a": 1 }, "text": "<no value>" }));
+    upgrade(&mut story, json!({ "name": "web", "map": { "a": 1 }, "text": "<no value>", DEFAULT: true }));
+
+    story.set_values("blue", json!({ "name": "web", "map": {}, DEFAULT: null }));
+    upgrade(&mut story, json!({ "name": "web", "map": {} }));
+
+    for text in ["one", "two <no value>"] {
+        let helm = json!({ "valuesTemplate": format!("text: {text}\n") });
+        story.edit("ComponentVersion", "app", json!({ "resources": { "chart": { "helm": helm } } }));
+        upgrade(&mut story, json!({ "name": "web", "map": {}, "text": text }));
+    }
+}
+
+/// Upgrades the controller of a folder in `tests/fixtures`, and then makes the first change and the first takeover.
+fn upgrade_from(folder: &'static str) {
+    let Some(mut story) = Story::empty(folder) else { return };
+    story.push_fixtures(folder);
+    story.create_fixtures();
+    let installed = [INSTALLED, "installed bootstrap-bare-app", "installed bootstrap-shop-app"];
+    assert_eq!(story.connect("edge-1", &format!("oci://{HOST}/{folder}/bootstrap-edge-1:v0.0.1")), installed);
+    let objects = story.objects();
+
+    story.controller.start();
+    assert_eq!(story.follow("edge-1"), NOTHING);
+    story.edit("Release", "web", json!({ "values": { "message": "two" } }));
+    assert_eq!(story.follow("edge-1"), [UPGRADED]);
+    let values = json!({ "name": "shop", "message": "green" });
+    story.create_release("shop-green", json!({ "uniqueName": "shop", "priority": 5, "values": values }));
+    story.bind("edge-1", "shop-green");
+    assert_eq!(story.follow("edge-1"), ["upgraded bootstrap-shop-app"]);
+
+    let now = story.objects();
+    assert_eq!(objects.difference(&now).collect::<Vec<_>>(), NOTHING, "objects were replaced");
+}
+
+#[test]
+fn upgrading_from_template_1_keeps_every_object_and_makes_no_helm_revision_of_a_workload() {
+    upgrade_from("template-1");
+}
+
+#[test]
+fn upgrading_from_template_2_keeps_every_object_and_makes_no_helm_revision_of_a_workload() {
+    upgrade_from("template-2");
+}

@@ -1,0 +1,535 @@
+//! A story runs in its own namespace on one API server with the real Flux. A model cluster gets the same charts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::OnceLock;
+
+use bytes::Bytes;
+use flux_model::{Charts, Event, Reference, Workload};
+use http::Method;
+use oci_registry::{Endpoint, HttpOptions, RegistryClient};
+use serde_json::{Value, json};
+use test_bed::{ADMIN, Cluster, Generation, Process, Registry, free_port, wait_until};
+use tokio::runtime::Runtime;
+
+use crate::fixtures::{self, HOST, Objects, collection};
+use crate::flux;
+use crate::helm::{Helm, documents};
+
+/// The only template of the workload charts `app` and `other`. It has no namespace, as in most charts.
+const WORKLOAD: &str = r#"apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .Values.name | default .Release.Name }}
+  labels:
+    workload: "true"
+data:
+  release: {{ .Release.Name | quote }}
+  revision: {{ .Release.Revision | quote }}
+  values: {{ toJson .Values | quote }}
+"#;
+
+/// The key of the only default in the values.yaml of these charts. Its value is `true`.
+pub const DEFAULT: &str = "fromChart";
+
+/// The servers that all stories share. They stop with the test process.
+struct Servers {
+    cluster: Cluster,
+    registry: Registry,
+    kubectl: PathBuf,
+    flux: [Process; 2],
+}
+
+fn runtime() -> Runtime {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
+}
+
+/// Lets a process reach `registry` under the host of the fixtures: the registry answers as its own proxy.
+fn with_registry(process: Process, registry: &Registry) -> Process {
+    let proxy = format!("http://{}", registry.host());
+    process.env("HTTP_PROXY", &proxy).env("HTTPS_PROXY", &proxy).env("NO_PROXY", "127.0.0.1")
+}
+
+impl Servers {
+    fn shared() -> Option<&'static Self> {
+        static SHARED: OnceLock<Option<Servers>> = OnceLock::new();
+        let helm_controller = test_bed::tool("helm-controller")?;
+        SHARED.get_or_init(|| Self::start(&helm_controller)).as_ref()
+    }
+
+    fn start(helm_controller: &Path) -> Option<Self> {
+        let (source_controller, kubectl) = (test_bed::tool("source-controller")?, test_bed::tool("kubectl")?);
+        let (helm, files) = (Helm::find()?, test_bed::crds_of_flux()?);
+        let cluster = Cluster::builder().with_controllers().start()?;
+        let registry = Registry::builder(Generation::Three).start()?;
+        runtime().block_on(async {
+            let read = |file| serde_saphyr::from_str(&std::fs::read_to_string(file).unwrap()).unwrap();
+            let ours = solar_api::crds().into_iter().map(|crd| serde_json::to_value(crd).unwrap());
+            let client = cluster.client();
+            for crd in files.iter().map(read).chain(ours) {
+                flux::define(&client, &crd).await;
+            }
+        });
+        for name in ["app", "other"] {
+            push_workload(&helm, &registry, name);
+        }
+
+        let folder = test_bed::folder("flux");
+        let address = || format!("127.0.0.1:{}", free_port());
+        let controller = |program: &Path, log: &str| {
+            let process = Process::new(program, &folder.join(log))
+                .env("KUBECONFIG", cluster.kubeconfig(ADMIN))
+                .env("RUNTIME_NAMESPACE", "default")
+                .env("HOME", &folder)
+                .args([format!("--metrics-addr={}", address()), format!("--health-addr={}", address())]);
+            with_registry(process, &registry)
+        };
+        let (storage, served) = (folder.join("storage"), address());
+        std::fs::create_dir(&storage).unwrap();
+        let flux = [
+            controller(&source_controller, "source-controller.log").args([
+                format!("--storage-path={}", storage.display()),
+                format!("--storage-addr={served}"),
+                format!("--storage-adv-addr={served}"),
+            ]),
+            // Each HelmRelease of an earlier template occupies a worker while it waits for its workload.
+            controller(helm_controller, "helm-controller.log").args(["--concurrent=32"]),
+        ];
+        flux.iter().for_each(Process::start);
+        Some(Self { cluster, registry, kubectl, flux })
+    }
+}
+
+fn push_workload(helm: &Helm, registry: &Registry, name: &str) {
+    let chart = helm.folder.join(name);
+    std::fs::create_dir_all(chart.join("templates")).unwrap();
+    std::fs::write(chart.join("Chart.yaml"), format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n"))
+        .unwrap();
+    std::fs::write(chart.join("values.yaml"), format!("{DEFAULT}: true\n")).unwrap();
+    std::fs::write(chart.join("templates/map.yaml"), WORKLOAD).unwrap();
+    helm.run(&["package", name]);
+    helm.run(&[
+        "push",
+        &format!("{name}-1.0.0.tgz"),
+        &format!("oci://{}/apps", registry.host()),
+        "--plain-http",
+    ]);
+}
+
+/// The test's access to the registry.
+struct Remote {
+    runtime: Runtime,
+    client: RegistryClient,
+    endpoint: Endpoint,
+}
+
+impl Remote {
+    fn chart(&self, url: &str, tag: &str) -> Option<(String, Bytes)> {
+        let repository = url.strip_prefix(&format!("oci://{HOST}/"))?;
+        self.runtime.block_on(fixtures::pull_chart(&self.client, &self.endpoint, repository, tag))
+    }
+}
+
+impl Charts for Remote {
+    fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes> {
+        let (digest, tgz) = self.chart(url, reference.tag.as_ref()?)?;
+        (reference.digest == Some(digest)).then_some(tgz)
+    }
+}
+
+/// The ConfigMap of a workload, or what the model predicts for it.
+#[derive(Debug, PartialEq)]
+struct Running {
+    namespace: String,
+    release: String,
+    revision: String,
+    values: Value,
+    /// Whether it has the UID of a ConfigMap from before the last chart.
+    is_kept: bool,
+}
+
+/// A namespace with a controller, its objects, and the HelmReleases of one target cluster.
+pub struct Story {
+    servers: &'static Servers,
+    namespace: &'static str,
+    remote: Remote,
+    client: kube::Client,
+    /// The controller for this namespace. A story starts it when its objects are in place.
+    pub controller: Process,
+    model: flux_model::Cluster,
+    left_behind: Vec<Workload>,
+    /// The digest of the bootstrap chart that the cluster was given last.
+    followed: String,
+}
+
+impl Story {
+    /// Creates the namespace. Returns `None` if a program is missing.
+    pub fn empty(namespace: &'static str) -> Option<Self> {
+        let servers = Servers::shared()?;
+        rustls::crypto::ring::default_provider().install_default().ok();
+        let runtime = runtime();
+        let client = runtime.block_on(async { servers.cluster.client() });
+        let remote = Remote {
+            runtime,
+            client: RegistryClient::over_http(&HttpOptions::default()).unwrap(),
+            endpoint: Endpoint::anonymous(servers.registry.host(), true),
+        };
+        let log = test_bed::folder(namespace).join("solar-controller.log");
+        let controller = Process::new(Path::new(env!("CARGO_BIN_EXE_solar-controller")), &log).args([
+            "run",
+            &format!("--kubeconfig={}", servers.cluster.kubeconfig(ADMIN).display()),
+            &format!("--watch-namespace={namespace}"),
+            "--leader-elect=false",
+            "--health-bind-address=off",
+            "--metrics-bind-address=off",
+            "--debug-bind-address=off",
+            "--takeover-wait=0s",
+            "--removal-delay=0s",
+            "--keep-bootstraps=10",
+        ]);
+        let story = Self {
+            servers,
+            namespace,
+            remote,
+            client,
+            controller: with_registry(controller, &servers.registry),
+            model: flux_model::Cluster::in_namespace(namespace),
+            left_behind: Vec::new(),
+            followed: String::new(),
+        };
+        story.send(Method::POST, "/api/v1/namespaces", &json!({ "metadata": { "name": namespace } }));
+        Some(story)
+    }
+
+    /// As [`Self::empty`], with the Registry `charts`, the ComponentVersion `app` and the Target `edge`.
+    pub fn new(namespace: &'static str) -> Option<Self> {
+        let story = Self::empty(namespace)?;
+        let config = json!({ "auths": { HOST: { "username": "solar", "password": "unchecked" } } });
+        let secret = json!({
+            "metadata": { "name": "push" },
+            "type": "kubernetes.io/dockerconfigjson",
+            "stringData": { ".dockerconfigjson": config.to_string() },
+        });
+        story.send(Method::POST, &collection("Secret", namespace), &secret);
+        let registry = json!({ "hostname": HOST, "plainHTTP": true, "solarSecretRef": { "name": "push" } });
+        story.create("Registry", "charts", registry);
+        story.create(
+            "Component",
+            "app",
+            json!({ "scheme": "oci", "registry": HOST, "repository": "apps/app" }),
+        );
+        let chart = json!({
+            "repository": format!("{HOST}/apps/app"),
+            "tag": "1.0.0",
+            "insecure": true,
+            "helm": { "name": "app", "version": "1.0.0" },
+        });
+        let version = json!({
+            "componentRef": { "name": "app" },
+            "tag": "1.0.0",
+            "resources": { "chart": chart },
+            "entrypoint": { "resourceName": "chart", "type": "helm" },
+        });
+        story.create("ComponentVersion", "app", version);
+        story.create_target("edge", &[]);
+        Some(story)
+    }
+
+    /// Pushes the charts of a folder in `tests/fixtures`.
+    pub fn push_fixtures(&self, folder: &str) {
+        let Remote { runtime, client, endpoint } = &self.remote;
+        runtime.block_on(fixtures::push_charts(folder, client, endpoint));
+    }
+
+    /// Creates the objects of the folder in `tests/fixtures` that is named like the namespace.
+    pub fn create_fixtures(&self) {
+        self.remote.runtime.block_on(fixtures::create_objects(self.namespace, &self.client, Objects::Stored));
+    }
+
+    fn send(&self, method: Method, path: &str, body: &Value) -> Value {
+        self.remote.runtime.block_on(fixtures::send(&self.client, method, path, body))
+    }
+
+    fn items(&self, path: &str) -> Vec<Value> {
+        serde_json::from_value(self.send(Method::GET, path, &Value::Null)["items"].take()).unwrap()
+    }
+
+    fn list(&self, kind: &str) -> Vec<Value> {
+        self.items(&collection(kind, self.namespace))
+    }
+
+    fn path(&self, kind: &str, name: &str) -> String {
+        format!("{}/{name}", collection(kind, self.namespace))
+    }
+
+    fn create(&self, kind: &str, name: &str, spec: Value) {
+        let version = "solar.opendefense.cloud/v1alpha1";
+        let object =
+            json!({ "apiVersion": version, "kind": kind, "metadata": { "name": name }, "spec": spec });
+        self.send(Method::POST, &collection(kind, self.namespace), &object);
+    }
+
+    /// Creates a Target.
+    pub fn create_target(&self, name: &str, former_names: &[&str]) {
+        self.create(
+            "Target",
+            name,
+            json!({ "renderRegistryRef": { "name": "charts" }, "formerNames": former_names }),
+        );
+    }
+
+    /// Creates a Release of `app` in the namespace `NAMESPACE-apps`. `spec` has its other fields.
+    pub fn create_release(&self, name: &str, mut spec: Value) {
+        spec["componentVersionRef"] = json!({ "name": "app" });
+        spec["targetNamespace"] = format!("{}-apps", self.namespace).into();
+        self.create("Release", name, spec);
+    }
+
+    /// Creates the ReleaseBinding `TARGET-RELEASE`.
+    pub fn bind(&self, target: &str, release: &str) {
+        let spec = json!({ "targetRef": { "name": target }, "releaseRef": { "name": release } });
+        self.create("ReleaseBinding", &format!("{target}-{release}"), spec);
+    }
+
+    /// Merges `spec` into an object.
+    pub fn edit(&self, kind: &str, name: &str, spec: Value) {
+        self.send(Method::PATCH, &self.path(kind, name), &json!({ "spec": spec }));
+    }
+
+    /// Replaces the values of a Release. A merge patch could not set a null or an empty map.
+    pub fn set_values(&self, release: &str, values: Value) {
+        let patch = json!([{ "op": "replace", "path": "/spec/values", "value": values }]).to_string();
+        self.kubectl(&["patch", "release", release, "--type=json", "-p", &patch]);
+    }
+
+    /// Deletes an object, and waits until it is gone.
+    pub fn delete(&self, kind: &str, name: &str) {
+        self.send(Method::DELETE, &self.path(kind, name), &Value::Null);
+        self.until(&format!("{kind} {name} is gone"), || {
+            self.list(kind).iter().all(|it| it["metadata"]["name"] != name)
+        });
+    }
+
+    /// Waits until no object of this kind is left.
+    pub fn until_none(&self, kind: &str) {
+        self.until(&format!("no {kind} is left"), || self.list(kind).is_empty());
+    }
+
+    /// Runs a kubectl command in the namespace. It must succeed.
+    pub fn kubectl(&self, arguments: &[&str]) {
+        let mut command = Command::new(&self.servers.kubectl);
+        command
+            .env("KUBECONFIG", self.servers.cluster.kubeconfig(ADMIN))
+            .env("HOME", self.servers.cluster.folder());
+        let output = command.args(["-n", self.namespace]).args(arguments).output().unwrap();
+        assert!(output.status.success(), "kubectl {arguments:?}: {output:?}");
+    }
+
+    /// Waits; a failure shows the conditions of all objects.
+    fn until(&self, what: &str, reached: impl FnMut() -> bool) {
+        let Err(mut text) = wait_until(what, reached) else { return };
+        for kind in ["Target", "OCIRepository", "HelmRelease"] {
+            for object in self.list(kind) {
+                write!(text, "\n{kind} {}: {}", object["metadata"]["name"], object["status"]["conditions"])
+                    .unwrap();
+            }
+        }
+        panic!("{text}\nFlux runs: {:?}", self.servers.flux.each_ref().map(Process::is_running));
+    }
+
+    /// Waits until `target` is ready with another chart than the cluster has. Returns its URL with the tag.
+    pub fn next_chart(&self, target: &str) -> String {
+        let mut chart = String::new();
+        self.until(&format!("the Target {target} has a new chart"), || {
+            let target = self.send(Method::GET, &self.path("Target", target), &Value::Null);
+            target["status"]["chartURL"].as_str().unwrap_or_default().clone_into(&mut chart);
+            // A Target that is created again can use a tag again.
+            let digest = chart.rsplit_once(':').and_then(|(url, tag)| self.remote.chart(url, tag));
+            is_ready(&target) && digest.is_some_and(|(digest, _)| digest != self.followed)
+        });
+        chart
+    }
+
+    /// Installs the next chart of `target` as [`Self::install`] does.
+    pub fn follow(&mut self, target: &str) -> Vec<String> {
+        let chart = self.next_chart(target);
+        self.install(&chart)
+    }
+
+    /// Gives a bootstrap chart to Flux and to the model, waits for Flux, and asserts that both have the same workloads.
+    /// Returns the events of the model.
+    pub fn install(&mut self, chart: &str) -> Vec<String> {
+        let (uids, model_uids) =
+            (self.workload_uids(), self.predicted().map(|it| it.uid).collect::<Vec<_>>());
+        let events = self.hand_over(chart);
+        self.until(&format!("Flux has installed or refused {chart}"), || {
+            self.is_settled() || self.refusal().is_some()
+        });
+
+        let real = self.config_maps().into_iter().map(|map| Running {
+            namespace: text(&map["metadata"]["namespace"]),
+            release: text(&map["data"]["release"]),
+            revision: text(&map["data"]["revision"]),
+            values: serde_json::from_str(&text(&map["data"]["values"])).unwrap(),
+            is_kept: uids.contains(&text(&map["metadata"]["uid"])),
+        });
+        let predicted = self.predicted().map(|workload| Running {
+            namespace: workload.namespace.clone(),
+            release: workload.helm_release.clone(),
+            revision: workload.revision.to_string(),
+            values: with_default(&workload.values),
+            is_kept: model_uids.contains(&workload.uid),
+        });
+        assert_eq!(sorted(real), sorted(predicted), "Flux (left) and the model (right) differ after {chart}");
+
+        let refused = events.iter().find_map(|event| match event {
+            Event::Refused { identities } => Some(identities.clone()),
+            _ => None,
+        });
+        assert_eq!(self.refusal().map(|command| stated_identities(&command)), refused);
+        events.iter().map(Event::to_string).collect()
+    }
+
+    /// Gives a bootstrap chart to Flux and to the model, and waits until Flux has deleted all workloads that ran before.
+    /// What runs afterwards depends on a race. Returns the events of the model.
+    pub fn install_until_deleted(&mut self, chart: &str) -> Vec<String> {
+        let before = self.workload_uids();
+        assert!(!before.is_empty());
+        let events = self.hand_over(chart);
+        self.until("the workloads are deleted", || self.workload_uids().is_disjoint(&before));
+        events.iter().map(Event::to_string).collect()
+    }
+
+    /// Creates the objects that `bootstrap` prints for `target`, with `chart` instead of its newest one. Then continues as
+    /// [`Self::install`].
+    pub fn connect(&mut self, target: &str, chart: &str) -> Vec<String> {
+        let mut command = crate::program::program();
+        command.args([
+            "bootstrap",
+            &format!("{}/{target}", self.namespace),
+            "--flux-namespace",
+            self.namespace,
+        ]);
+        let printed =
+            command.arg("--kubeconfig").arg(self.servers.cluster.kubeconfig(ADMIN)).output().unwrap();
+        assert!(printed.status.success(), "{printed:?}");
+        for mut object in documents(&String::from_utf8(printed.stdout).unwrap()) {
+            let kind = text(&object["kind"]);
+            if kind == "OCIRepository" {
+                object["spec"]["suspend"] = true.into();
+            }
+            self.send(Method::POST, &collection(&kind, self.namespace), &object);
+        }
+        self.install(chart)
+    }
+
+    fn hand_over(&mut self, chart: &str) -> Vec<Event> {
+        let (url, tag) = chart.rsplit_once(':').unwrap();
+        let (digest, tgz) = self.remote.chart(url, tag).unwrap_or_else(|| panic!("{chart} does not exist"));
+        let source = json!({ "suspend": false, "url": url, "ref": { "semver": null, "digest": digest } });
+        self.edit("OCIRepository", "bootstrap", source);
+        self.followed = digest;
+        let events = self.model.install(&tgz, &self.remote);
+        self.left_behind.extend(events.iter().filter_map(|event| match event {
+            Event::LeftBehind(workload) => Some(workload.clone()),
+            _ => None,
+        }));
+        events
+    }
+
+    /// Returns the workloads whose objects exist according to the model.
+    fn predicted(&self) -> impl Iterator<Item = &Workload> {
+        self.model.workloads().chain(&self.left_behind)
+    }
+
+    /// Returns whether every HelmRelease has installed the current chart of its OCIRepository.
+    fn is_settled(&self) -> bool {
+        // In this order, an OCIRepository is at least as new as the chart that contains it.
+        let (releases, repositories) = (self.list("HelmRelease"), self.list("OCIRepository"));
+        releases.iter().all(|release| {
+            let source =
+                repositories.iter().find(|it| it["metadata"]["name"] == release["spec"]["chartRef"]["name"]);
+            let digest = release["status"]["history"][0]["ociDigest"].as_str().unwrap_or("none");
+            is_ready(release)
+                && source.is_some_and(|it| {
+                    is_ready(it) && text(&it["status"]["artifact"]["revision"]).ends_with(digest)
+                })
+        })
+    }
+
+    /// Returns the arguments of the kubectl command that the guard of the current chart has printed.
+    pub fn refusal(&self) -> Option<String> {
+        let status =
+            self.send(Method::GET, &self.path("HelmRelease", "bootstrap"), &Value::Null)["status"].take();
+        if status["lastAttemptedRevisionDigest"] != *self.followed {
+            return None;
+        }
+        let version = status["lastAttemptedRevision"].as_str()?;
+        let messages = status["conditions"].as_array()?.iter().filter_map(|it| it["message"].as_str());
+        let mut current = messages.filter(|message| message.contains(version));
+        current.find_map(|message| Some(message.split_once("kubectl ")?.1.lines().next()?.to_owned()))
+    }
+
+    fn config_maps(&self) -> Vec<Value> {
+        let selector = format!("workload%3Dtrue,helm.toolkit.fluxcd.io/namespace%3D{}", self.namespace);
+        self.items(&format!("/api/v1/configmaps?labelSelector={selector}"))
+    }
+
+    fn workload_uids(&self) -> BTreeSet<String> {
+        self.config_maps().iter().map(|map| text(&map["metadata"]["uid"])).collect()
+    }
+
+    /// Returns kind, name and UID of all objects that the charts have created.
+    pub fn objects(&self) -> BTreeSet<String> {
+        let own = ["HelmRelease", "OCIRepository", "ConfigMap"].map(|kind| (kind, self.list(kind)));
+        let all = own.into_iter().chain([("ConfigMap", self.config_maps())]);
+        let line = |kind, object: Value| {
+            format!("{kind} {} {}", object["metadata"]["name"], object["metadata"]["uid"])
+        };
+        all.flat_map(|(kind, objects)| objects.into_iter().map(move |object| line(kind, object))).collect()
+    }
+
+    /// Returns the values with which Helm has rendered the ConfigMap `name`.
+    pub fn values(&self, name: &str) -> Value {
+        let map = self.config_maps().into_iter().find(|map| map["metadata"]["name"] == name).unwrap();
+        serde_json::from_str(&text(&map["data"]["values"])).unwrap()
+    }
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().unwrap_or_default().to_owned()
+}
+
+/// Returns whether an object is Ready in its current generation, and is not being deleted.
+fn is_ready(object: &Value) -> bool {
+    let (metadata, status) = (&object["metadata"], &object["status"]);
+    let mut conditions = status["conditions"].as_array().into_iter().flatten();
+    metadata["deletionTimestamp"].is_null()
+        && status["observedGeneration"] == metadata["generation"]
+        && conditions.any(|it| it["type"] == "Ready" && it["status"] == "True")
+}
+
+/// Adds the default of the workload's chart as Helm does: a null removes it.
+fn with_default(values: &Value) -> Value {
+    let mut values = values.as_object().unwrap().clone();
+    if values.entry(DEFAULT).or_insert(true.into()).is_null() {
+        values.remove(DEFAULT);
+    }
+    values.into()
+}
+
+fn sorted(workloads: impl Iterator<Item = Running>) -> Vec<Running> {
+    let mut workloads: Vec<_> = workloads.collect();
+    workloads.sort_by(|a, b| (&a.namespace, &a.release).cmp(&(&b.namespace, &b.release)));
+    workloads
+}
+
+/// Returns the identities in the command of the guard, by unique name.
+fn stated_identities(command: &str) -> BTreeMap<String, String> {
+    let pairs = command
+        .split(' ')
+        .filter_map(|word| word.strip_prefix("identity.solar.opendefense.cloud/")?.split_once('='));
+    pairs.map(|(name, identity)| (name.to_owned(), identity.to_owned())).collect()
+}
