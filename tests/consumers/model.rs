@@ -43,10 +43,17 @@ fn with_template_2_another_namespace_leaves_the_old_objects_behind() {
 }
 
 #[test]
-fn with_template_2_a_name_collision_deletes_the_workload() {
+fn with_template_2_releases_whose_names_collide_uninstall_each_other() {
     let Some(mut story) = before_mistake("old-collision", "collision") else { return };
-    let events = story.install_until_deleted(&mistake("collision", 2));
-    assert_eq!(events, ["uninstalled bootstrap-app-app: name collision", "installed bootstrap-app-app-app"]);
+    let events = story.install(&mistake("collision", 2));
+    let left = "left behind bootstrap-app-app in mistakes-apps";
+    assert_eq!(
+        events,
+        ["uninstalled bootstrap-app-app: name collision", left, "installed bootstrap-app-app-app"]
+    );
+
+    let events = story.install_until_deleted(&mistake("collision", 3));
+    assert_eq!(events, ["uninstalled bootstrap-app-app-app: name collision", INSTALLED]);
 }
 
 #[test]

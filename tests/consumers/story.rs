@@ -392,13 +392,17 @@ impl Story {
         events.iter().map(Event::to_string).collect()
     }
 
-    /// Gives a bootstrap chart to Flux and to the model, and waits until Flux has deleted all workloads that ran before.
-    /// What runs afterwards depends on a race. Returns the events of the model.
+    /// Gives a bootstrap chart to Flux and to the model, and waits until Flux has deleted each workload that the model
+    /// uninstalls. What runs afterwards depends on a race. Returns the events of the model.
     pub fn install_until_deleted(&mut self, chart: &str) -> Vec<String> {
-        let before = self.workload_uids();
-        assert!(!before.is_empty());
+        let before = self.config_maps();
         let events = self.hand_over(chart);
-        self.until("the workloads are deleted", || self.workload_uids().is_disjoint(&before));
+        for event in &events {
+            let Event::Uninstalled(workload, _) = event else { continue };
+            let map = before.iter().find(|map| map["data"]["release"] == *workload.helm_release).unwrap();
+            let uid = text(&map["metadata"]["uid"]);
+            self.until(&format!("Flux has {event}"), || !self.workload_uids().contains(&uid));
+        }
         events.iter().map(Event::to_string).collect()
     }
 

@@ -210,7 +210,7 @@ impl Cluster {
         else {
             return self.fail(name, &middle.entry.url);
         };
-        self.uninstall_unless(name, BOOTSTRAP, |installed| installed.chart_name() == inner.chart.name);
+        self.uninstall_if_changed(name, BOOTSTRAP, &inner.chart.name, &self.namespace.clone());
 
         let inner_name = object_name(name, &inner.chart.values.component.name);
         let kept = self.set_installed(name, Installed::ReleaseChart(inner_name.clone(), inner.clone()));
@@ -237,11 +237,7 @@ impl Cluster {
             return self.fail(name, &source.url);
         };
         let namespace = target_namespace.as_ref().unwrap_or(&self.namespace).clone();
-        let moved = self.workload(name).filter(|running| running.namespace != namespace).cloned();
-        self.uninstall_unless(name, &inner.owner, |installed| {
-            installed.chart_name() == chart && moved.is_none()
-        });
-        self.events.extend(moved.map(Event::LeftBehind));
+        self.uninstall_if_changed(name, &inner.owner, &chart, &namespace);
 
         let mut workload = Workload {
             helm_release: name.to_owned(),
@@ -290,11 +286,16 @@ impl Cluster {
         self.objects.get_mut(name)?.installed.replace(installed)
     }
 
-    /// Uninstalls the release of a HelmRelease, unless it belongs to `owner` and `fits` its spec.
-    fn uninstall_unless(&mut self, name: &str, owner: &str, fits: impl Fn(&Installed) -> bool) {
+    /// Uninstalls the release of a HelmRelease if it has another owner, chart name or namespace than these.
+    fn uninstall_if_changed(&mut self, name: &str, owner: &str, chart: &str, namespace: &str) {
+        // The objects of release charts state their namespace, so Helm always finds them.
+        let moved = self.workload(name).filter(|running| running.namespace != namespace).cloned();
+        let is_changed =
+            |it: &mut Installed| it.owner() != owner || it.chart_name() != chart || moved.is_some();
         let Some(object) = self.objects.get_mut(name) else { return };
-        if let Some(installed) = object.installed.take_if(|it| it.owner() != owner || !fits(it)) {
+        if let Some(installed) = object.installed.take_if(is_changed) {
             self.uninstall(name, installed, owner, Cause::IdentityChanged);
+            self.events.extend(moved.map(Event::LeftBehind));
         }
     }
 

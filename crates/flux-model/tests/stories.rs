@@ -188,11 +188,18 @@ fn releases_with_a_helm_release_in_common_uninstall_each_other() {
     let lost = "uninstalled bootstrap-web-app: name collision";
     let (other_installed, other_lost) =
         ("installed bootstrap-web-app-app", "uninstalled bootstrap-web-app-app: name collision");
+    // The middle HelmRelease that overwrites the inner one has no target namespace.
+    let left = "left behind bootstrap-web-app in web";
     let long = || web().with("component", json!({ "name": "app-app" }));
     check(&[
-        (&[web()], &[web(), other()], &[lost, other_installed]),
+        (&[web()], &[web(), other()], &[lost, left, other_installed]),
+        (
+            &[web().with("targetNamespace", Value::Null)],
+            &[web().with("targetNamespace", Value::Null), other()],
+            &[lost, other_installed],
+        ),
         (&[other()], &[web(), other()], &[other_lost, INSTALLED]),
-        (&[web()], &[other()], &[lost, other_installed, other_lost]),
+        (&[web()], &[other()], &[lost, left, other_installed, other_lost]),
         (&[long()], &[long(), other()], &[other_lost, other_installed]),
         (
             &[web()],
