@@ -165,7 +165,11 @@ impl ControllerArgs {
             let flags = "--metrics-secure, --metrics-cert-file and --metrics-key-file";
             return Err(format!("{flags} only work together: set all three or none"));
         }
-        let addresses = self.addresses();
+        let mut addresses = self.addresses().to_vec();
+        if self.debug_bind_address.is_none() {
+            // The default of the debug pages gives way to the other servers, which open their ports first.
+            addresses.pop();
+        }
         for (at, (second, address)) in addresses.iter().enumerate() {
             if let Some((first, _)) = addresses[..at].iter().find(|(_, other)| other.overlaps(address)) {
                 return Err(format!(
@@ -192,6 +196,16 @@ impl ControllerArgs {
             ("--health-bind-address", health),
             ("--metrics-bind-address", metrics),
             ("--debug-bind-address", self.debug_address()),
+        ]
+    }
+
+    /// Returns, in the order of [`Self::addresses`], where each server listens if its port is taken. An address that
+    /// the user chose has no substitute.
+    pub fn substitutes(&self) -> [Option<ListenAddress>; 3] {
+        [
+            self.health_bind_address.is_none().then(|| ListenAddress::all_interfaces(0)),
+            self.metrics_bind_address.is_none().then(|| ListenAddress::all_interfaces(0)),
+            self.debug_bind_address.is_none().then(|| ListenAddress::loopback(0)),
         ]
     }
 
@@ -428,18 +442,19 @@ mod tests {
         let problem = |health: &str, metrics: &str| {
             problem(&["--health-bind-address", health, "--metrics-bind-address", metrics])
         };
-        for (health, metrics) in [
-            (":8080", ":8080"),
-            ("127.0.0.1:8080", "0.0.0.0:8080"),
-            ("127.0.0.1:8080", "localhost:8080"),
-            ("127.0.0.1:8082", "off"),
-        ] {
+        for (health, metrics) in
+            [(":8080", ":8080"), ("127.0.0.1:8080", "0.0.0.0:8080"), ("127.0.0.1:8080", "localhost:8080")]
+        {
             let problem = problem(health, metrics);
             assert!(problem.contains("give each its own port"), "{health} {metrics}: {problem}");
         }
-        for (health, metrics) in [("127.0.0.1:8080", "127.0.0.2:8080"), (":0", ":0"), ("off", "off")] {
+        for (health, metrics) in
+            [("127.0.0.1:8080", "127.0.0.2:8080"), (":0", ":0"), ("off", "off"), (":8082", "off")]
+        {
             assert_eq!(problem(health, metrics), "");
         }
+        let chosen = flags(&["--health-bind-address=:8082", "--debug-bind-address=127.0.0.1:8082"]);
+        assert!(chosen.check().unwrap_err().contains("give each its own port"));
         let taken = flags(&["--health-bind-address=:8080"]);
         let expected =
             "--health-bind-address and --metrics-bind-address are both :8080: give each its own port, or off";

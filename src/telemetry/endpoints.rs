@@ -42,8 +42,11 @@ impl Endpoints {
         let certificate = args.metrics_certificate().map(Certificate::load).transpose();
         let certificate =
             certificate.map_err(|error| format!("--metrics-cert-file, --metrics-key-file: {error}"))?;
-        let [health, metrics, debug] = args.addresses().map(open);
-        let (health, metrics, debug) = (health.await?, metrics.await?, debug.await?);
+        let [health, metrics, debug] = args.addresses();
+        let [for_health, for_metrics, for_debug] = args.substitutes();
+        let health = open(health, for_health).await?;
+        let metrics = open(metrics, for_metrics).await?;
+        let debug = open(debug, for_debug).await?;
         let is_recorded = metrics.is_some() || debug.is_some();
         let recorded = if is_recorded { Some(metrics::record()?) } else { None };
         let is_debug_remote = args.is_debug_remote();
@@ -95,8 +98,23 @@ impl Endpoints {
     }
 }
 
-async fn open((flag, address): (&'static str, ListenAddress)) -> Result<Option<TcpListener>, String> {
-    if address.is_off() { Ok(None) } else { listen(flag, &address).await.map(Some) }
+/// Listens on `address`, or else on `substitute`.
+async fn open(
+    (flag, address): (&'static str, ListenAddress),
+    substitute: Option<ListenAddress>,
+) -> Result<Option<TcpListener>, String> {
+    if address.is_off() {
+        return Ok(None);
+    }
+    match (listen(flag, &address).await, substitute) {
+        (Err(problem), Some(substitute)) => {
+            let listener = listen(flag, &substitute).await?;
+            let port = listener.local_addr().ok().map(|address| address.port());
+            tracing::warn!(problem, port, "a default port is taken, so a free port is used");
+            Ok(Some(listener))
+        }
+        (listening, _) => listening.map(Some),
+    }
 }
 
 /// Servers that are running.

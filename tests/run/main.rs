@@ -2,6 +2,7 @@
 
 mod chart;
 mod debug;
+mod default_ports;
 mod deploy;
 mod docs_pages;
 mod election;
