@@ -33,19 +33,12 @@ spec:
                   properties:
                     group:
                       description: API group of the referring object.
-                      enum:
-                      - solar.opendefense.cloud
+                      maxLength: 253
                       type: string
                     kind:
                       description: Kind of the referring object.
-                      enum:
-                      - Profile
-                      - RegistryBinding
-                      - Release
-                      - ReleaseBinding
-                      - RenderArtifact
-                      - RenderTask
-                      - Target
+                      maxLength: 63
+                      minLength: 1
                       type: string
                     namespace:
                       description: Namespace of the referring object.
@@ -67,15 +60,12 @@ spec:
                   properties:
                     group:
                       description: API group of the referenced object.
-                      enum:
-                      - solar.opendefense.cloud
+                      maxLength: 253
                       type: string
                     kind:
                       description: Kind of the referenced object.
-                      enum:
-                      - ComponentVersion
-                      - Registry
-                      - Target
+                      maxLength: 63
+                      minLength: 1
                       type: string
                   required:
                   - group

@@ -3,8 +3,6 @@
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-use crate::schema;
-
 /// Allows objects of other namespaces to refer to objects in this namespace.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[kube(
@@ -32,10 +30,10 @@ pub struct ReferenceGrantSpec {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 pub struct GrantFrom {
     /// API group of the referring object.
-    #[schemars(schema_with = "schema::granted_group")]
+    #[schemars(length(max = 253))]
     pub group: String,
     /// Kind of the referring object.
-    #[schemars(schema_with = "schema::referring_kind")]
+    #[schemars(length(min = 1, max = 63))]
     pub kind: String,
     /// Namespace of the referring object.
     #[schemars(length(min = 1, max = 63))]
@@ -46,9 +44,9 @@ pub struct GrantFrom {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 pub struct GrantTo {
     /// API group of the referenced object.
-    #[schemars(schema_with = "schema::granted_group")]
+    #[schemars(length(max = 253))]
     pub group: String,
     /// Kind of the referenced object.
-    #[schemars(schema_with = "schema::referred_kind")]
+    #[schemars(length(min = 1, max = 63))]
     pub kind: String,
 }

@@ -7,32 +7,6 @@ pub(crate) fn any_object(_: &mut SchemaGenerator) -> Schema {
     json_schema!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true })
 }
 
-/// The API group of the kinds in a ReferenceGrant.
-pub(crate) fn granted_group(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({ "type": "string", "enum": [crate::GROUP] })
-}
-
-/// The kinds that can refer to objects of other namespaces.
-pub(crate) fn referring_kind(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({
-        "type": "string",
-        "enum": [
-            "Profile",
-            "RegistryBinding",
-            "Release",
-            "ReleaseBinding",
-            "RenderArtifact",
-            "RenderTask",
-            "Target",
-        ],
-    })
-}
-
-/// The kinds that objects of other namespaces can refer to.
-pub(crate) fn referred_kind(_: &mut SchemaGenerator) -> Schema {
-    json_schema!({ "type": "string", "enum": ["ComponentVersion", "Registry", "Target"] })
-}
-
 /// The largest number of entries in a map that CEL rules evaluate. The API server refuses rules on unbounded maps
 /// because of their cost.
 pub(crate) const MAX_ENTRIES: usize = 5_000;

@@ -167,33 +167,18 @@ fn a_unique_name_can_be_removed_by_null_or_by_omission() {
 }
 
 #[test]
-fn a_grant_from_before_its_kinds_were_checked_can_be_labelled_and_corrected() {
-    on_embedded(async |server, api| {
-        let current =
-            solar_api::crds().into_iter().find(|crd| crd.spec.names.kind == "ReferenceGrant").unwrap();
-        let mut earlier = serde_json::to_value(&current).unwrap();
-        let kind =
-            "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/from/items/properties/kind";
-        earlier
-            .pointer_mut(kind)
-            .unwrap()
-            .as_object_mut()
-            .unwrap()
-            .remove("enum")
-            .expect("its kinds are checked");
-        server.apply_crd(earlier).unwrap();
-        let (plural, good) = good_of("ReferenceGrant");
-        let wrong = with(good.clone(), "/from/0/kind", &json!("Targets"));
-        api.create(plural, &object("ReferenceGrant", "earlier", &wrong)).await.unwrap();
-        server.apply_crd(current).unwrap();
-
-        let patch = async |change: Value| api.patch(plural, "earlier", &change).await;
-        let taken = patch(json!({ "metadata": { "labels": { "a": "b" } } })).await;
-        assert!(taken.is_ok(), "{taken:?}");
-        let other = with(wrong, "/from/0/namespace", &json!("elsewhere"));
-        let said = patch(json!({ "spec": other })).await.unwrap_err();
-        assert!(said.contains("spec.from[0].kind: Unsupported value: \"Targets\""), "{said}");
-        let taken = patch(json!({ "spec": good })).await;
+fn a_grant_may_list_groups_and_kinds_that_the_controller_does_not_know() {
+    run(async |api| {
+        let (plural, mut spec) = good_of("ReferenceGrant");
+        api.create(plural, &object("ReferenceGrant", "wider", &spec)).await.unwrap();
+        let route = json!({ "group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "namespace": "web" });
+        spec["from"].as_array_mut().unwrap().push(route);
+        spec["to"] = json!([
+            { "group": "solar.opendefense.cloud", "kind": "ComponentVersion" },
+            { "group": "solar.opendefense.cloud", "kind": "Component" },
+            { "group": "", "kind": "Secret" },
+        ]);
+        let taken = api.patch(plural, "wider", &json!({ "spec": spec })).await;
         assert!(taken.is_ok(), "{taken:?}");
     });
 }

@@ -63,7 +63,7 @@ const REQUIRED: [(&str, &[&str]); 12] = [
 ];
 
 /// Kind, field, and its maximum length.
-const LONGEST: [(&str, &str, usize); 41] = [
+const LONGEST: [(&str, &str, usize); 45] = [
     ("Component", "/registry", 300),
     ("Component", "/repository", 1024),
     ("ComponentVersion", "/componentRef/name", 253),
@@ -91,7 +91,11 @@ const LONGEST: [(&str, &str, usize); 41] = [
     ("Release", "/uniqueName", 63),
     ("ReleaseBinding", "/releaseRef/name", 253),
     ("Profile", "/releaseRef/name", 253),
+    ("ReferenceGrant", "/from/0/group", 253),
+    ("ReferenceGrant", "/from/0/kind", 63),
     ("ReferenceGrant", "/from/0/namespace", 63),
+    ("ReferenceGrant", "/to/0/group", 253),
+    ("ReferenceGrant", "/to/0/kind", 63),
     ("Target", "/renderRegistryRef/name", 253),
     ("RenderTask", "/release/chart/name", 250),
     ("RenderTask", "/release/chart/version", 128),

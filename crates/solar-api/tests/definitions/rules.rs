@@ -46,7 +46,7 @@ const ONE_SOURCE: &str =
     "spec.source: Invalid value: spec.source needs exactly one of init, cloneFrom, copyFrom and upgrade";
 
 /// Texts that must not be empty.
-const NOT_EMPTY: [(&str, &str); 25] = [
+const NOT_EMPTY: [(&str, &str); 27] = [
     ("Component", "/registry"),
     ("Component", "/repository"),
     ("ComponentVersion", "/componentRef/name"),
@@ -57,6 +57,8 @@ const NOT_EMPTY: [(&str, &str); 25] = [
     ("ReleaseBinding", "/targetRef/name"),
     ("ReleaseBinding", "/releaseRef/name"),
     ("Profile", "/releaseRef/name"),
+    ("ReferenceGrant", "/from/0/kind"),
+    ("ReferenceGrant", "/to/0/kind"),
     ("Target", "/renderRegistryRef/name"),
     ("RenderTask", "/release/chart/name"),
     ("RenderTask", "/release/chart/version"),
@@ -79,9 +81,6 @@ pub fn rules() -> Vec<Rule> {
     let group = "solar.opendefense.cloud";
     let grant = json!([{ "group": group, "kind": "Release", "namespace": "n" }]);
     let to = json!([{ "group": group, "kind": "ComponentVersion" }]);
-    let other_group = |field: &str, found: &str| {
-        format!("{field}: Unsupported value: \"{found}\": supported values: \"{group}\"")
-    };
     let too_many = |field: &str| format!("{field}: Too many: 5001: must have at most 5000 items");
     let no_items =
         |field: &str| format!("{field}: Invalid value: 0: {field} in body should have at least 1 items");
@@ -123,26 +122,6 @@ pub fn rules() -> Vec<Rule> {
         ("Release", "/uniqueName", json!("a--b"), json!("a.b"), no_label("a.b")),
         ("ReferenceGrant", "/from", grant, json!([]), no_items("spec.from")),
         ("ReferenceGrant", "/to", to, json!([]), no_items("spec.to")),
-        (
-            "ReferenceGrant",
-            "/from/0/kind",
-            json!("RenderArtifact"),
-            json!("Targets"),
-            "spec.from[0].kind: Unsupported value: \"Targets\": supported values: \"Profile\", \"RegistryBinding\", \
-             \"Release\", \"ReleaseBinding\", \"RenderArtifact\", \"RenderTask\", \"Target\""
-                .into(),
-        ),
-        (
-            "ReferenceGrant",
-            "/to/0/kind",
-            json!("Target"),
-            json!("Secret"),
-            "spec.to[0].kind: Unsupported value: \"Secret\": supported values: \"ComponentVersion\", \"Registry\", \
-             \"Target\""
-                .into(),
-        ),
-        ("ReferenceGrant", "/from/0/group", json!(group), json!(""), other_group("spec.from[0].group", "")),
-        ("ReferenceGrant", "/to/0/group", json!(group), json!("solar"), other_group("spec.to[0].group", "solar")),
         ("RenderTask", "/type", json!("release"), json!("bootstrap"), ONE_INPUT.into()),
         ("PackageRevision", "/source", json!({ "init": {} }), json!({}), ONE_SOURCE.into()),
         (

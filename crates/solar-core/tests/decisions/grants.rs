@@ -1,6 +1,5 @@
 use std::sync::Arc;
 
-use serde_json::json;
 use solar_core::cache::Cache;
 use solar_core::grant::allowed;
 use solar_core::reference_grant::CachedGrant;
@@ -49,18 +48,4 @@ fn a_reference_into_another_namespace_needs_a_grant_of_exactly_its_kinds() {
         !allowed(&granted, "Target", &ns("infra"), "Registry", &ns("edge")),
         "grants do not work backwards"
     );
-}
-
-#[test]
-fn a_grant_can_name_the_kinds_of_every_reference_to_another_namespace() {
-    let crd = solar_api::crds().into_iter().find(|crd| crd.spec.names.kind == "ReferenceGrant").unwrap();
-    let schema = json!(crd.spec.versions[0].schema);
-    for field in support::references().iter().filter(|field| field.cross_namespace) {
-        for (list, kind) in [("from", &field.from), ("to", &field.to)] {
-            let kinds =
-                format!("/openAPIV3Schema/properties/spec/properties/{list}/items/properties/kind/enum");
-            let kinds = schema.pointer(&kinds).unwrap().as_array().unwrap();
-            assert!(kinds.contains(&json!(kind)), "{field:?}");
-        }
-    }
 }
