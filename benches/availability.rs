@@ -126,7 +126,7 @@ fn rates(times: &[f64]) -> (f64, f64) {
     rates
 }
 
-/// Records how late each check started, from the descriptor checker's metric, in order.
+/// Records how late each check started, from the registry actor's metric, in order.
 #[derive(Clone, Default)]
 struct Lags(Arc<Mutex<Vec<f64>>>);
 
@@ -261,11 +261,11 @@ fn slow() {
     });
 }
 
-/// The cost of the descriptor checker itself: the memory of its queue, and the time in its handlers while many
+/// The cost of the registry actor itself: the memory of its queue, and the time in its handlers while many
 /// versions wait.
 fn actor() {
     const CHECKS: usize = 3_000;
-    println!("\nthe descriptor checker itself, {VERSIONS} versions on {HOSTS} hosts, in virtual time");
+    println!("\nthe registry actor itself, {VERSIONS} versions on {HOSTS} hosts, in virtual time");
     let names: Vec<ObjectName> =
         (0..VERSIONS).map(|number| ObjectName::new("team", format!("v-{number:05}"))).collect();
     let before = resident();
@@ -319,7 +319,7 @@ fn actor() {
 
 type Times = Arc<Mutex<Handlers>>;
 
-/// How long the handlers of the descriptor checker took.
+/// How long the handlers of the registry actor took.
 #[derive(Default)]
 struct Handlers {
     runs: Option<(String, RealInstant)>,
@@ -332,7 +332,7 @@ impl Handlers {
         if let Some((label, began)) = self.runs.take() {
             self.of.entry(label).or_default().push(now - began);
         }
-        if label.starts_with("the descriptor checker handles") {
+        if label.starts_with("the registry actor handles") {
             self.runs = Some((label.to_owned(), RealInstant::now()));
         }
     }

@@ -6,21 +6,21 @@
 //!
 //! | actor | how many | its inbox ([`messages`]) | it sends to |
 //! | --- | --- | --- | --- |
-//! | [`Root`](actors::root::Root) | 1 | `root`: Begin, Lead, KindSynced, CriticalPartDied, GetState, ShutDown | watches, render pool, descriptor checker |
+//! | [`Root`](actors::root::Root) | 1 | `root`: Begin, Lead, KindSynced, CriticalPartDied, GetState, ShutDown | watches, render pool, registry actor |
 //! | [Watch](actors::watch) | 1 for each kind | `watch`: Start, Stop | the cache; actors of objects; KindSynced and CriticalPartDied to the root |
 //! | actor of a [Target](actors::target::TargetKind) | 1 for each object | `target`: BindAnswered, Unbound | RenderArtifacts and ReleaseBindings |
 //! | … of a [RenderTask](actors::render_task::RenderTaskKind) | 1 for each object | `render_task`: Admission, JobEnded | Reserve, Submit and Withdraw to the render pool |
 //! | … of a [RenderArtifact](actors::render_artifact::RenderArtifactKind) | 1 for each object, even before it exists | `render_artifact`: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed | answers to Targets and jobs |
-//! | … of a [Registry](actors::registry::RegistryKind) | 1 for each object | `registry`: CredentialsUsed | - |
+//! | … of the [status of a Registry](actors::registry::RegistryStatusKind) | 1 for each object | `registry`: CredentialsUsed | - |
 //! | … of a [Release](actors::release::ReleaseKind) | 1 for each object | no messages | - |
 //! | … of a [ReleaseBinding or RegistryBinding](actors::binding::BindingKind) | 1 for each object | `release_binding`: Acceptance, only to ReleaseBindings | - |
 //! | … of a [Profile](actors::profile::ProfileKind) | 1 for each object | `profile`: BindingResult | - |
 //! | … of the [ReleaseBindings that Profiles make](actors::profile::ProfileBindingsKind) | 1 for each Target, while there is work | no messages | Profiles |
 //! | … of a [protected object](actors::protection::ProtectionKind) | 1 for each Registry, Release, ComponentVersion and Component | no messages | - |
-//! | … of a [ComponentVersion](actors::component_version::ComponentVersionKind) | 1 for each object | `component_version`: CheckStarted, CheckQueued, Checked | CheckManifest to the descriptor checker |
+//! | … of a [ComponentVersion](actors::component_version::ComponentVersionKind) | 1 for each object | `component_version`: CheckStarted, CheckQueued, Checked | CheckManifest to the registry actor |
 //! | … of a [PackageRevision](actors::package_revision::PackageRevisionKind) | 1 for each object | `package_revision`: Admission, JobEnded, NotPublished | Submit and Withdraw to the render pool |
 //! | … of a [package](actors::package::PackageKind) | 1 for all revisions of a package | no messages | NotPublished to PackageRevisions |
-//! | [`DescriptorChecker`](actors::descriptor_checker::DescriptorChecker), which looks for component descriptors | 1 | `descriptor_checker`: CheckManifest, StopChecking | answers to ComponentVersions; CriticalPartDied to the root |
+//! | [`RegistryActor`](actors::registry_actor::RegistryActor), which looks for component descriptors | 1 | `registry_actor`: CheckManifest, StopChecking | answers to ComponentVersions; CriticalPartDied to the root |
 //! | [`RenderPool`](actors::render_pool::RenderPool) | 1 | `render_pool`: Reserve, Submit, Withdraw, StopRendering | RenderTasks, RenderArtifacts, Registries and PackageRevisions, through its jobs; CriticalPartDied to the root |
 //!
 //! The actors of objects run on the engine [`object_actors`], which wakes them when an object changes or a timer

@@ -401,3 +401,15 @@ fn cycle(imports: &BTreeMap<String, BTreeSet<String>>) -> Option<Vec<String>> {
         None
     })
 }
+
+#[test]
+fn both_names_of_an_actor_are_the_same_type() {
+    use std::any::type_name;
+
+    use solar_controller::actors::{descriptor_checker, registry};
+
+    assert!(
+        type_name::<descriptor_checker::DescriptorChecker>().ends_with("::registry_actor::RegistryActor")
+    );
+    assert!(type_name::<registry::RegistryKind>().ends_with("::registry::RegistryStatusKind"));
+}

@@ -31,7 +31,7 @@ use crate::adapters::leader_only::{LeaderOnly, Writes};
 use crate::adapters::leadership::Leadership;
 use crate::adapters::rng;
 use crate::adapters::traces;
-use crate::messages::descriptor_checker::CheckManifest;
+use crate::messages::registry_actor::CheckManifest;
 use crate::messages::render_pool::PoolMessage;
 use crate::messages::root::CriticalPartDied;
 
@@ -206,7 +206,7 @@ pub struct App {
     pub(super) former_hosts: std::sync::Mutex<FormerHosts>,
     /// The actors of all objects.
     pub actors: Actors<Self>,
-    /// The state of the render pool, the descriptor checker, the watches and the leader election.
+    /// The state of the render pool, the registry actor, the watches and the leader election.
     pub observed: Observed,
     /// The leadership of this process. Empty while it is on standby.
     pub(super) leadership: OnceLock<LeadershipTimes>,
@@ -357,7 +357,7 @@ impl App {
         self.parts.get().is_some_and(|parts| parts.pool.try_send(message).is_ok())
     }
 
-    /// Requests a check from the descriptor checker. If the request is lost, the ComponentVersion's actor repeats it.
+    /// Requests a check from the registry actor. If the request is lost, the ComponentVersion's actor repeats it.
     pub(super) fn ask_for_check(&self, question: CheckManifest) {
         let _ = self.parts.get().map(|parts| parts.descriptor_checker.try_send(question));
     }

@@ -19,7 +19,7 @@ use super::finalizers::{ensure, protect, remove_own};
 use super::pending_writes::{ObjectMemory, catch_up, current, has_caught_up, keep};
 use crate::adapters::kubernetes::Expect;
 use crate::messages::component_version::ComponentVersionMessage;
-use crate::messages::descriptor_checker::CheckManifest;
+use crate::messages::registry_actor::CheckManifest;
 
 /// Maximum steps of one reconcile, which normally has a status write, a check request and a wait.
 const MAX_STEPS: usize = 8;

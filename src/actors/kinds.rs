@@ -36,7 +36,7 @@ use super::package::PackageKind;
 use super::package_revision::PackageRevisionKind;
 use super::profile::{ProfileBindingsKind, ProfileKind};
 use super::protection::ProtectionKind;
-use super::registry::RegistryKind;
+use super::registry::RegistryStatusKind;
 use super::release::ReleaseKind;
 use super::render_artifact::RenderArtifactKind;
 use super::render_task::RenderTaskKind;
@@ -146,7 +146,7 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
     vec![
         ObjectKind::of::<api::ReferenceGrant, CachedGrant>(),
         ObjectKind::of::<api::Registry, CachedRegistry>()
-            .with::<RegistryKind>(&["ReferenceGrant", "Registry", "Target"])
+            .with::<RegistryStatusKind>(&["ReferenceGrant", "Registry", "Target"])
             .with::<ProtectionKind<api::Registry>>(&[
                 "ReferenceGrant",
                 "Registry",

@@ -9,7 +9,6 @@ mod bootstrap_history;
 mod bootstrap_tags;
 mod chart_job;
 pub mod component_version;
-pub mod descriptor_checker;
 pub mod error;
 pub mod explain;
 pub mod failures;
@@ -25,6 +24,7 @@ pub mod profile;
 pub mod protection;
 pub mod references;
 pub mod registry;
+pub mod registry_actor;
 pub mod release;
 pub mod render_artifact;
 pub mod render_pool;
@@ -32,3 +32,6 @@ pub mod render_task;
 pub mod root;
 pub mod target;
 pub mod watch;
+
+/// Another name for [`registry_actor`].
+pub use registry_actor as descriptor_checker;

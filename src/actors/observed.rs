@@ -1,4 +1,4 @@
-//! The state of the render pool, the descriptor checker, the watches and the leader election. They record it while they
+//! The state of the render pool, the registry actor, the watches and the leader election. They record it while they
 //! work, so that the debug pages send no messages and also work if one of them hangs. Each lock is held only briefly.
 
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use crate::adapters::bucket::{BURST, TokenBucket};
 use crate::adapters::kubernetes::Holder;
 use crate::messages::render_pool::{JobStep, RenderJob};
 
-/// The observable state of the render pool, the descriptor checker, the watches and the leader election.
+/// The observable state of the render pool, the registry actor, the watches and the leader election.
 #[derive(Default)]
 pub struct Observed {
     jobs: Mutex<Jobs>,
@@ -99,7 +99,7 @@ pub struct Checks {
     pub running: Vec<(ObjectName, Arc<str>, Instant)>,
     /// Host, queued and running checks, for at most 100 hosts.
     pub hosts: Vec<(Arc<str>, usize, usize)>,
-    /// How often the descriptor checker was restarted.
+    /// How often the registry actor was restarted.
     pub restarts: u32,
 }
 

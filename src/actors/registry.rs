@@ -1,4 +1,4 @@
-//! The actor of a Registry: checks now and then whether the registry can be used, and reports it in the status.
+//! The status actor of a Registry: checks now and then whether the registry can be used, and reports the result.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
@@ -35,8 +35,12 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// Maximum steps of one reconcile, which has at most a status write, a check and a wait.
 const MAX_STEPS: usize = 4;
 
-/// The actors of Registries.
-pub struct RegistryKind;
+/// The status actors of Registries. The [`RegistryActor`](super::registry_actor::RegistryActor) is another actor: it
+/// schedules the availability checks of ComponentVersions.
+pub struct RegistryStatusKind;
+
+/// Another name for [`RegistryStatusKind`].
+pub use RegistryStatusKind as RegistryKind;
 
 /// The result of a check.
 pub enum Found {
@@ -46,7 +50,7 @@ pub enum Found {
     Registry(Checked),
 }
 
-impl Reconciler for RegistryKind {
+impl Reconciler for RegistryStatusKind {
     const KIND: &'static str = REGISTRY.0;
     type App = App;
     type Message = CredentialsUsed;
@@ -85,7 +89,7 @@ impl Reconciler for RegistryKind {
     }
 }
 
-impl Explain for RegistryKind {
+impl Explain for RegistryStatusKind {
     fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
         let registry = cache.registries.get(name)?;
         let (memory, interval) = (registry::Memory::default(), app.options.registry_check_interval);
@@ -103,7 +107,7 @@ impl Explain for RegistryKind {
 }
 
 /// Processes the result of a background task.
-fn handle_result(ctx: &mut Context<RegistryKind>) -> Result<(), ReconcileError> {
+fn handle_result(ctx: &mut Context<RegistryStatusKind>) -> Result<(), ReconcileError> {
     let (now, jitter) = (ctx.app.now(), ctx.rng.f64());
     let interval = ctx.app.options.registry_check_interval.unwrap_or_default();
     let found = ctx.found.take();
@@ -128,7 +132,7 @@ fn handle_result(ctx: &mut Context<RegistryKind>) -> Result<(), ReconcileError> 
 
 /// Writes the conditions. If `Ready` has another reason, there is an event, and a log line for a failure or a recovery.
 async fn report(
-    ctx: &Context<RegistryKind>,
+    ctx: &Context<RegistryStatusKind>,
     registry: &CachedRegistry,
     conditions: Vec<Condition>,
 ) -> Result<(), ReconcileError> {

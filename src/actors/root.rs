@@ -1,4 +1,4 @@
-//! The root actor: starts everything in order, supervises the watches, the render pool and the descriptor checker, and
+//! The root actor: starts everything in order, supervises the watches, the render pool and the registry actor, and
 //! shuts everything down in order.
 
 use std::collections::BTreeSet;
@@ -16,11 +16,11 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use super::app::{App, LeadershipTimes, Options, Parts, Ports};
-use super::descriptor_checker::{self, DescriptorChecker};
 use super::kinds::{chosen_actors, kinds};
+use super::registry_actor::{self, RegistryActor};
 use super::render_pool::{self, RenderPool};
 use crate::adapters::kubernetes::{EventSink, deliver};
-use crate::messages::descriptor_checker::StopChecking;
+use crate::messages::registry_actor::StopChecking;
 use crate::messages::render_pool::StopRendering;
 pub use crate::messages::root::State;
 use crate::messages::root::{Begin, CriticalPartDied, GetState, KindSynced, Lead, ShutDown};
@@ -46,7 +46,7 @@ pub struct Root {
     /// Selected actors that cannot start yet.
     waiting: Waiting,
     pool: Addr<RenderPool>,
-    descriptor_checker: Addr<DescriptorChecker>,
+    registry_actor: Addr<RegistryActor>,
     state: watch::Sender<State>,
     /// The shutdown has started: parts may stop.
     ending: bool,
@@ -135,10 +135,10 @@ pub fn start(options: Options, ports: Ports, arbiters: Vec<ArbiterHandle>, insta
         ctx.set_mailbox_capacity(render_pool::MAILBOX);
         pool
     });
-    let descriptor_checker = DescriptorChecker::new(app.clone());
-    let descriptor_checker = Supervisor::start_in_arbiter(&home, move |ctx| {
-        ctx.set_mailbox_capacity(descriptor_checker::MAILBOX);
-        descriptor_checker
+    let registry_actor = RegistryActor::new(app.clone());
+    let registry_actor = Supervisor::start_in_arbiter(&home, move |ctx| {
+        ctx.set_mailbox_capacity(registry_actor::MAILBOX);
+        registry_actor
     });
     let events = deliver(queue, app.api.clone(), app.clock, Arc::from(instance));
     let loops = vec![
@@ -152,7 +152,7 @@ pub fn start(options: Options, ports: Ports, arbiters: Vec<ArbiterHandle>, insta
         unsynced: BTreeSet::new(),
         waiting,
         pool: pool.clone(),
-        descriptor_checker: descriptor_checker.clone(),
+        registry_actor: registry_actor.clone(),
         state: sender,
         ending: false,
         loops,
@@ -163,7 +163,7 @@ pub fn start(options: Options, ports: Ports, arbiters: Vec<ArbiterHandle>, insta
     });
     let parts = Parts {
         pool: pool.recipient(),
-        descriptor_checker: descriptor_checker.recipient(),
+        descriptor_checker: registry_actor.recipient(),
         root: root.clone().recipient(),
     };
     // This is the only place that sets it.
@@ -207,7 +207,7 @@ impl Root {
                 let watches = root.watches.iter().map(|watch| ("a watch", watch.connected()));
                 let parts = [
                     ("the render pool", root.pool.connected()),
-                    ("the descriptor checker", root.descriptor_checker.connected()),
+                    ("the registry actor", root.registry_actor.connected()),
                 ];
                 let dead = parts.into_iter().chain(watches).find(|(_, alive)| !alive && !root.ending);
                 if let Some((part, _)) = dead {
@@ -356,7 +356,7 @@ impl Handler<ShutDown> for Root {
             let _ = watch.try_send(WatchMessage::Stop);
         }
         // The next process repeats aborted checks.
-        let _ = self.descriptor_checker.try_send(StopChecking);
+        let _ = self.registry_actor.try_send(StopChecking);
         let (pool, app) = (self.pool.clone(), self.app.clone());
         let grace = app.options.shutdown_grace;
         let began = Instant::now();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use solar_core::component_version::availability::Checked;
 
-/// A message to the actor of a ComponentVersion, from the descriptor checker.
+/// A message to the actor of a ComponentVersion, from the registry actor.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ComponentVersionMessage {
     /// The requested check is running. Its result follows.

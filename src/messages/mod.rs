@@ -4,10 +4,10 @@
 //! through [`object_actors::Actors::send`].
 
 pub mod component_version;
-pub mod descriptor_checker;
 pub mod package_revision;
 pub mod profile;
 pub mod registry;
+pub mod registry_actor;
 pub mod release_binding;
 pub mod render_artifact;
 pub mod render_pool;
@@ -15,3 +15,6 @@ pub mod render_task;
 pub mod root;
 pub mod target;
 pub mod watch;
+
+/// Another name for [`registry_actor`].
+pub use registry_actor as descriptor_checker;

@@ -1,4 +1,4 @@
-//! Messages to the actor of a Registry, from jobs that push charts.
+//! Messages to the status actor of a Registry, from jobs that push charts.
 
 /// A push has shown whether the credentials of the Registry work, and the condition `Ready` of the Registry says
 /// otherwise.

@@ -52,9 +52,9 @@ fn once() -> Options {
     options
 }
 
-/// A controller whose descriptor checker panics or stops (`how`) when it handles the end of the given check. Also
+/// A controller whose registry actor panics or stops (`how`) when it handles the end of the given check. Also
 /// returns the number of handled ends.
-fn with_failing_descriptor_checker(
+fn with_failing_registry_actor(
     server: Server,
     store: RegistryStore,
     options: Options,
@@ -64,7 +64,7 @@ fn with_failing_descriptor_checker(
     let hook = {
         let ends = ends.clone();
         move |label: &str| {
-            if label != "the descriptor checker handles the end of a check" {
+            if label != "the registry actor handles the end of a check" {
                 return Verdict::Go;
             }
             let mut ends = ends.lock().unwrap();
@@ -78,7 +78,7 @@ fn with_failing_descriptor_checker(
     (Simulation { server, store, client, running }, ends)
 }
 
-/// What the descriptor checker is doing.
+/// What the registry actor is doing.
 fn current(sim: &Simulation) -> Checks {
     sim.running.app.observed.checks().clone()
 }
@@ -246,7 +246,7 @@ fn retry_after_is_honoured_without_delaying_checks_on_other_hosts() {
 }
 
 #[test]
-fn retry_after_is_honoured_after_a_restart_of_the_descriptor_checker() {
+fn retry_after_is_honoured_after_a_restart_of_the_registry_actor() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::Status { status: 429, code: "", retry_after: Some(120) });
@@ -255,8 +255,8 @@ fn retry_after_is_honoured_after_a_restart_of_the_descriptor_checker() {
         install_versions(&server, "many", HOST, 100, &digest);
         // Without a limit, all four checks of the host begin before the first one is refused.
         let options = Options { max_concurrent_reconciles: 0, ..once() };
-        let (sim, ends) = with_failing_descriptor_checker(server, store, options, (3, Verdict::Panic));
-        sim.until("the descriptor checker has failed", |_| *ends.lock().unwrap() >= 3).await;
+        let (sim, ends) = with_failing_registry_actor(server, store, options, (3, Verdict::Panic));
+        sim.until("the registry actor has failed", |_| *ends.lock().unwrap() >= 3).await;
         tokio::time::sleep(Duration::from_secs(115)).await;
         assert_eq!(current(&sim).restarts, 1);
         assert_eq!(log.lock().unwrap().len(), 4);
@@ -377,7 +377,7 @@ fn there_is_one_check_per_interval_and_unchanged_results_cause_no_writes() {
 }
 
 #[test]
-fn a_restart_of_the_descriptor_checker_loses_no_version_and_exceeds_no_rate_limit() {
+fn a_restart_of_the_registry_actor_loses_no_version_and_exceeds_no_rate_limit() {
     for how in [Verdict::Panic, Verdict::Stop] {
         on_paused_time(move || async move {
             let (server, store) = servers();
@@ -386,8 +386,8 @@ fn a_restart_of_the_descriptor_checker_loses_no_version_and_exceeds_no_rate_limi
             let digest = scene::descriptor("none").digest().to_string();
             install_versions(&server, "many", HOST, 120, &digest);
             // The actor fails in the middle of the checks.
-            let (sim, ends) = with_failing_descriptor_checker(server, store, once(), (50, how));
-            sim.until("the descriptor checker has failed", |_| *ends.lock().unwrap() >= 50).await;
+            let (sim, ends) = with_failing_registry_actor(server, store, once(), (50, how));
+            sim.until("the registry actor has failed", |_| *ends.lock().unwrap() >= 50).await;
             let checks = current(&sim);
             assert!(free_tokens(&sim) < 10, "the token bucket is kept: {checks:?}");
             sim.until("all versions have been checked", |sim| {
@@ -440,7 +440,7 @@ fn a_process_without_the_lease_starts_no_checks() {
 }
 
 #[test]
-fn checks_lost_in_a_restart_of_the_descriptor_checker_are_repeated_within_an_interval() {
+fn checks_lost_in_a_restart_of_the_registry_actor_are_repeated_within_an_interval() {
     on_paused_time(|| async {
         let (server, store) = servers();
         let log = watch(&store, |_| Fault::Hang);
@@ -449,7 +449,7 @@ fn checks_lost_in_a_restart_of_the_descriptor_checker_are_repeated_within_an_int
         install_versions(&server, "many", HOST, 400, &digest);
         // By then the versions know that their checks will take 15 minutes.
         let (sim, ends) =
-            with_failing_descriptor_checker(server, store, support::options(), (60, Verdict::Panic));
+            with_failing_registry_actor(server, store, support::options(), (60, Verdict::Panic));
         while *ends.lock().unwrap() < 60 {
             tokio::time::sleep(Duration::from_secs(1)).await;
         }

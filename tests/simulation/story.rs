@@ -721,7 +721,7 @@ impl Story {
     fn no_fault_inside(running: &Running) {
         assert_eq!(running.app.actors.first_fault(), None);
         let restarts = running.app.observed.checks().restarts;
-        assert_eq!(restarts, 0, "the descriptor checker was started again");
+        assert_eq!(restarts, 0, "the registry actor was started again");
     }
 
     /// Checks the invariants. Returns whether anything has changed since the last check.

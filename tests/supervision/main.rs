@@ -43,7 +43,7 @@ const KINDS: [(&str, &str, &str, &str); 13] = [
     ),
     ("ComponentProtection", "components", "podinfo", TOUCHED),
 ];
-const DESCRIPTOR_CHECKER: &str = "the descriptor checker";
+const REGISTRY_ACTOR: &str = "the registry actor";
 const TOUCHED: &str = r#"{"metadata": {"labels": {"touched": "yes"}}}"#;
 
 /// A fault to inject, with its row in the table.
@@ -87,11 +87,10 @@ impl Place {
     }
 }
 
-/// Returns whether `label` shows that `who` works again: a poll of its task, or a message to the descriptor checker, which
+/// Returns whether `label` shows that `who` works again: a poll of its task, or a message to the registry actor, which
 /// has no task.
 fn is_again(who: &str, label: &str) -> bool {
-    who == label
-        || (who == DESCRIPTOR_CHECKER && label.split_once(" handles ").is_some_and(|(of, _)| of == who))
+    who == label || (who == REGISTRY_ACTOR && label.split_once(" handles ").is_some_and(|(of, _)| of == who))
 }
 
 /// The result of a case.
@@ -195,10 +194,10 @@ fn cases() -> Vec<Case> {
     for message in ["CheckManifest", "the end of a check"] {
         for how in [Verdict::Panic, Verdict::Stop] {
             add(
-                DESCRIPTOR_CHECKER,
+                REGISTRY_ACTOR,
                 message,
                 how,
-                Place::Message(DESCRIPTOR_CHECKER.to_owned(), message),
+                Place::Message(REGISTRY_ACTOR.to_owned(), message),
                 When::Starting,
                 "its queue and the running checks; each ComponentVersion asks again; the rate limit stays",
             );

@@ -116,7 +116,7 @@ pub struct Checks {
     /// Waiting ComponentVersions.
     pub queued: usize,
     pub running: Vec<Check>,
-    /// Restarts of the descriptor checker.
+    /// Restarts of the registry actor.
     pub restarts: u32,
 }
 

@@ -275,7 +275,7 @@ pub enum Extent {
     IfNewSecret(u64),
 }
 
-/// A step of the actor of a Registry.
+/// A step of the status actor of a Registry.
 #[derive(Clone, Debug, PartialEq)]
 pub enum RegistryStep {
     /// Wait until then, or until something changes.

@@ -1,4 +1,4 @@
-//! Messages to the descriptor checker, which schedules availability checks.
+//! Messages to the registry actor, which schedules availability checks.
 
 use actix::Message;
 use solar_core::component_version::availability::Lane;

@@ -1,4 +1,4 @@
-//! The descriptor checker schedules the availability checks of ComponentVersions. It does not reconcile Registry objects:
+//! The registry actor schedules the availability checks of ComponentVersions. It does not reconcile Registry objects:
 //! `registry.rs` does.
 //!
 //! It owns the token bucket and runs up to four checks at once. Each request is answered immediately: the check runs,
@@ -25,7 +25,7 @@ use super::app::App;
 use super::availability_check::{CheckEnd, Refused, check, wanted};
 use crate::adapters::bucket::{PACE, TokenBucket};
 use crate::messages::component_version::ComponentVersionMessage;
-use crate::messages::descriptor_checker::{CheckManifest, StopChecking};
+use crate::messages::registry_actor::{CheckManifest, StopChecking};
 
 /// Maximum number of concurrent checks. Like the rate, it is fixed.
 pub const RUNNERS: usize = 4;
@@ -43,17 +43,19 @@ const FORGIVEN_AFTER: Duration = Duration::from_secs(300);
 /// A new check contributes 1/`WEIGHT` to the moving average of check durations.
 const WEIGHT: u32 = 8;
 
-const PART: &str = "the descriptor checker";
+const PART: &str = "the registry actor";
+/// The value of the label `kind` in metrics. Dashboards and alerts depend on it.
+const KIND: &str = "DescriptorChecker";
 
 /// The sender of immediate answers.
 fn key() -> ActorKey {
-    ActorKey::new(ActorKind("DescriptorChecker"), ObjectName::new("-", "admissions"))
+    ActorKey::new(ActorKind(KIND), ObjectName::new("-", "admissions"))
 }
 
 /// The sender of results. An inbox keeps only the last message of each sender, and an immediate answer must not replace
 /// a result.
 fn results_key() -> ActorKey {
-    ActorKey::new(ActorKind("DescriptorChecker"), ObjectName::new("-", "results"))
+    ActorKey::new(ActorKind(KIND), ObjectName::new("-", "results"))
 }
 
 struct Running {
@@ -63,8 +65,8 @@ struct Running {
     stop: AbortHandle,
 }
 
-/// The descriptor checker.
-pub struct DescriptorChecker {
+/// The registry actor.
+pub struct RegistryActor {
     app: Arc<App>,
     bucket: TokenBucket,
     turns: Turns,
@@ -81,7 +83,10 @@ pub struct DescriptorChecker {
     stopped: bool,
 }
 
-impl DescriptorChecker {
+/// Another name for [`RegistryActor`].
+pub type DescriptorChecker = RegistryActor;
+
+impl RegistryActor {
     /// Creates an actor with a full token bucket and empty queues.
     pub fn new(app: Arc<App>) -> Self {
         let interval = app.options.availability.interval;
@@ -107,8 +112,8 @@ impl DescriptorChecker {
         handle: impl FnOnce(&mut Self, &mut Context<Self>),
     ) {
         let spawner = self.app.spawner.clone();
-        guard(&spawner, &PART, message, self, ctx, handle, |checker, panic| {
-            checker.start_again(format!("panicked: {panic}"));
+        guard(&spawner, &PART, message, self, ctx, handle, |actor, panic| {
+            actor.start_again(format!("panicked: {panic}"));
         });
         self.show_state();
     }
@@ -132,8 +137,8 @@ impl DescriptorChecker {
     /// Clears the queues and aborts running checks. Each version requests its check again after its announced delay, in
     /// the same order. The token bucket is kept, so that a restart causes no additional requests to registries.
     fn start_again(&mut self, reason: String) {
-        metrics::counter!("solar_actor_restarts_total", "kind" => "DescriptorChecker").increment(1);
-        tracing::error!(reason, "the descriptor checker failed and is restarted");
+        metrics::counter!("solar_actor_restarts_total", "kind" => KIND).increment(1);
+        tracing::error!(reason, "the registry actor failed and is restarted");
         self.turns = self.turns.emptied();
         for running in std::mem::take(&mut self.running).into_values() {
             running.stop.abort();
@@ -333,17 +338,17 @@ fn is_wanted(app: &App, version: &ObjectName, host: &str) -> bool {
     wanted(app, version).is_some_and(|(_, subject)| *subject.host == *host)
 }
 
-impl Actor for DescriptorChecker {
+impl Actor for RegistryActor {
     type Context = Context<Self>;
 }
 
-impl Supervised for DescriptorChecker {
+impl Supervised for RegistryActor {
     fn restarting(&mut self, _: &mut Context<Self>) {
         self.start_again("was stopped".to_owned());
     }
 }
 
-impl Handler<CheckManifest> for DescriptorChecker {
+impl Handler<CheckManifest> for RegistryActor {
     type Result = ();
 
     fn handle(&mut self, question: CheckManifest, ctx: &mut Context<Self>) {
@@ -351,7 +356,7 @@ impl Handler<CheckManifest> for DescriptorChecker {
     }
 }
 
-impl Handler<StopChecking> for DescriptorChecker {
+impl Handler<StopChecking> for RegistryActor {
     type Result = ();
 
     fn handle(&mut self, _: StopChecking, ctx: &mut Context<Self>) {
