@@ -142,6 +142,74 @@ fn extra_flags_and_variables_override_those_of_the_chart() {
     assert_eq!(lists(&["controller.extraEnv[0].name=SOLAR_CONTROLLERS"]), 0);
 }
 
+fn pod(objects: &[Value]) -> &Value {
+    &of_kind(objects, "Deployment")[0]["spec"]["template"]["spec"]
+}
+
+#[test]
+fn the_ids_of_user_and_group_are_left_out_on_openshift_and_on_request() {
+    let Some(helm) = Helm::find() else { return };
+    let chart = chart();
+    let context = |flags: &[&str]| {
+        let arguments = [&["template", "solar", path(&chart)], &KUBE_VERSION[..], flags].concat();
+        pod(&documents(&helm.run(&arguments)))["securityContext"].clone()
+    };
+    let without_ids = json!({ "runAsNonRoot": true, "seccompProfile": { "type": "RuntimeDefault" } });
+    let openshift = "--api-versions=security.openshift.io/v1";
+    assert_eq!(context(&[openshift]), without_ids);
+    let removed = set(&["podSecurityContext.runAsUser=null", "podSecurityContext.runAsGroup=null"]);
+    assert_eq!(context(&removed), without_ids);
+    let chosen = context(&[openshift, "--set=podSecurityContext.runAsUser=1000680000"]);
+    assert_eq!(chosen["runAsUser"], 1_000_680_000);
+
+    let objects = template(&helm, &["securityContext.readOnlyRootFilesystem=false"]);
+    let expected = json!({
+        "allowPrivilegeEscalation": false,
+        "readOnlyRootFilesystem": false,
+        "capabilities": { "drop": ["ALL"] },
+    });
+    assert_eq!(container(&objects)["securityContext"], expected);
+}
+
+#[test]
+fn the_chart_works_as_a_subchart_with_a_condition_and_an_alias() {
+    let Some(helm) = Helm::find() else { return };
+    let parent = helm.folder.join("platform");
+    copy_folder(&chart(), &parent.join("charts/solar-controller"));
+    let dependency = json!({ "name": "solar-controller", "version": "*", "alias": "solarFleet", "condition": "solarFleet.enabled" });
+    let metadata =
+        json!({ "apiVersion": "v2", "name": "platform", "version": "1.0.0", "dependencies": [dependency] });
+    std::fs::write(parent.join("Chart.yaml"), metadata.to_string()).unwrap();
+    let values = json!({
+        "global": { "team": "a" },
+        "solarFleet": { "enabled": true, "podSecurityContext": { "runAsUser": null } },
+    });
+    std::fs::write(parent.join("values.yaml"), values.to_string()).unwrap();
+
+    let objects = documents(&helm.run(&[&["template", "all", path(&parent)], &KUBE_VERSION[..]].concat()));
+
+    assert_eq!(of_kind(&objects, "Deployment")[0]["metadata"]["name"], "all-solarfleet");
+    assert_eq!(pod(&objects)["securityContext"].get("runAsUser"), None);
+}
+
+#[test]
+fn names_that_look_like_numbers_stay_strings() {
+    fn assert_no_number(value: &Value) {
+        match value {
+            Value::Object(fields) => fields.values().for_each(assert_no_number),
+            Value::Array(items) => items.iter().for_each(assert_no_number),
+            other => assert_ne!(other, &json!(4711)),
+        }
+    }
+    let Some(helm) = Helm::find() else { return };
+    let chart = chart();
+    let names = "fullnameOverride=4711,priorityClassName=4711,metrics.secure.secretName=4711";
+    let flags = ["template", "4711", path(&chart), "--namespace", "4711", "--set-string", names];
+    let objects = documents(&helm.run(&[&flags[..], &KUBE_VERSION, &set(&MANY_VALUES[..4])].concat()));
+    assert_eq!(of_kind(&objects, "Deployment")[0]["metadata"]["namespace"], "4711");
+    objects.iter().for_each(assert_no_number);
+}
+
 /// Removes the label of the release, which deploy/base does not have.
 fn without_instance(value: &mut Value) {
     match value {
@@ -220,6 +288,8 @@ fn the_chart_contains_the_definitions_and_alerts_unchanged() {
     for definition in &rendered {
         let name = definition["metadata"]["name"].as_str().unwrap();
         assert_eq!(definition["metadata"]["annotations"]["helm.sh/resource-policy"], "keep", "{name}");
+        let argo = &definition["metadata"]["annotations"]["argocd.argoproj.io/sync-options"];
+        assert_eq!(argo, "Prune=false,Delete=false", "{name}");
         assert!(
             with_equal_numbers(definition["spec"].clone()) == expected[name],
             "{name} differs from the type"

@@ -134,6 +134,8 @@ fn the_schema_describes_exactly_the_documented_values() {
     describe(&serde_json::from_str(&schema).unwrap(), &[], &mut described);
     // Helm adds this value if the chart is part of another one.
     assert!(described.remove("global").is_some());
+    // A parent chart sets this one for its condition.
+    assert!(described.remove("enabled").is_some());
     let documented = documented(&values()).into_iter().map(|value| (value.name(), value.comment));
     assert_eq!(described, documented.collect());
 }

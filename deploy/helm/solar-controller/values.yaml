@@ -50,6 +50,13 @@ podLabels: {}
 # Annotations for the pods
 podAnnotations: {}
 
+# Security context of the pods, in addition to runAsNonRoot and the seccomp profile RuntimeDefault. On OpenShift the ID 65532 is left out
+podSecurityContext:
+  runAsUser: 65532
+  runAsGroup: 65532
+# Security context of the container, in addition to a read-only file system, no capabilities and no privilege escalation
+securityContext: {}
+
 # Resources of the container. 512Mi are enough for 10,000 Targets
 resources:
   requests:

@@ -1,7 +1,9 @@
 {{/* The name of all objects. */}}
 {{- define "solar-controller.fullname" -}}
 {{- $name := .Release.Name -}}
-{{- if not (contains .Chart.Name $name) }}{{ $name = printf "%s-%s" $name .Chart.Name }}{{ end -}}
+{{- /* In a subchart, the name of the chart is its alias, which may contain capitals and underscores. */ -}}
+{{- $chart := .Chart.Name | lower | replace "_" "-" -}}
+{{- if not (contains $chart $name) }}{{ $name = printf "%s-%s" $name $chart }}{{ end -}}
 {{- .Values.fullnameOverride | default $name | trunc 50 | trimSuffix "-" -}}
 {{- end }}
 
@@ -15,7 +17,7 @@
 
 {{- define "solar-controller.selectorLabels" -}}
 app.kubernetes.io/name: {{ .Chart.Name }}
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "solar-controller.labels" -}}
@@ -29,8 +31,8 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | 
 {{/* The metadata of an object. Call it with a list of the root context and a suffix for the name. */}}
 {{- define "solar-controller.metadata" -}}
 {{- $root := index . 0 -}}
-name: {{ include "solar-controller.fullname" $root }}{{ index . 1 }}
-namespace: {{ $root.Release.Namespace }}
+name: {{ print (include "solar-controller.fullname" $root) (index . 1) | quote }}
+namespace: {{ $root.Release.Namespace | quote }}
 labels:
   {{- include "solar-controller.labels" $root | nindent 2 }}
 {{- end }}
@@ -38,7 +40,7 @@ labels:
 {{/* The same without a namespace. */}}
 {{- define "solar-controller.clusterMetadata" -}}
 {{- $root := index . 0 -}}
-name: {{ include "solar-controller.fullname" $root }}{{ index . 1 }}
+name: {{ print (include "solar-controller.fullname" $root) (index . 1) | quote }}
 labels:
   {{- include "solar-controller.labels" $root | nindent 2 }}
 {{- end }}
@@ -46,6 +48,32 @@ labels:
 {{- define "solar-controller.subjects" -}}
 subjects:
   - kind: ServiceAccount
-    name: {{ include "solar-controller.serviceAccount" . }}
-    namespace: {{ .Release.Namespace }}
+    name: {{ include "solar-controller.serviceAccount" . | quote }}
+    namespace: {{ .Release.Namespace | quote }}
+{{- end }}
+
+{{/* A security context. Call it with a list of the default fields and the user's fields. A null removes a field. */}}
+{{- define "solar-controller.securityContext" -}}
+{{- $context := index . 0 -}}
+{{- range $field, $value := index . 1 -}}
+{{- if kindIs "invalid" $value }}{{ $_ := unset $context $field }}{{ else }}{{ $_ := set $context $field $value }}{{ end -}}
+{{- end -}}
+{{- toYaml $context -}}
+{{- end }}
+
+{{- define "solar-controller.podSecurityContext" -}}
+{{- $fields := deepCopy (.Values.podSecurityContext | default dict) -}}
+{{- /* OpenShift assigns the IDs from a range for each namespace, and refuses pods that ask for others. */ -}}
+{{- if .Capabilities.APIVersions.Has "security.openshift.io/v1" -}}
+{{- range $field := list "runAsUser" "runAsGroup" -}}
+{{- if eq (get $fields $field | toString) "65532" }}{{ $_ := unset $fields $field }}{{ end -}}
+{{- end -}}
+{{- end -}}
+{{- $defaults := dict "runAsNonRoot" true "seccompProfile" (dict "type" "RuntimeDefault") -}}
+{{- include "solar-controller.securityContext" (list $defaults $fields) -}}
+{{- end }}
+
+{{- define "solar-controller.containerSecurityContext" -}}
+{{- $defaults := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
+{{- include "solar-controller.securityContext" (list $defaults (.Values.securityContext | default dict)) -}}
 {{- end }}

@@ -10,7 +10,8 @@
 {{- range $pattern := $patterns }}
 {{- range $path, $_ := $files.Glob $pattern }}
 {{- $definition := $files.Get $path | fromYaml }}
-{{- $annotations := dict "helm.sh/resource-policy" "keep" }}
+{{- /* The deletion of a definition deletes all its objects. */}}
+{{- $annotations := dict "helm.sh/resource-policy" "keep" "argocd.argoproj.io/sync-options" "Prune=false,Delete=false" }}
 {{- $_ := set $definition.metadata "annotations" (merge $annotations ($definition.metadata.annotations | default dict)) }}
 {{- $_ := set $definition.metadata "labels" (include "solar-controller.labels" $ | fromYaml) }}
 ---

@@ -19,13 +19,13 @@ spec:
         {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      serviceAccountName: {{ include "solar-controller.serviceAccount" . }}
+      serviceAccountName: {{ include "solar-controller.serviceAccount" . | quote }}
       {{- with .Values.imagePullSecrets }}
       imagePullSecrets:
         {{- toYaml . | nindent 8 }}
       {{- end }}
       {{- with .Values.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ . | quote }}
       {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector:
@@ -49,11 +49,7 @@ spec:
       # Longer than --shutdown-grace and --lease-duration together.
       terminationGracePeriodSeconds: 45
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        seccompProfile:
-          type: RuntimeDefault
+        {{- include "solar-controller.podSecurityContext" . | nindent 8 }}
       containers:
         - name: controller
           {{- with .Values.image }}
@@ -109,10 +105,7 @@ spec:
             {{- toYaml . | nindent 12 }}
           {{- end }}
           securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
+            {{- include "solar-controller.containerSecurityContext" . | nindent 12 }}
           {{- if or .Values.metrics.secure.enabled .Values.controller.extraVolumeMounts }}
           volumeMounts:
             {{- if .Values.metrics.secure.enabled }}
@@ -129,7 +122,7 @@ spec:
         {{- if .Values.metrics.secure.enabled }}
         - name: metrics-tls
           secret:
-            secretName: {{ .Values.metrics.secure.secretName }}
+            secretName: {{ .Values.metrics.secure.secretName | quote }}
         {{- end }}
         {{- with .Values.controller.extraVolumes }}
         {{- toYaml . | nindent 8 }}

@@ -63,7 +63,7 @@ metadata:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
-  name: {{ include "solar-controller.fullname" . }}
+  name: {{ include "solar-controller.fullname" . | quote }}
 {{ include "solar-controller.subjects" . }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -82,7 +82,7 @@ metadata:
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
-  name: {{ include "solar-controller.fullname" . }}
+  name: {{ include "solar-controller.fullname" . | quote }}
 {{ include "solar-controller.subjects" . }}
 {{- if .Values.packages.enabled }}
 ---

@@ -2,8 +2,8 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ include "solar-controller.serviceAccount" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "solar-controller.serviceAccount" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "solar-controller.labels" . | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}
