@@ -11,7 +11,7 @@ use k8s_openapi::api::core::v1::Secret;
 use oci_registry::{Credentials, Endpoint, OciError};
 use solar_core::cache::Cache;
 use solar_core::coordinates::Coordinates;
-use solar_core::credential::{self, BASIC_AUTH_TYPE, CredentialError};
+use solar_core::credential::{self, CredentialError};
 use solar_core::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 use solar_core::render_artifact::CachedRenderArtifact;
@@ -84,9 +84,9 @@ pub enum AccessError {
         /// What is wrong with the Secret.
         error: CredentialError,
     },
-    /// No Registry allows a basic-auth Secret to be used for the host.
+    /// No Registry allows a basic-auth or Opaque Secret to be used for the host.
     #[error(
-        "Secret {secret} is of type kubernetes.io/basic-auth, and no Registry in its namespace with the hostname {host} \
+        "Secret {secret} does not say which host it is for, and no Registry in its namespace with the hostname {host} \
          names it: create such a Registry, or use a Secret of type kubernetes.io/dockerconfigjson"
     )]
     UnboundSecret {
@@ -155,7 +155,7 @@ fn granted(
 
 /// Returns the credentials for a host from a task's own `secret`.
 ///
-/// A basic-auth Secret names no host. It is valid only for hosts whose Registry in that namespace refers to the Secret.
+/// A basic-auth or Opaque Secret names no host. It is valid only for hosts whose Registry in that namespace refers to it.
 pub async fn push_secret_credentials(
     app: &App,
     secret: &ObjectName,
@@ -164,7 +164,7 @@ pub async fn push_secret_credentials(
 ) -> Result<Credentials, AccessError> {
     let named = credential::is_named_for(&app.cache.read(), secret, base_url);
     let found = read_secret(app, secret).await?;
-    if !named && found.type_.as_deref() == Some(BASIC_AUTH_TYPE) {
+    if !named && credential::names_no_host(&found) {
         return Err(AccessError::UnboundSecret { secret: secret.clone(), host: base_url.to_owned() });
     }
     credentials_in(&found, secret, base_url, repository)
@@ -187,7 +187,7 @@ pub async fn left_endpoints(app: &App, artifact: &CachedRenderArtifact) -> Optio
     };
     let secret = registry.solar_secret.as_ref()?;
     let Coordinates { base_url, repository, .. } = &*artifact.coordinates;
-    let is_for_one_host = found.type_.as_deref() == Some(BASIC_AUTH_TYPE);
+    let is_for_one_host = credential::names_no_host(&found);
     if host::validate(&registry.host).is_err() || (is_for_one_host && *registry.host != **base_url) {
         return None;
     }

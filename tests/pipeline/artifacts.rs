@@ -397,7 +397,7 @@ fn bad_secrets() -> Vec<(Option<Value>, &'static str, Vec<&'static str>)> {
             vec!["Secret fleet/push", "no entry for 127.0.0.1:5000"],
         ),
         (
-            with("Opaque", json!({ "username": "solar", "password": "hunter2" })),
+            with("example.com/login", json!({ "username": "solar", "password": "hunter2" })),
             "AuthFailed",
             vec!["Secret fleet/push", "use kubernetes.io/dockerconfigjson"],
         ),

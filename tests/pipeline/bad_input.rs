@@ -279,6 +279,29 @@ fn a_tasks_own_basic_auth_secret_is_only_sent_to_the_host_of_a_registry_that_use
 }
 
 #[test]
+fn a_tasks_own_opaque_secret_is_not_used_without_a_registry_that_names_it() {
+    on_paused_time(|| async {
+        let sim = with_examples(|_| {});
+        sim.until("all Targets are ready", Simulation::all_ready).await;
+        let mut task = task_with_own_secret(&sim, "repository", "fleet/by-hand");
+        task["spec"]["pushSecretRef"] = json!({ "name": "opaque" });
+        let [mut secret, ..] = second_registry("solar-dev");
+        secret["metadata"] = json!({ "name": "opaque", "namespace": "fleet" });
+        secret["type"] = json!("Opaque");
+        sim.server.install(secret).unwrap();
+        let requests = sim.store.log().len();
+        sim.server.install(task).unwrap();
+        sim.until("the task reports the failure", |sim| {
+            sim.condition("RenderTask", "fleet", "by-hand", "JobFailed")
+                .is_some_and(|(_, _, message)| message.contains("create such a Registry"))
+        })
+        .await;
+        assert_eq!(sim.store.log().len(), requests, "no request is sent");
+        sim.shut_down().await;
+    });
+}
+
+#[test]
 fn a_task_with_its_own_secret_is_retried_at_once_when_a_registry_uses_that_secret() {
     on_paused_time(|| async {
         let sim = with_examples(|_| {});

@@ -265,9 +265,10 @@ fn bad_secrets() -> Vec<(Option<Value>, Vec<&'static str>)> {
             vec!["Secret fleet/push", "no entry for 127.0.0.1:5000"],
         ),
         (
-            with("Opaque", json!({ "password": "hunter2" })),
-            vec!["Secret fleet/push", "Opaque", "use kubernetes.io/"],
+            with("example.com/login", json!({ "password": "hunter2" })),
+            vec!["Secret fleet/push", "example.com/login", "use kubernetes.io/"],
         ),
+        (with("Opaque", json!({ "password": "hunter2" })), vec!["Secret fleet/push", "\"username\""]),
         (
             with("kubernetes.io/basic-auth", json!({ "username": "solar" })),
             vec!["Secret fleet/push", "\"password\""],

@@ -18,6 +18,8 @@ const DOCKER_CONFIG_TYPE: &str = "kubernetes.io/dockerconfigjson";
 const DOCKER_CONFIG_KEY: &str = ".dockerconfigjson";
 /// The type of a Secret with one username and password, for no particular host.
 pub const BASIC_AUTH_TYPE: &str = "kubernetes.io/basic-auth";
+/// The default type of Secrets. SolAr uses it for a username and password.
+const OPAQUE_TYPE: &str = "Opaque";
 
 /// Decodes like Docker and kubelet: with or without padding, and with any trailing bits.
 const PADDED: GeneralPurpose =
@@ -29,7 +31,9 @@ const UNPADDED: GeneralPurpose =
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CredentialError {
     /// The Secret has an unsupported type.
-    #[error("the Secret has type {found:?}: use kubernetes.io/dockerconfigjson or kubernetes.io/basic-auth")]
+    #[error(
+        "the Secret has type {found:?}: use kubernetes.io/dockerconfigjson, kubernetes.io/basic-auth or Opaque"
+    )]
     Type {
         /// The type; empty if the Secret has none.
         found: String,
@@ -101,16 +105,22 @@ pub fn is_named_for(cache: &Cache, secret: &ObjectName, host: &str) -> bool {
     cache.registries.by(&key).any(|registry| registry.solar_secret.as_ref() == Some(secret))
 }
 
+/// Returns whether `secret` has one username and password, and does not say which host they are for. Only a Registry
+/// that refers to such a Secret ties it to a host.
+pub fn names_no_host(secret: &Secret) -> bool {
+    matches!(secret.type_.as_deref(), Some(BASIC_AUTH_TYPE | OPAQUE_TYPE))
+}
+
 /// Returns the credentials in `secret` for `repository` on the normalised `host`.
 ///
-/// Two types are supported. A `kubernetes.io/dockerconfigjson` Secret serves the hosts in its entries, a
-/// `kubernetes.io/basic-auth` Secret serves any host. An entry may consist of a host with an optional port, scheme and
-/// path, and may contain `*` within a label of the host. The entry with the longest path that contains `repository`
-/// wins, then an entry without `*`. For an empty `repository` only entries without a path count.
+/// A `kubernetes.io/basic-auth` or `Opaque` Secret serves any host. A `kubernetes.io/dockerconfigjson` Secret serves
+/// the hosts in its entries. An entry may consist of a host with an optional port, scheme and path, and may contain `*`
+/// within a label of the host. The entry with the longest path that contains `repository` wins, then an entry without
+/// `*`. For an empty `repository` only entries without a path count.
 pub fn of_secret(secret: &Secret, host: &str, repository: &str) -> Result<Credentials, CredentialError> {
     match secret.type_.as_deref() {
         Some(DOCKER_CONFIG_TYPE) => of_docker_config(text(secret, DOCKER_CONFIG_KEY)?, host, repository),
-        Some(BASIC_AUTH_TYPE) => Ok(Credentials::Basic {
+        _ if names_no_host(secret) => Ok(Credentials::Basic {
             username: text(secret, "username")?.to_owned(),
             password: text(secret, "password")?.to_owned(),
         }),

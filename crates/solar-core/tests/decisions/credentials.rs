@@ -236,9 +236,15 @@ fn basic_auth_needs_both_keys() {
 }
 
 #[test]
-fn other_types_of_secret_are_refused() {
+fn an_opaque_secret_is_read_like_basic_auth() {
     let opaque = secret("Opaque", &[("username", b"u"), ("password", b"p")]);
-    assert_eq!(of_secret(&opaque, "h", ""), Err(CredentialError::Type { found: "Opaque".into() }));
+    assert_eq!(of_secret(&opaque, "h", ""), Ok(basic("u", "p")));
+    let other = secret("Opaque", &[("token", b"t")]);
+    assert_eq!(of_secret(&other, "h", ""), Err(CredentialError::NoKey { key: "username" }));
+}
+
+#[test]
+fn other_types_of_secret_are_refused() {
     assert_eq!(of_secret(&Secret::default(), "h", ""), Err(CredentialError::Type { found: String::new() }));
     for type_ in ["kubernetes.io/dockercfg", "kubernetes.io/tls", "kubernetes.io/BASIC-AUTH"] {
         let found = CredentialError::Type { found: type_.into() };
