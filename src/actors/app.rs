@@ -180,8 +180,10 @@ pub struct App {
     pub options: Options,
     /// The API server.
     pub api: Api,
-    /// The OCI registries.
+    /// The OCI registries, for repositories that the controller pushes to.
     pub registry: RegistryClient,
+    /// The OCI registries, for component descriptors. It only asks for the permission to pull, and never retries.
+    pub descriptors: RegistryClient,
     /// The clock.
     pub clock: Clock,
     /// The thread pool for CPU-bound work.
@@ -306,7 +308,8 @@ impl App {
             actors: Actors::new(app.clone(), kinds, settings, ports.spawner.clone(), arbiters),
             options,
             api: ports.api,
-            registry: ports.registry,
+            registry: ports.registry.for_push(),
+            descriptors: ports.registry.without_retries(),
             clock: ports.clock,
             cpu: ports.cpu,
             functions: ports.functions,

@@ -83,7 +83,7 @@ async fn found(app: &App, version: &CachedComponentVersion, subject: &Subject) -
             .await
             .map_err(|error| error.to_string())?;
     let reference = digest.clone().into();
-    let answer = app.registry.without_retries().head(&endpoint, &subject.repository, &reference).await;
+    let answer = app.descriptors.head(&endpoint, &subject.repository, &reference).await;
     match answer {
         Ok(Some(stated)) if stated == digest => Ok(true),
         Ok(Some(stated)) => Err(Unknown::from(format!(

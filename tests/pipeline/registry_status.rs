@@ -170,3 +170,20 @@ fn an_outage_is_reported_and_its_end_is_noticed_soon() {
         sim.shut_down().await;
     });
 }
+
+#[test]
+fn the_reads_before_a_push_use_the_token_of_the_push() {
+    on_paused_time(|| async {
+        let sim = Simulation::new();
+        sim.store.set_access(Access::token("solar", "solar-dev"));
+        install_platform(&sim);
+        install_target(&sim, "one", "charts");
+        sim.until("the Target is ready", Simulation::all_ready).await;
+        assert_eq!(
+            sim.store.count(Op::Token),
+            2,
+            "one for the release chart, and one for the bootstrap chart"
+        );
+        sim.shut_down().await;
+    });
+}

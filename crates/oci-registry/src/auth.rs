@@ -84,6 +84,18 @@ pub(crate) enum Challenge {
 }
 
 impl Challenge {
+    /// Adds the action `push` to each scope that only asks to pull from `repository`.
+    pub(crate) fn with_push(mut self, repository: &str) -> Self {
+        if let Self::Bearer { scope: Some(scopes), .. } = &mut self {
+            let (pull, both) =
+                (format!("repository:{repository}:pull"), format!("repository:{repository}:pull,push"));
+            let widened: Vec<&str> =
+                scopes.split(' ').map(|scope| if scope == pull { &both } else { scope }).collect();
+            *scopes = widened.join(" ");
+        }
+        self
+    }
+
     /// Returns the same challenge for the repository `to`, if it asks for a token for the repository `from` and nothing else.
     fn for_repository(&self, from: &str, to: &str) -> Option<Self> {
         let Self::Bearer { realm, service, scope: Some(scope) } = self else { return None };

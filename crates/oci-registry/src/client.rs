@@ -36,6 +36,8 @@ pub struct RegistryClient {
     pub(super) authorizations: Arc<AuthorizationCache>,
     pub(super) jitter: Option<Arc<Jitter>>,
     pub(super) comparisons: Arc<Comparisons>,
+    /// The permission that tokens for reads are requested with.
+    pub(super) read_access: Access,
 }
 
 impl RegistryClient {
@@ -47,6 +49,7 @@ impl RegistryClient {
             authorizations: Arc::new(AuthorizationCache::new()),
             jitter: None,
             comparisons: Arc::new(Comparisons::new()),
+            read_access: Access::Pull,
         }
     }
 
@@ -62,6 +65,15 @@ impl RegistryClient {
     /// Returns a client without retries, for callers that schedule their own.
     pub fn without_retries(&self) -> Self {
         Self { jitter: None, ..self.clone() }
+    }
+
+    /// Returns a client for the reads that precede a push. Like `helm push`, it requests their tokens with the action
+    /// `push`, and the push uses the same token.
+    ///
+    /// Quay creates a repository when such a token is requested. With any other token it answers 401 for a repository
+    /// that does not exist.
+    pub fn for_push(&self) -> Self {
+        Self { read_access: Access::Push, ..self.clone() }
     }
 
     /// Wraps the transport of this client.

@@ -11,6 +11,9 @@ use super::error::{OciError, Operation};
 use super::types::Endpoint;
 use super::{Digest, Reference};
 
+/// The tag that [`RegistryClient::check_push`] looks for. It does not have to exist.
+const CHECKED_TAG: &str = "solar-check";
+
 impl RegistryClient {
     /// Uploads the blobs, then the manifest to `tag`, and returns [`Artifact::digest`].
     ///
@@ -69,10 +72,12 @@ impl RegistryClient {
         if response.status().is_success() { Ok(()) } else { Err(call.status_error(&response)) }
     }
 
-    /// Checks whether `repository` accepts charts: begins an upload and cancels it.
+    /// Checks whether `repository` accepts charts, with the first requests of a real push: looks for a tag, begins an
+    /// upload and cancels it.
     ///
     /// No blob remains in the registry. distribution keeps a small file with the state of the upload.
     pub async fn check_push(&self, endpoint: &Endpoint, repository: &str) -> Result<(), OciError> {
+        self.for_push().head(endpoint, repository, &Reference::tag(CHECKED_TAG)).await?;
         let call = Call::new(Operation::PushBlob, Access::Push, (endpoint, repository), SMALL_BODY);
         let location = self.with_retry(|| self.begin_upload(&call)).await?;
         // A registry that cannot cancel an upload drops it after a while.

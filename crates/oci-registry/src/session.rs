@@ -104,6 +104,8 @@ impl RegistryClient {
     }
 
     async fn send_authorized(&self, call: &Call<'_>, message: &Message) -> Result<Response<Bytes>, OciError> {
+        let is_read = call.access == Access::Pull && !call.repository.is_empty();
+        let call = &Call { access: if is_read { self.read_access } else { call.access }, ..*call };
         let Call { access, endpoint, repository, .. } = *call;
         let fresh = self.authorize_early(call).await;
         let first = self.follow(call, message, fresh.as_ref()).await?;
@@ -116,6 +118,7 @@ impl RegistryClient {
         let is_registry = first.url.origin() == call.api_url("")?.origin();
         let challenge =
             auth::challenge(first.response.headers()).filter(|_| is_registry).ok_or_else(refused)?;
+        let challenge = if access == Access::Push { challenge.with_push(repository) } else { challenge };
         let (authorization, lifetime) =
             self.answer_challenge(call, &challenge).await.ok_or_else(refused)??;
         let second = self.follow(call, message, Some(&authorization)).await?;

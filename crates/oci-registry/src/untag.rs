@@ -155,6 +155,8 @@ pub async fn untag(
     request: &UntagRequest<'_>,
     progress: &mut UntagProgress,
 ) -> Result<UntagOutcome, UntagError> {
+    // The tag may be in a repository that was never created, and a deletion may need to push a marker.
+    let registry = &registry.for_push();
     let attempt = Attempt { registry, request, marker: Artifact::marker(request.repository, request.tag) };
     attempt.run(progress).await
 }

@@ -3,6 +3,7 @@
 mod auth;
 mod distribution;
 mod faults;
+mod new_repository;
 mod port;
 mod proxied;
 mod same_registry;
