@@ -32,7 +32,10 @@ impl Transport for StoreTransport {
     ) -> Result<http::Response<Bytes>, TransportError> {
         let result = self.store.exchange(&self.actor, request).await;
         let response = result.map_err(|Cut| TransportError::Disconnected("connection reset".into()))?;
-        if response.body().len() > limit { Err(TransportError::TooLarge) } else { Ok(response) }
+        if response.status().is_success() && response.body().len() > limit {
+            return Err(TransportError::TooLarge);
+        }
+        Ok(response.map(|body| body.slice(..body.len().min(limit))))
     }
 }
 

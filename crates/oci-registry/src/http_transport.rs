@@ -140,7 +140,11 @@ async fn exchange(
     let mut body = BytesMut::new();
     while let Some(chunk) = response.chunk().await.map_err(failure)? {
         if body.len() + chunk.len() > limit {
-            return Err(TransportError::TooLarge);
+            if response.status().is_success() {
+                return Err(TransportError::TooLarge);
+            }
+            body.extend_from_slice(&chunk[..limit - body.len()]);
+            break;
         }
         body.extend_from_slice(&chunk);
     }

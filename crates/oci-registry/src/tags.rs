@@ -33,7 +33,7 @@ impl RegistryClient {
             tags.extend(page);
         }
         if next.is_some() {
-            return Err(call.error(OciErrorKind::TooLarge { limit: MAX_TAG_PAGES * TAGS_PAGE }));
+            return Err(call.error(OciErrorKind::TooManyPages { limit: MAX_TAG_PAGES }));
         }
         tags.sort_unstable();
         tags.dedup();

@@ -11,6 +11,8 @@ use bytes::Bytes;
 #[async_trait]
 pub trait Transport: Send + Sync {
     /// Sends the request. `limit` is the maximum size of the response body in bytes.
+    ///
+    /// A longer body is an error if the status is 2xx. Otherwise it is cut off, because the status is what matters.
     async fn send(
         &self,
         request: http::Request<Bytes>,

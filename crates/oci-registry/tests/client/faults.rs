@@ -258,3 +258,40 @@ fn errors_name_an_invalid_ca_file() {
     let missing = folder.path().join("missing.pem");
     assert!(matches!(build(&missing), Some(HttpOptionsError::ReadCa { path, .. }) if path == missing));
 }
+
+#[tokio::test]
+async fn the_status_of_an_error_is_reported_although_its_body_exceeds_the_limit() {
+    for front in BOTH {
+        let rig = Rig::new(front, Behaviour::default()).await;
+        rig.store.set_faults(|_| Fault::WebPage(503));
+        let read = rig.registry.blob(&rig.endpoint, REPOSITORY, &oci_registry::Digest::impossible(), 4).await;
+        let error = read.expect_err("the registry is down");
+        assert_eq!(error.kind, OciErrorKind::Server { status: 503, retry_after: None });
+    }
+}
+
+/// Answers each request with a page of tags that links to a further page.
+struct EndlessPages;
+
+#[async_trait::async_trait]
+impl oci_registry::Transport for EndlessPages {
+    async fn send(
+        &self,
+        request: http::Request<bytes::Bytes>,
+        _: usize,
+    ) -> Result<http::Response<bytes::Bytes>, oci_registry::TransportError> {
+        let next = format!("<{}0>; rel=\"next\"", request.uri());
+        Ok(http::Response::builder()
+            .header("link", next)
+            .body(r#"{"tags":["x"]}"#.into())
+            .expect("a response"))
+    }
+}
+
+#[tokio::test]
+async fn an_endless_list_of_tags_is_reported_with_the_limit_for_pages() {
+    let registry = RegistryClient::new(std::sync::Arc::new(EndlessPages), Timeouts::default());
+    let listed = registry.tags(&Endpoint::anonymous("registry.example", true), REPOSITORY).await;
+    let message = listed.expect_err("the list does not end").to_string();
+    assert!(message.contains("the list has more than 100 pages"), "{message}");
+}
