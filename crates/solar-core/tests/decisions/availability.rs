@@ -314,12 +314,15 @@ fn the_descriptor_name_is_taken_from_the_repository_of_the_component() {
         cache.insert(CachedComponent::from(&solar_api::Component { metadata: meta("edge", "web"), spec }));
         subject(&cache, &version(|version| version.spec.component_name = None)).map(|found| found.repository)
     };
-    for (repository, name) in [
-        ("component-descriptors/acme.org/web", "acme.org/web"),
-        ("/some/component-descriptors/web/", "web"),
-        ("component-descriptors-old/component-descriptors/web", "web"),
+    for (repository, expected) in [
+        ("component-descriptors/acme.org/web", "component-descriptors/acme.org/web"),
+        ("/some/component-descriptors/web/", "some/component-descriptors/web"),
+        (
+            "component-descriptors-old/component-descriptors/web",
+            "component-descriptors-old/component-descriptors/web",
+        ),
     ] {
-        assert_eq!(*of(repository).unwrap(), *format!("component-descriptors/{name}"), "{repository}");
+        assert_eq!(&*of(repository).unwrap(), expected, "{repository}");
     }
     for repository in
         ["web", "component-descriptors", "some/component-descriptors/", "my-component-descriptors/web"]
@@ -327,6 +330,24 @@ fn the_descriptor_name_is_taken_from_the_repository_of_the_component() {
         assert!(
             matches!(of(repository), Err(Finding::Failed(why)) if why.contains("set spec.componentName"))
         );
+    }
+}
+
+#[test]
+fn the_prefix_of_the_component_applies_to_its_own_name_unless_the_version_has_a_namespace() {
+    let cache = cache(Some("component.example"));
+    for (namespace, name, expected) in [
+        (None, None, "some/where/component-descriptors/acme.org/from-component"),
+        (None, Some("acme.org/from-component"), "some/where/component-descriptors/acme.org/from-component"),
+        (None, Some("acme.org/other"), "component-descriptors/acme.org/other"),
+        (Some("own"), None, "own/component-descriptors/acme.org/from-component"),
+    ] {
+        let version = version(|version| {
+            version.spec.registry = None;
+            version.spec.namespace = namespace.map(Into::into);
+            version.spec.component_name = name.map(Into::into);
+        });
+        assert_eq!(&*subject(&cache, &version).unwrap().repository, expected);
     }
 }
 

@@ -81,7 +81,7 @@ pub fn subject(cache: &Cache, version: &CachedComponentVersion) -> Result<Subjec
                 version.component
             )));
         }
-        (None, Some(component)) => behind_descriptors(&component.repository).ok_or_else(|| {
+        (None, Some(component)) => split(&component.repository).map(|(_, name)| name).ok_or_else(|| {
             Finding::Failed(format!(
                 "spec.componentName is not set, and the repository {:?} of Component {} has no component name after \
                  {DESCRIPTORS}/: set spec.componentName",
@@ -89,7 +89,12 @@ pub fn subject(cache: &Cache, version: &CachedComponentVersion) -> Result<Subjec
             ))
         })?,
     };
-    let repository = match descriptor.namespace.as_deref() {
+    // The prefix of the Component says nothing about other hosts and other components.
+    let inherited = component
+        .filter(|component| *component.registry == *named)
+        .and_then(|component| split(&component.repository))
+        .and_then(|(prefix, its_name)| prefix.filter(|_| its_name == name));
+    let repository = match descriptor.namespace.as_deref().or(inherited) {
         Some(namespace) => format!("{namespace}/{DESCRIPTORS}/{name}"),
         None => format!("{DESCRIPTORS}/{name}"),
     };
@@ -103,12 +108,14 @@ pub fn subject(cache: &Cache, version: &CachedComponentVersion) -> Result<Subjec
     })
 }
 
-/// Returns the name of the component whose descriptors are in `repository`.
-fn behind_descriptors(repository: &str) -> Option<&str> {
+/// Splits the repository of a component's descriptors into its prefix, if it has one, and the name of the component.
+fn split(repository: &str) -> Option<(Option<&str>, &str)> {
     let repository = repository.trim_matches('/');
-    let name = repository
-        .strip_prefix(DESCRIPTORS)
-        .and_then(|rest| rest.strip_prefix('/'))
-        .or_else(|| repository.split_once("/component-descriptors/").map(|(_, name)| name))?;
-    Some(name.trim_matches('/')).filter(|name| !name.is_empty())
+    let (prefix, name) = match repository.strip_prefix(DESCRIPTORS).and_then(|rest| rest.strip_prefix('/')) {
+        Some(name) => (None, name),
+        None => {
+            repository.split_once("/component-descriptors/").map(|(prefix, name)| (Some(prefix), name))?
+        }
+    };
+    Some((prefix, name.trim_matches('/'))).filter(|(_, name)| !name.is_empty())
 }
