@@ -8,6 +8,7 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 
 use super::client::RegistryClient;
+use super::proxy::ProxyRules;
 use super::session::Timeouts;
 use super::transport::{Transport, TransportError};
 
@@ -50,7 +51,7 @@ pub enum HttpOptionsError {
 }
 
 impl RegistryClient {
-    /// Returns a client for real registries. Proxies are taken from the environment.
+    /// Returns a client for real registries. Proxies are taken from the environment: see [`ProxyRules`].
     ///
     /// Call it inside the tokio runtime that will use the client, after installing a rustls crypto provider.
     pub fn over_http(options: &HttpOptions) -> Result<Self, HttpOptionsError> {
@@ -71,6 +72,7 @@ impl TrustedClient {
         let (pem, authorities) = ca_file.map(read_ca).transpose()?.unwrap_or_default();
         let client = reqwest::Client::builder()
             .redirect(reqwest::redirect::Policy::none())
+            .proxy(ProxyRules::from_env().for_reqwest())
             .connect_timeout(CONNECT_TIMEOUT)
             .user_agent(USER_AGENT)
             .tls_certs_merge(authorities)

@@ -4,14 +4,16 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use http::Uri;
-use hyper_util::client::proxy::matcher::Matcher;
 use kube::client::ClientBuilder;
-use kube::config::{AuthInfo, InClusterError, KubeConfigOptions, Kubeconfig, KubeconfigError};
+use kube::config::{AuthInfo, InClusterError, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
+use oci_registry::ProxyRules;
 use thiserror::Error;
+use url::Url;
 
 use super::client::layers;
 use super::error::Problem;
+use super::kubeconfig::{self, Unusable, merged};
 
 /// A connection without data for this long is dead, because the server ends every watch after less than 5 minutes.
 const READ_TIMEOUT: Duration = Duration::from_secs(295);
@@ -28,6 +30,16 @@ pub enum ConnectError {
         from: String,
         /// Why it is not usable.
         error: KubeconfigError,
+    },
+    /// A field of the kubeconfig is not valid.
+    #[error(
+        "the kubeconfig cannot be used ({from}): {problem}; correct it, or name another one with --kubeconfig"
+    )]
+    Field {
+        /// Where the kubeconfig came from.
+        from: String,
+        /// The field, and what is wrong with it.
+        problem: &'static str,
     },
     /// The pod's service account is not usable.
     #[error(
@@ -52,15 +64,6 @@ fn problem(error: &KubeconfigError) -> String {
     error.to_string().replace("'\"", "\"").replace("\"'", "\"")
 }
 
-/// Merges the files in the variable KUBECONFIG. As with kubectl, files may be missing if at least one exists.
-fn merged() -> Result<Kubeconfig, KubeconfigError> {
-    let files = std::env::var_os("KUBECONFIG").unwrap_or_default();
-    let existing: Vec<_> = std::env::split_paths(&files).filter(|file| file.exists()).collect();
-    let mut read = existing.into_iter().map(Kubeconfig::read_from);
-    let Some(first) = read.next() else { return Kubeconfig::read() };
-    read.try_fold(first?, |merged, next| merged.merge(next?))
-}
-
 /// A cluster to connect to.
 #[derive(Debug)]
 pub struct Cluster {
@@ -73,16 +76,17 @@ impl Cluster {
     /// Finds the cluster in the same way as other controllers: the file `kubeconfig`, else the files in the variable
     /// KUBECONFIG, else the service account of the pod, else `~/.kube/config`. With a `context` the service account is
     /// skipped, because contexts exist only in a kubeconfig.
+    #[allow(clippy::unused_async, reason = "the signature is public")]
     pub async fn find(kubeconfig: Option<&Path>, context: Option<&str>) -> Result<Self, ConnectError> {
         let in_cluster = std::env::var_os(IN_CLUSTER).is_some();
         let named = std::env::var_os("KUBECONFIG").is_some_and(|files| !files.is_empty());
         let mut found = match kubeconfig {
-            Some(file) => Self::of_file(file, context).await?,
-            None if named => Self::of(merged(), "the variable KUBECONFIG".to_owned(), context).await?,
+            Some(file) => Self::of_file(file, context)?,
+            None if named => Self::of(merged(), "the variable KUBECONFIG".to_owned(), context)?,
             None if in_cluster && context.is_none() => {
                 Self { config: Config::incluster()?, from: "the service account of this pod".to_owned() }
             }
-            None => Self::of(Kubeconfig::read(), "~/.kube/config".to_owned(), context).await?,
+            None => Self::of(Kubeconfig::read(), "~/.kube/config".to_owned(), context)?,
         };
         // The sender of a request decides about retries, because it knows what depends on the request.
         found.config.default_retry = false;
@@ -90,29 +94,20 @@ impl Cluster {
         Ok(found)
     }
 
-    async fn of_file(file: &Path, context: Option<&str>) -> Result<Self, ConnectError> {
+    fn of_file(file: &Path, context: Option<&str>) -> Result<Self, ConnectError> {
         let from = format!("--kubeconfig {}", file.display());
-        Self::of(Kubeconfig::read_from(PathBuf::from(file)), from, context).await
+        Self::of(Kubeconfig::read_from(PathBuf::from(file)), from, context)
     }
 
-    async fn of(
+    fn of(
         read: Result<Kubeconfig, KubeconfigError>,
         from: String,
         context: Option<&str>,
     ) -> Result<Self, ConnectError> {
-        let options = KubeConfigOptions { context: context.map(ToOwned::to_owned), ..Default::default() };
-        let loaded = async {
-            let kubeconfig = read?;
-            let own_proxy = proxy_of(&kubeconfig, context);
-            let mut config = Config::from_custom_kubeconfig(kubeconfig, &options).await?;
-            if !own_proxy {
-                config.proxy_url = None;
-            }
-            Ok(config)
-        };
-        match loaded.await {
+        match read.map_err(Unusable::Kube).and_then(|read| kubeconfig::config(read, context)) {
             Ok(config) => Ok(Self { config, from }),
-            Err(error) => Err(ConnectError::Kubeconfig { from, error }),
+            Err(Unusable::Kube(error)) => Err(ConnectError::Kubeconfig { from, error }),
+            Err(Unusable::Field(problem)) => Err(ConnectError::Field { from, problem }),
         }
     }
 
@@ -132,7 +127,8 @@ impl Cluster {
     }
 
     /// Creates a client that counts its requests, never retries by itself, and waits at most 20 s for a response to
-    /// start. It uses HTTPS_PROXY unless NO_PROXY names the cluster. Call this inside the runtime that uses the client.
+    /// start. It uses HTTPS_PROXY unless the cluster is on loopback or in NO_PROXY. Call this inside the runtime that
+    /// uses the client.
     pub fn client(mut self) -> Result<Client, ConnectError> {
         if self.config.proxy_url.is_none() {
             self.config.proxy_url = proxy_for(&self.config.cluster_url)?;
@@ -143,27 +139,11 @@ impl Cluster {
     }
 }
 
-/// Returns whether the kubeconfig itself names a proxy for the context's cluster.
-fn proxy_of(kubeconfig: &Kubeconfig, context: Option<&str>) -> bool {
-    let context = context.or(kubeconfig.current_context.as_deref());
-    let cluster = kubeconfig
-        .contexts
-        .iter()
-        .find(|named| Some(named.name.as_str()) == context)
-        .and_then(|named| named.context.as_ref())
-        .map(|context| context.cluster.as_str());
-    let cluster = kubeconfig.clusters.iter().find(|named| Some(named.name.as_str()) == cluster);
-    cluster.and_then(|named| named.cluster.as_ref()).is_some_and(|cluster| cluster.proxy_url.is_some())
-}
-
-/// Returns the proxy for `cluster` from the environment. kube 5 also reads NO_PROXY, but compares it with the proxy's
-/// own host.
+/// Returns the proxy for `cluster` from the environment. Only HTTPS_PROXY applies to clusters.
 fn proxy_for(cluster: &Uri) -> Result<Option<Uri>, ConnectError> {
-    let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let Some(proxy) = variable("HTTPS_PROXY").or_else(|| variable("https_proxy")) else { return Ok(None) };
-    if cluster.scheme_str() != Some("https") || Matcher::from_env().intercept(cluster).is_none() {
-        return Ok(None);
-    }
-    let proxy = if proxy.contains("://") { proxy } else { format!("http://{proxy}") };
-    proxy.parse().map(Some).map_err(|_| ConnectError::Proxy)
+    let Ok(cluster) = Url::parse(&cluster.to_string()) else { return Ok(None) };
+    let applies = |name: &str| ["HTTPS_PROXY", "NO_PROXY"].iter().any(|it| it.eq_ignore_ascii_case(name));
+    let rules = ProxyRules::from_variables(|name| std::env::var(name).ok().filter(|_| applies(name)));
+    let proxy = rules.proxy_for(&cluster).map_err(|_| ConnectError::Proxy)?;
+    proxy.map(|proxy| kubeconfig::proxy_uri(proxy).ok_or(ConnectError::Proxy)).transpose()
 }
