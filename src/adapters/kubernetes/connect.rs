@@ -14,6 +14,8 @@ use url::Url;
 use super::client::layers;
 use super::error::Problem;
 use super::kubeconfig::{self, Unusable, merged};
+use super::login::{self, Source};
+use crate::adapters::clock::Clock;
 
 /// A connection without data for this long is dead, because the server ends every watch after less than 5 minutes.
 const READ_TIMEOUT: Duration = Duration::from_secs(295);
@@ -68,6 +70,8 @@ fn problem(error: &KubeconfigError) -> String {
 #[derive(Debug)]
 pub struct Cluster {
     config: Config,
+    /// Whether the credentials are those of the pod, which kube renews itself.
+    is_in_cluster: bool,
     /// Where the configuration came from, for messages.
     pub from: String,
 }
@@ -83,9 +87,11 @@ impl Cluster {
         let mut found = match kubeconfig {
             Some(file) => Self::of_file(file, context)?,
             None if named => Self::of(merged(), "the variable KUBECONFIG".to_owned(), context)?,
-            None if in_cluster && context.is_none() => {
-                Self { config: Config::incluster()?, from: "the service account of this pod".to_owned() }
-            }
+            None if in_cluster && context.is_none() => Self {
+                config: Config::incluster()?,
+                is_in_cluster: true,
+                from: "the service account of this pod".to_owned(),
+            },
             None => Self::of(Kubeconfig::read(), "~/.kube/config".to_owned(), context)?,
         };
         // The sender of a request decides about retries, because it knows what depends on the request.
@@ -105,7 +111,7 @@ impl Cluster {
         context: Option<&str>,
     ) -> Result<Self, ConnectError> {
         match read.map_err(Unusable::Kube).and_then(|read| kubeconfig::config(read, context)) {
-            Ok(config) => Ok(Self { config, from }),
+            Ok(config) => Ok(Self { config, is_in_cluster: false, from }),
             Err(Unusable::Kube(error)) => Err(ConnectError::Kubeconfig { from, error }),
             Err(Unusable::Field(problem)) => Err(ConnectError::Field { from, problem }),
         }
@@ -123,7 +129,14 @@ impl Cluster {
 
     /// Returns how the user authenticates. Other servers check the same tokens with the API server.
     pub fn credentials(self) -> AuthInfo {
-        self.config.auth_info
+        let mut user = self.config.auth_info;
+        if user.token.is_none() {
+            // kube would send the newline at the end of the file.
+            let token = user.token_file.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
+            let token = token.filter(|token| http::HeaderValue::from_str(token.trim()).is_ok());
+            user.token = token.map(|token| token.trim().into());
+        }
+        user
     }
 
     /// Creates a client that counts its requests, never retries by itself, and waits at most 20 s for a response to
@@ -132,6 +145,12 @@ impl Cluster {
     pub fn client(mut self) -> Result<Client, ConnectError> {
         if self.config.proxy_url.is_none() {
             self.config.proxy_url = proxy_for(&self.config.cluster_url)?;
+        }
+        if !self.is_in_cluster
+            && let Some(source) = Source::take(&mut self.config.auth_info)
+        {
+            return login::client(self.config, source, Clock::machine())
+                .map_err(|error| ConnectError::Client(error.into()));
         }
         let builder = ClientBuilder::try_from(self.config);
         let builder = builder.map_err(|error| ConnectError::Client(error.into()))?;

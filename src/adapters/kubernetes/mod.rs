@@ -9,6 +9,7 @@ mod error;
 mod events;
 mod kubeconfig;
 mod lease;
+mod login;
 mod namespaced;
 mod patch;
 mod payloads;

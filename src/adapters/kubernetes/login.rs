@@ -1,0 +1,316 @@
+//! Credentials that change while the process runs: those of a token file or of an exec plugin.
+//!
+//! kube only renews tokens whose expiry it knows. It keeps certificates and other tokens forever.
+
+use std::io::IsTerminal as _;
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use futures::FutureExt as _;
+use futures::future::{BoxFuture, Shared, ready};
+use http::{HeaderValue, Request, Response, StatusCode, header};
+use jiff::{SignedDuration, Timestamp};
+use kube::client::{AuthError, Body};
+use kube::config::{AuthInfo, ExecConfig, ExecInteractiveMode};
+use kube::{Client, Config};
+use serde::Deserialize;
+use serde_json::json;
+use tokio::runtime::Handle;
+use tower::service_fn;
+
+use super::client::bounded;
+use super::error::Problem;
+use crate::adapters::clock::Clock;
+use crate::adapters::cpu::Cpu;
+
+/// Credentials are renewed this long before they expire.
+const MARGIN: SignedDuration = SignedDuration::from_secs(10);
+/// A token file is read again within this time.
+const FILE_LIFETIME: SignedDuration = SignedDuration::from_secs(60);
+/// The shortest time between two renewals, so that a plugin with invalid credentials does not run for each request.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// Where credentials come from.
+pub(super) enum Source {
+    File(String),
+    Plugin(Box<ExecConfig>),
+}
+
+/// What a source returns. The field names are those in the status of an ExecCredential.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Credentials {
+    token: Option<String>,
+    client_certificate_data: Option<String>,
+    client_key_data: Option<String>,
+    expiration_timestamp: Option<Timestamp>,
+}
+
+impl Source {
+    /// Removes the source from `user`. Returns `None` if the user has none, or has credentials that take precedence.
+    pub(super) fn take(user: &mut AuthInfo) -> Option<Self> {
+        let has_password = user.username.is_some() && user.password.is_some();
+        if has_password || user.token.is_some() || user.auth_provider.is_some() {
+            return None;
+        }
+        let plugin = user.exec.take().map(Box::new).map(Self::Plugin);
+        user.token_file.take().map(Self::File).or(plugin)
+    }
+
+    /// Blocks until the source has answered.
+    fn read(&self, now: Timestamp) -> Result<Credentials, AuthError> {
+        match self {
+            Self::File(path) => {
+                let token = std::fs::read_to_string(path);
+                Ok(Credentials {
+                    token: Some(token.map_err(|error| AuthError::ReadTokenFile(error, path.into()))?),
+                    expiration_timestamp: now.checked_add(FILE_LIFETIME).ok(),
+                    ..Credentials::default()
+                })
+            }
+            Self::Plugin(plugin) => run(plugin),
+        }
+    }
+}
+
+fn run(plugin: &ExecConfig) -> Result<Credentials, AuthError> {
+    #[derive(Deserialize)]
+    struct Output {
+        status: Option<Credentials>,
+    }
+    let program = plugin.command.as_ref().ok_or(AuthError::MissingCommand)?;
+    let mut command = Command::new(program);
+    command.args(plugin.args.iter().flatten());
+    command.envs(plugin.env.iter().flatten().filter_map(|it| it.get("name").zip(it.get("value"))));
+    let may_ask = plugin.interactive_mode != Some(ExecInteractiveMode::Never);
+    if may_ask {
+        command.stdin(Stdio::inherit()).stderr(Stdio::inherit());
+    }
+    let mut spec = json!({ "interactive": may_ask && std::io::stdin().is_terminal() });
+    if let Some(cluster) = &plugin.cluster {
+        spec["cluster"] = json!(cluster);
+    }
+    let request = json!({ "apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec });
+    command.env("KUBERNETES_EXEC_INFO", request.to_string());
+    for name in plugin.drop_env.iter().flatten() {
+        command.env_remove(name);
+    }
+    let out = command.output().map_err(AuthError::AuthExecStart)?;
+    if !out.status.success() {
+        return Err(AuthError::AuthExecRun { cmd: program.clone(), out: Box::new(out) });
+    }
+    let output: Output =
+        serde_saphyr::from_slice(&out.stdout).map_err(|error| AuthError::AuthExecParse(Box::new(error)))?;
+    output.status.ok_or(AuthError::ExecPluginFailed)
+}
+
+/// One set of credentials in use.
+struct Session {
+    /// Has the client certificate, but not the token. A new token thus needs no new connections.
+    client: Client,
+    certificate: Option<String>,
+    authorization: Option<HeaderValue>,
+    expires: Option<Timestamp>,
+    /// When the source was last read, by [`Clock::elapsed`].
+    read: Duration,
+    /// Whether the API server has answered 401.
+    is_refused: AtomicBool,
+}
+
+impl Session {
+    fn is_due(&self, clock: Clock) -> bool {
+        let expires_soon = self.expires.is_some_and(|at| at.duration_since(clock.wall_exact()) < MARGIN);
+        (expires_soon || self.is_refused.load(Ordering::Relaxed)) && clock.elapsed() >= self.read + PAUSE
+    }
+}
+
+struct Login {
+    config: Config,
+    source: Source,
+    clock: Clock,
+    /// The runtime for the tasks of clients. That of an actor may end before the last request.
+    runtime: Handle,
+}
+
+impl Login {
+    /// Reads the source, which may block.
+    fn open(&self, previous: Option<&Session>) -> Result<Session, kube::Error> {
+        let read = self.source.read(self.clock.wall_exact()).map_err(kube::Error::Auth)?;
+        let token = read.token.as_deref().map(str::trim).filter(|token| !token.is_empty());
+        let authorization = token.map(bearer).transpose().map_err(kube::Error::Auth)?;
+        let certificate = read.client_certificate_data.filter(|certificate| !certificate.is_empty());
+        let client = if let Some(same) = previous.filter(|previous| previous.certificate == certificate) {
+            same.client.clone()
+        } else {
+            let mut config = self.config.clone();
+            if let Some((certificate, key)) = certificate.as_ref().zip(read.client_key_data) {
+                config.auth_info.client_certificate_data = Some(STANDARD.encode(certificate));
+                config.auth_info.client_key_data = Some(STANDARD.encode(key).into());
+            }
+            let _runtime = self.runtime.enter();
+            Client::try_from(config)?
+        };
+        let (expires, read) = (read.expiration_timestamp, self.clock.elapsed());
+        Ok(Session { client, certificate, authorization, expires, read, is_refused: false.into() })
+    }
+
+    /// Returns the next session. If the source fails, the old credentials stay in use until the next attempt.
+    async fn renew(self: Arc<Self>, old: Arc<Session>) -> Arc<Session> {
+        let (login, previous) = (self.clone(), old.clone());
+        let open = move || login.open(Some(&previous)).map_err(|error| Problem::from(error).to_string());
+        let problem = match Cpu::Threads.run(open).await {
+            Ok(Ok(session)) => return Arc::new(session),
+            Ok(Err(problem)) => problem,
+            Err(panicked) => panicked.to_string(),
+        };
+        tracing::warn!(problem, "the credentials of the kubeconfig cannot be renewed");
+        Arc::new(Session {
+            client: old.client.clone(),
+            certificate: old.certificate.clone(),
+            authorization: old.authorization.clone(),
+            expires: old.expires,
+            read: self.clock.elapsed(),
+            is_refused: old.is_refused.load(Ordering::Relaxed).into(),
+        })
+    }
+}
+
+fn bearer(token: &str) -> Result<HeaderValue, AuthError> {
+    let mut value =
+        HeaderValue::try_from(format!("Bearer {token}")).map_err(AuthError::InvalidBearerToken)?;
+    value.set_sensitive(true);
+    Ok(value)
+}
+
+/// The newest session. Requests share a renewal, and it outlives their timeouts: a login in a browser may take minutes.
+type Newest = Shared<BoxFuture<'static, Arc<Session>>>;
+
+/// Creates a client that reads `source` now, before its credentials expire, and after a 401. The request that got the
+/// 401 is not repeated: its sender decides about that.
+pub(super) fn client(config: Config, source: Source, clock: Clock) -> Result<Client, kube::Error> {
+    let namespace = config.default_namespace.clone();
+    let login = Arc::new(Login { config, source, clock, runtime: Handle::current() });
+    let mut newest: Newest = ready(Arc::new(login.open(None)?)).boxed().shared();
+    let service = service_fn(move |request| {
+        if let Some(old) = newest.peek().filter(|session| session.is_due(clock)).cloned() {
+            newest = login.clone().renew(old).boxed().shared();
+        }
+        send(newest.clone(), request)
+    });
+    Ok(bounded(service, &namespace))
+}
+
+async fn send(session: Newest, mut request: Request<Body>) -> Result<Response<Body>, kube::Error> {
+    let session = session.await;
+    if let Some(authorization) = &session.authorization {
+        request.headers_mut().insert(header::AUTHORIZATION, authorization.clone());
+    }
+    let response = session.client.send(request).await?;
+    if response.status() == StatusCode::UNAUTHORIZED {
+        session.is_refused.store(true, Ordering::Relaxed);
+    }
+    Ok(response)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+    use std::path::Path;
+
+    use http_body_util::Full;
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    /// Runs `test` with a server that accepts the tokens `first` and `second`, and tells them apart by 200 and 202.
+    async fn with_server(test: impl AsyncFnOnce(Config, &Path)) {
+        let _ = rustls::crypto::ring::default_provider().install_default();
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let config = Config::new(format!("http://{}", listener.local_addr().unwrap()).parse().unwrap());
+        let answer = |request: http_server::Request| {
+            let status = match request.headers().get(header::AUTHORIZATION).map(HeaderValue::as_bytes) {
+                Some(b"Bearer first") => 200,
+                Some(b"Bearer second") => 202,
+                _ => 401,
+            };
+            ready(Ok::<_, Infallible>(
+                Response::builder().status(status).body(Full::<bytes::Bytes>::default()).unwrap(),
+            ))
+        };
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("credentials");
+        tokio::select! {
+            () = http_server::serve(listener, Default::default(), || answer, std::future::pending()) => unreachable!(),
+            () = test(config, &file) => {}
+        }
+    }
+
+    fn printing(file: &Path) -> Source {
+        let plugin = json!({ "command": "cat", "args": [file], "interactiveMode": "Never" });
+        Source::Plugin(serde_json::from_value(plugin).unwrap())
+    }
+
+    fn issue(file: &Path, token: &str, expires: Option<&str>) {
+        let output = json!({ "status": { "token": token, "expirationTimestamp": expires } });
+        std::fs::write(file, output.to_string()).unwrap();
+    }
+
+    fn start(config: Config, source: Source) -> Client {
+        client(config, source, Clock::simulated("2026-01-01T00:00:00Z".parse().unwrap())).unwrap()
+    }
+
+    /// Advances the clock, and returns the status of a request.
+    async fn status_after(seconds: u64, client: &Client) -> u16 {
+        tokio::time::pause();
+        tokio::time::advance(Duration::from_secs(seconds)).await;
+        tokio::time::resume();
+        // The server would close an idle connection when the clock advances.
+        let request = Request::get("/api").header(header::CONNECTION, "close").body(Body::empty()).unwrap();
+        client.send(request).await.unwrap().status().as_u16()
+    }
+
+    #[tokio::test]
+    async fn a_token_without_an_expiry_is_renewed_only_after_a_401() {
+        with_server(async |config, file| {
+            issue(file, "revoked", None);
+            let client = start(config, printing(file));
+            issue(file, "first", None);
+            assert_eq!(status_after(60, &client).await, 401);
+            assert_eq!(status_after(0, &client).await, 200);
+            issue(file, "second", None);
+            assert_eq!(status_after(60, &client).await, 200);
+        })
+        .await;
+    }
+
+    #[tokio::test]
+    async fn credentials_are_renewed_before_they_expire_and_kept_while_the_plugin_fails() {
+        with_server(async |config, file| {
+            issue(file, "first", Some("2026-01-01T01:00:00Z"));
+            let client = start(config, printing(file));
+            issue(file, "second", None);
+            assert_eq!(status_after(0, &client).await, 200);
+            std::fs::remove_file(file).unwrap();
+            assert_eq!(status_after(3595, &client).await, 200);
+            issue(file, "second", None);
+            assert_eq!(status_after(3, &client).await, 202);
+        })
+        .await;
+    }
+
+    #[tokio::test]
+    async fn a_token_file_may_end_with_a_newline_and_is_read_again() {
+        with_server(async |config, file| {
+            std::fs::write(file, "first\n").unwrap();
+            let client = start(config, Source::File(file.display().to_string()));
+            assert_eq!(status_after(0, &client).await, 200);
+            std::fs::write(file, "second\n").unwrap();
+            assert_eq!(status_after(60, &client).await, 202);
+        })
+        .await;
+    }
+}
