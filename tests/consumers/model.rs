@@ -186,3 +186,41 @@ fn upgrading_from_template_1_keeps_every_object_and_makes_no_helm_revision_of_a_
 fn upgrading_from_template_2_keeps_every_object_and_makes_no_helm_revision_of_a_workload() {
     upgrade_from("template-2");
 }
+
+/// Each wait has a deadline below Flux's timeout of five minutes. With `--nocapture`, it prints the figures for
+/// docs/performance.md.
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the printed figures are real time")]
+fn four_workers_install_fifty_releases_and_failures_delay_nothing() {
+    let Some(story) = Story::with_default_workers("fifty") else { return };
+    let timed = |what: &str, step: &dyn Fn()| {
+        let began = std::time::Instant::now();
+        step();
+        println!("{what}: {:.1} s", began.elapsed().as_secs_f64());
+    };
+    let add = |name: &str, values| {
+        story.create_release(name, json!({ "uniqueName": name, "values": values }));
+        story.bind("edge", name);
+    };
+    let change = |name: &str, message: &str| {
+        story.set_values(name, json!({ "message": message }));
+        story.until_running(1, message);
+    };
+    story.controller.start();
+    add("web", json!({ "message": "first" }));
+    story.next_chart("edge");
+    story.apply_bootstrap("edge", &json!({ "interval": "1s" }));
+    story.until_running(1, "first");
+    for message in ["second", "third", "fourth"] {
+        timed("a change", &|| change("web", message));
+    }
+
+    (0..5).for_each(|number| add(&format!("broken-{number}"), json!({ "broken": true })));
+    story.until_broken(5);
+    timed("a change beside five failures", &|| change("web", "fifth"));
+    timed("a correction", &|| change("broken-0", "corrected"));
+    timed("50 new Releases", &|| {
+        (0..50).for_each(|number| add(&format!("r{number}"), json!({ "message": "new" })));
+        story.until_running(50, "new");
+    });
+}

@@ -19,7 +19,8 @@ use crate::flux;
 use crate::helm::{Helm, documents};
 
 /// The only template of the workload charts `app` and `other`. It has no namespace, as in most charts.
-const WORKLOAD: &str = r#"apiVersion: v1
+const WORKLOAD: &str = r#"{{- if .Values.broken }}{{ fail "broken on purpose" }}{{ end }}
+apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ .Values.name | default .Release.Name }}
@@ -55,11 +56,18 @@ fn with_registry(process: Process, registry: &Registry) -> Process {
 impl Servers {
     fn shared() -> Option<&'static Self> {
         static SHARED: OnceLock<Option<Servers>> = OnceLock::new();
-        let helm_controller = test_bed::tool("helm-controller")?;
-        SHARED.get_or_init(|| Self::start(&helm_controller)).as_ref()
+        // Each HelmRelease of an earlier template occupies a worker while it waits for its workload.
+        SHARED.get_or_init(|| Self::start(&["--concurrent=32"])).as_ref()
     }
 
-    fn start(helm_controller: &Path) -> Option<Self> {
+    fn with_default_workers() -> Option<&'static Self> {
+        static SHARED: OnceLock<Option<Servers>> = OnceLock::new();
+        SHARED.get_or_init(|| Self::start(&[])).as_ref()
+    }
+
+    /// `flags` are those of helm-controller.
+    fn start(flags: &[&str]) -> Option<Self> {
+        let helm_controller = test_bed::tool("helm-controller")?;
         let (source_controller, kubectl) = (test_bed::tool("source-controller")?, test_bed::tool("kubectl")?);
         let (helm, files) = (Helm::find()?, test_bed::crds_of_flux()?);
         let cluster = Cluster::builder().with_controllers().start()?;
@@ -94,8 +102,7 @@ impl Servers {
                 format!("--storage-addr={served}"),
                 format!("--storage-adv-addr={served}"),
             ]),
-            // Each HelmRelease of an earlier template occupies a worker while it waits for its workload.
-            controller(helm_controller, "helm-controller.log").args(["--concurrent=32"]),
+            controller(&helm_controller, "helm-controller.log").args(flags),
         ];
         flux.iter().for_each(Process::start);
         Some(Self { cluster, registry, kubectl, flux })
@@ -167,7 +174,10 @@ pub struct Story {
 impl Story {
     /// Creates the namespace. Returns `None` if a program is missing.
     pub fn empty(namespace: &'static str) -> Option<Self> {
-        let servers = Servers::shared()?;
+        Some(Self::on(Servers::shared()?, namespace))
+    }
+
+    fn on(servers: &'static Servers, namespace: &'static str) -> Self {
         rustls::crypto::ring::default_provider().install_default().ok();
         let runtime = runtime();
         let client = runtime.block_on(async { servers.cluster.client() });
@@ -200,12 +210,21 @@ impl Story {
             followed: String::new(),
         };
         story.send(Method::POST, "/api/v1/namespaces", &json!({ "metadata": { "name": namespace } }));
-        Some(story)
+        story
     }
 
     /// As [`Self::empty`], with the Registry `charts`, the ComponentVersion `app` and the Target `edge`.
     pub fn new(namespace: &'static str) -> Option<Self> {
-        let story = Self::empty(namespace)?;
+        Self::empty(namespace).map(Self::with_target)
+    }
+
+    /// As [`Self::new`], on a cluster whose helm-controller has its default of four workers.
+    pub fn with_default_workers(namespace: &'static str) -> Option<Self> {
+        Some(Self::on(Servers::with_default_workers()?, namespace).with_target())
+    }
+
+    fn with_target(self) -> Self {
+        let (namespace, story) = (self.namespace, self);
         let config = json!({ "auths": { HOST: { "username": "solar", "password": "unchecked" } } });
         let secret = json!({
             "metadata": { "name": "push" },
@@ -234,7 +253,7 @@ impl Story {
         });
         story.create("ComponentVersion", "app", version);
         story.create_target("edge", &[]);
-        Some(story)
+        story
     }
 
     /// Pushes the charts of a folder in `tests/fixtures`.
@@ -409,6 +428,12 @@ impl Story {
     /// Creates the objects that `bootstrap` prints for `target`, with `chart` instead of its newest one. Then continues as
     /// [`Self::install`].
     pub fn connect(&mut self, target: &str, chart: &str) -> Vec<String> {
+        self.apply_bootstrap(target, &json!({ "suspend": true }));
+        self.install(chart)
+    }
+
+    /// Creates the objects that `bootstrap` prints for `target`. `source` is merged into the spec of the OCIRepository.
+    pub fn apply_bootstrap(&self, target: &str, source: &Value) {
         let mut command = crate::program::program();
         command.args([
             "bootstrap",
@@ -422,11 +447,27 @@ impl Story {
         for mut object in documents(&String::from_utf8(printed.stdout).unwrap()) {
             let kind = text(&object["kind"]);
             if kind == "OCIRepository" {
-                object["spec"]["suspend"] = true.into();
+                json_patch::merge(&mut object["spec"], source);
             }
             self.send(Method::POST, &collection(&kind, self.namespace), &object);
         }
-        self.install(chart)
+    }
+
+    /// Waits until `count` workloads have the value `message`.
+    pub fn until_running(&self, count: usize, message: &str) {
+        self.until(&format!("{count} workloads have the message {message}"), || {
+            let values = self.config_maps().into_iter().map(|map| text(&map["data"]["values"]));
+            values.filter(|values| values.contains(&format!(r#""message":"{message}""#))).count() == count
+        });
+    }
+
+    /// Waits until `count` HelmReleases report that their chart has failed.
+    pub fn until_broken(&self, count: usize) {
+        self.until(&format!("{count} workloads are broken"), || {
+            let conditions =
+                self.list("HelmRelease").into_iter().map(|it| it["status"]["conditions"].to_string());
+            conditions.filter(|conditions| conditions.contains("broken on purpose")).count() == count
+        });
     }
 
     fn hand_over(&mut self, chart: &str) -> Vec<Event> {
