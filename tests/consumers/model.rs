@@ -128,11 +128,32 @@ fn without_a_record_the_guard_refuses_another_identity_and_its_command_resolves_
     story.controller.start();
     assert_eq!(story.follow("edge"), ["refused app=app/release-blue/app/guard-apps/app"]);
 
-    let command = story.refusal().unwrap().replace("TARGET", "edge");
+    let command = story.refusal().unwrap();
+    assert!(command.starts_with("annotate target edge -n guard --overwrite "), "{command}");
     story.kubectl(&command.split(' ').collect::<Vec<_>>());
     assert_eq!(story.follow("edge"), NOTHING);
     story.edit("Release", "green", json!({ "values": { "message": "two" } }));
     assert_eq!(story.follow("edge"), [UPGRADED]);
+}
+
+#[test]
+fn the_guard_refuses_a_rollback_to_the_time_before_a_workload_was_moved() {
+    let Some((mut story, _)) = running("moved") else { return };
+    // A Target without Releases is not ready.
+    story.create_release("other", json!({ "uniqueName": "other" }));
+    story.bind("edge", "other");
+    story.follow("edge");
+    let charts = ["moved-first", "moved-second"].map(|namespace| {
+        story.delete("ReleaseBinding", "edge-blue");
+        assert_eq!(story.follow("edge"), ["uninstalled bootstrap-app-app: removed"]);
+        story.edit("Release", "blue", json!({ "targetNamespace": namespace }));
+        story.bind("edge", "blue");
+        let chart = story.next_chart("edge");
+        assert_eq!(story.install(&chart), [INSTALLED]);
+        chart
+    });
+    assert_eq!(story.install(&charts[0]), ["refused app=app/release-blue/app/moved-second/app"]);
+    assert_eq!(story.install(&charts[1]), NOTHING);
 }
 
 #[test]

@@ -249,6 +249,8 @@ fn another_namespace_is_held_back_until_the_release_was_unbound() {
         edge.bind("web");
         assert_eq!(edge.follow().await, ["installed bootstrap-web-web"]);
         assert_eq!(edge.cluster.workloads().next().unwrap().namespace, "moved");
+        let (_, first) = edge.versions().remove(0);
+        assert_eq!(edge.install(&first), ["refused web=web/release-web/web/moved/web"], "a rollback");
     });
 }
 

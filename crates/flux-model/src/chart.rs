@@ -15,7 +15,16 @@ use crate::Reference;
 #[derive(Debug)]
 pub(crate) struct Chart<V> {
     pub(crate) name: String,
+    /// The number in the version of a bootstrap chart.
+    pub(crate) version: Option<u64>,
     pub(crate) values: V,
+}
+
+#[derive(Deserialize)]
+struct Metadata {
+    name: String,
+    #[serde(default)]
+    version: String,
 }
 
 /// The values.yaml of a bootstrap chart.
@@ -78,8 +87,9 @@ impl<V: DeserializeOwned> Chart<V> {
             };
             entry.read_to_string(text).ok()?;
         }
-        let Named { name } = serde_saphyr::from_str(&metadata).ok()?;
-        Some(Self { name, values: serde_saphyr::from_str(&values).ok()? })
+        let Metadata { name, version } = serde_saphyr::from_str(&metadata).ok()?;
+        let version = version.strip_prefix("v0.0.").and_then(|number| number.parse().ok());
+        Some(Self { name, version, values: serde_saphyr::from_str(&values).ok()? })
     }
 }
 

@@ -30,6 +30,7 @@ pub struct Cluster {
 struct Bootstrap {
     tgz: Vec<u8>,
     chart: String,
+    version: Option<u64>,
     /// The unique name for each of its HelmReleases.
     middles: BTreeMap<String, String>,
 }
@@ -135,7 +136,7 @@ impl Cluster {
 
     /// Writes the middle HelmReleases of a chart. Returns those that only the previous chart has.
     fn upgrade_bootstrap(&mut self, tgz: &[u8]) -> Vec<(String, Cause)> {
-        let Some(Chart { name: chart, values }) = Chart::<BootstrapValues>::read(tgz) else {
+        let Some(Chart { name: chart, version, values }) = Chart::<BootstrapValues>::read(tgz) else {
             self.fail(BOOTSTRAP, "");
             return Vec::new();
         };
@@ -145,7 +146,8 @@ impl Cluster {
                 self.delete(name, BOOTSTRAP, Cause::IdentityChanged);
             }
         }
-        let identities = self.guard(&values);
+        let identities =
+            self.guard(&values, self.bootstrap.as_ref().is_some_and(|installed| installed.version > version));
         if !identities.is_empty() {
             self.events.push(Event::Refused { identities });
             return Vec::new();
@@ -167,12 +169,12 @@ impl Cluster {
             (name, if unique_names.contains(&unique_name) { Cause::IdentityChanged } else { Cause::Removed })
         });
         let obsolete = obsolete.collect();
-        self.bootstrap = Some(Bootstrap { tgz: tgz.to_vec(), chart, middles });
+        self.bootstrap = Some(Bootstrap { tgz: tgz.to_vec(), chart, version, middles });
         obsolete
     }
 
-    /// Returns the running identities that differ from assumed ones, as `guard.yaml` does.
-    fn guard(&self, values: &BootstrapValues) -> BTreeMap<String, String> {
+    /// Returns the running identities that differ from assumed ones, or from any in a rollback, as `guard.yaml` does.
+    fn guard(&self, values: &BootstrapValues, is_rollback: bool) -> BTreeMap<String, String> {
         let middles = || {
             self.objects.iter().filter_map(|(name, object)| match &object.spec {
                 Spec::Middle(middle) => Some((name, middle, &object.installed)),
@@ -180,7 +182,7 @@ impl Cluster {
             })
         };
         let differs = |(unique_name, entry): (&String, &Entry)| {
-            let assumed = entry.identity.as_deref().filter(|_| entry.assumed)?;
+            let assumed = entry.identity.as_deref().filter(|_| entry.assumed || is_rollback)?;
             let wanted = middle_name(unique_name, entry);
             let (_, middle, installed) = middles()
                 .find(|(name, ..)| **name == wanted)

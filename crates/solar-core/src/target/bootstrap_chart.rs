@@ -213,6 +213,7 @@ pub(super) fn plan(
         version,
         releases,
         name,
+        // The guard in the chart takes the name of the Target from the end of this text.
         description: format!("Releases of Target {}", view.name()),
         earlier: record.installation.as_ref().filter(|_| state.create).cloned(),
         state,

@@ -1,13 +1,19 @@
 {{- /*
-Fails before anything is changed if a release with an assumed identity runs here with another one. Flux would uninstall
-its workload. An identity is assumed if the controller had no record of the cluster, or if a user has stated it.
+Fails before anything is changed if a release runs here with another identity, because Flux would uninstall its workload.
+It checks the identities that the controller has only assumed, and all of them if a later version is installed.
 
 An identity reads NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART. The HelmReleases of earlier templates only show the
 first two parts.
 */ -}}
+{{- $isRollback := false }}
 {{- $byName := dict }}
 {{- $byUniqueName := dict }}
 {{- range (lookup "helm.toolkit.fluxcd.io/v2" "HelmRelease" .Release.Namespace "").items }}
+{{- if eq .metadata.name $.Release.Name }}
+{{- with (dig "status" "history" list . | first | default dict).chartVersion }}
+{{- $isRollback = gt ((semver .).Compare (semver $.Chart.Version)) 0 }}
+{{- end }}
+{{- end }}
 {{- $annotations := .metadata.annotations | default dict }}
 {{- if and (eq (get $annotations "meta.helm.sh/release-name") $.Release.Name) (not .metadata.deletionTimestamp) }}
 {{- $_ := set $byName .metadata.name . }}
@@ -19,7 +25,7 @@ first two parts.
 {{- range $uniqueName, $release := .Values.releases }}
 {{- $name := include "solar.name" (list $.Release.Name ($release.name | default $uniqueName)) }}
 {{- $running := get $byName $name | default (get $byUniqueName $uniqueName) }}
-{{- if and $release.assumed $running }}
+{{- if and $running $release.identity (or $release.assumed $isRollback) }}
 {{- $identity := get $running.metadata.annotations "solar.opendefense.cloud/identity" }}
 {{- if not $identity }}
 {{- $parts := splitList "/" $release.identity }}
@@ -33,5 +39,7 @@ first two parts.
 {{- end }}
 
 {{- if $stated }}
-{{- fail (printf "Nothing was changed, because Flux would uninstall workloads that run here under other names. Tell their Target the names: kubectl annotate target TARGET --overwrite %s" (join " " $stated)) }}
+{{- $target := regexFind "[^ ]+/[^ ]+$" .Chart.Description | default "NAMESPACE/TARGET" | splitList "/" }}
+{{- $command := printf "kubectl annotate target %s -n %s --overwrite %s" (last $target) (first $target) (join " " $stated) }}
+{{- fail (printf "Nothing was changed, because Flux would uninstall workloads that run here under other names. For a rollback, choose a later version. Otherwise tell the Target the names: %s" $command) }}
 {{- end }}
