@@ -144,6 +144,10 @@ fn the_cause_is_the_object_that_has_to_change() {
     let binding = json!({ "targetRef": { "name": "edge" }, "releaseRef": { "name": "b" } });
     let name_taken = [["Accepted", "False", "InvalidUniqueName", "no DNS label"]];
     add(&mut filtered.release_bindings, "edge-b", binding, &name_taken);
+    let mut held =
+        target(&[["ReleasesRendered", "False", "HeldBack", "Release fleet/b would move the workload"]]);
+    bind(&mut held, "a");
+    bind(&mut held, "b");
     let no_registry = target(&[["RegistryResolved", "False", "NotGranted", "no grant"]]);
     let refused = "401: check Secret fleet/push, which Registry fleet/charts names";
 
@@ -154,6 +158,7 @@ fn the_cause_is_the_object_that_has_to_change() {
         ("a missing Release", missing, Some("Release fleet/b")),
         ("a suspended Target", suspended, Some("Target fleet/edge")),
         ("a filtered binding", filtered, Some("ReleaseBinding fleet/edge-b")),
+        ("a change that is held back", held, Some("Release fleet/b")),
         ("a Registry without a grant", no_registry, Some("Registry fleet/charts")),
         ("a ready Target with an old failure", ready, None),
     ] {

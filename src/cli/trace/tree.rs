@@ -297,8 +297,14 @@ impl<'o> Trace<'o> {
         // If all bindings are filtered, they are the cause.
         let is_empty = node.has(releases_rendered::ALL_RELEASE_BINDINGS_FILTERED);
         let least = if is_empty { State::Failed } else { State::Ready };
+        let held = node.findings.iter().find(|it| it.reason == releases_rendered::HELD_BACK);
         let releases = self.shown(&objects.release_bindings, "Release", |binding, object| {
-            let release = self.release(&CachedReleaseBinding::from(object).release);
+            let release_name = CachedReleaseBinding::from(object).release;
+            let mut release = self.release(&release_name);
+            if let Some(held) = held.filter(|it| it.message.contains(&format!(" {release_name} "))) {
+                release.findings.push(held.clone());
+                release.state = release.state.max(held.state);
+            }
             let task = self.task(name, &layout::release_repository(&name.namespace, &name_of_node(&release)));
             objects.release_bindings.node(binding).limited(Ord::max, least).with([release.with(task)])
         });
