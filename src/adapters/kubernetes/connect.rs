@@ -71,7 +71,7 @@ fn problem(error: &KubeconfigError) -> String {
 pub struct Cluster {
     config: Config,
     /// Whether the credentials are those of the pod, which kube renews itself.
-    is_in_cluster: bool,
+    runs_in_pod: bool,
     /// Where the configuration came from, for messages.
     pub from: String,
 }
@@ -89,7 +89,7 @@ impl Cluster {
             None if named => Self::of(merged(), "the variable KUBECONFIG".to_owned(), context)?,
             None if in_cluster && context.is_none() => Self {
                 config: Config::incluster()?,
-                is_in_cluster: true,
+                runs_in_pod: true,
                 from: "the service account of this pod".to_owned(),
             },
             None => Self::of(Kubeconfig::read(), "~/.kube/config".to_owned(), context)?,
@@ -111,7 +111,7 @@ impl Cluster {
         context: Option<&str>,
     ) -> Result<Self, ConnectError> {
         match read.map_err(Unusable::Kube).and_then(|read| kubeconfig::config(read, context)) {
-            Ok(config) => Ok(Self { config, is_in_cluster: false, from }),
+            Ok(config) => Ok(Self { config, runs_in_pod: false, from }),
             Err(Unusable::Kube(error)) => Err(ConnectError::Kubeconfig { from, error }),
             Err(Unusable::Field(problem)) => Err(ConnectError::Field { from, problem }),
         }
@@ -146,7 +146,7 @@ impl Cluster {
         if self.config.proxy_url.is_none() {
             self.config.proxy_url = proxy_for(&self.config.cluster_url)?;
         }
-        if !self.is_in_cluster
+        if !self.runs_in_pod
             && let Some(source) = Source::take(&mut self.config.auth_info)
         {
             return login::client(self.config, source, Clock::machine())

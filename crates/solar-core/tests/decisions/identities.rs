@@ -8,6 +8,7 @@ use solar_core::target::identities::{Claim, Hold, Running, assign};
 
 /// A release as `RELEASE UNIQUE-NAME` and its identity or workload. An identity that ends in `?` is assumed.
 type Row = (&'static str, &'static str);
+type Rows = &'static [Row];
 
 pub fn installed((names, identity): Row) -> InstalledRelease {
     let (release, unique_name) = names.split_once(' ').unwrap();
@@ -90,7 +91,7 @@ fn a_release_continues_its_own_workload_before_that_of_its_unique_name() {
 #[test]
 fn a_new_workload_avoids_the_helm_releases_of_all_others() {
     let long = "a123456789b123456789c123456789d123456789e123456789f123456789xyz";
-    let cases: [(&str, &[Row], &[Row], &[&str]); 5] = [
+    let cases: [(&str, Rows, Rows, &[&str]); 5] = [
         (
             "its name is that of a running workload",
             &[BLUE],

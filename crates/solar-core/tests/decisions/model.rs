@@ -245,7 +245,7 @@ impl Model {
             TargetStep::CreateReleaseTask(order) => self.create_release_task(target, order),
             TargetStep::WriteStatus(status) => self.write_status(target, status),
             TargetStep::LookUpBootstrapHistory { repository, up_to, .. } => {
-                self.look_up(target, repository, *up_to)
+                self.look_up(target, repository, *up_to);
             }
             TargetStep::CreateBootstrapTask(order) => self.create_bootstrap_task(target, order),
             TargetStep::Unbind { artifact } => self.unbind(target, artifact),
