@@ -464,6 +464,13 @@ fn the_newest_bootstrap_chart_of_a_deleted_target_is_deleted_last() {
         edge.delete("targets/one").await;
         pass(Duration::from_secs(120)).await;
         assert_eq!(edge.versions().iter().map(|(version, _)| *version).collect::<Vec<_>>(), [1, 3]);
+        let newest =
+            edge.sim.server.objects("RenderArtifact").find(|it| it["spec"]["tag"] == "v0.0.3").unwrap();
+        let said = newest["status"]["conditions"].to_string();
+        assert!(
+            said.contains("An earlier version has to be deleted first") && said.contains("503"),
+            "{said}"
+        );
         *is_broken.lock().unwrap() = false;
         edge.sim.until("the charts are gone", |sim| sim.tags().is_empty()).await;
     });

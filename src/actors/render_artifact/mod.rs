@@ -23,6 +23,7 @@ use solar_api::names::{REGISTRY_REF_FINALIZER, RENDER_ARTIFACT_FINALIZER};
 use solar_api::{Registry, RenderArtifact, RenderArtifactStatus, Target};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
+use solar_core::condition;
 use solar_core::event::NewEvent;
 use solar_core::grant;
 use solar_core::object::ObjectName;
@@ -256,6 +257,11 @@ async fn perform(ctx: &mut Context<RenderArtifactKind>, step: ArtifactStep) -> R
             wanted.conditions.retain(|condition| condition.type_ != oci_cleanup::TYPE);
             write_status(ctx, &artifact, &wanted).await
         }
+        ArtifactStep::SetCleanupFailure(failure) => {
+            let mut wanted = artifact.status.get();
+            condition::set(&mut wanted.conditions, &failure, artifact.meta.generation, ctx.app.clock.wall());
+            write_status(ctx, &artifact, &wanted).await
+        }
         ArtifactStep::DeleteSelf => {
             let meta = &artifact.meta;
             let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
@@ -354,6 +360,9 @@ fn artifact_step(step: ArtifactStep) -> Option<String> {
             "Remove the report that another client pushed the chart.".to_owned()
         }
         ArtifactStep::ClearCleanupFailure => "Remove the condition OCICleanup.".to_owned(),
+        ArtifactStep::SetCleanupFailure(failure) => {
+            format!("Set the condition OCICleanup: {}", failure.message)
+        }
         ArtifactStep::Repin(registry) => format!("Set spec.registryRef to Registry {registry}."),
         ArtifactStep::CheckOwner(binding) => {
             format!("Delete RenderBinding {} if its Target does not exist.", binding.meta.name)

@@ -9,7 +9,7 @@ use solar_api::conditions::oci_cleanup;
 use solar_api::names::RENDER_ARTIFACT_FINALIZER;
 
 use crate::cache::Cache;
-use crate::condition;
+use crate::condition::{self, Wanted};
 use crate::layout;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::table::IndexKey;
@@ -27,7 +27,7 @@ pub(super) fn versions<'a>(
 }
 
 /// Returns an earlier version that has to be deleted before the tag of `artifact`, which is the newest one.
-pub fn earlier_version<'a>(
+pub(super) fn earlier_version<'a>(
     cache: &'a Cache,
     artifact: &CachedRenderArtifact,
 ) -> Option<&'a CachedRenderArtifact> {
@@ -46,6 +46,25 @@ pub fn earlier_version<'a>(
     };
     let earlier = versions.into_iter().filter(|(version, _)| *version < own).map(|(_, other)| &**other);
     earlier.filter(|other| is_here(other) || !has_failed(other)).find(|other| is_leaving(cache, other))
+}
+
+/// Returns the condition that says why `artifact` waits, if the cleanup of `earlier` has failed and it does not say so yet.
+pub(super) fn unreported_failure(
+    artifact: &CachedRenderArtifact,
+    earlier: &CachedRenderArtifact,
+) -> Option<Wanted> {
+    let (own, theirs) = (artifact.status.get().conditions, earlier.status.get().conditions);
+    let failure = condition::find(&theirs, oci_cleanup::TYPE)?;
+    let reason = if failure.reason == oci_cleanup::AUTH_FAILED {
+        oci_cleanup::AUTH_FAILED
+    } else {
+        oci_cleanup::DELETE_FAILED
+    };
+    let waits =
+        format!("An earlier version has to be deleted first, RenderArtifact {}: ", earlier.meta.name.name);
+    let said = condition::find(&own, oci_cleanup::TYPE);
+    let is_reported = said.is_some_and(|said| said.reason == reason && said.message.starts_with(&waits));
+    (!is_reported).then(|| Wanted::no(oci_cleanup::TYPE, reason, waits + &failure.message))
 }
 
 fn version(artifact: &CachedRenderArtifact) -> Option<i64> {

@@ -18,7 +18,6 @@ mod view;
 
 pub(crate) use cached::PULLABLE;
 pub use cached::{CachedRenderArtifact, RENDER_ARTIFACT};
-pub use earlier_versions::earlier_version;
 pub use former_hosts::{Comparison, FormerHosts};
 pub use memory::{
     ArtifactMemory, ArtifactOptions, Cleanup, CleanupProblem, TagCheck, Ticket, UNANSWERED_WRITE, Written,

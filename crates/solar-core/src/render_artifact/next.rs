@@ -3,14 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::earlier_versions::earlier_version;
+use super::earlier_versions::{earlier_version, unreported_failure};
 use super::memory::{ArtifactMemory, ArtifactOptions};
 use super::pruning::{remember_binding, wait_for_owner};
 use super::requests::pin;
 use super::same_tag::{duplicate, is_deleted_elsewhere};
 use super::view::View;
 use crate::cache::Cache;
-use crate::condition;
+use crate::condition::{self, Wanted};
 use crate::moment::Moment;
 use crate::object::ObjectName;
 use crate::oci_name;
@@ -39,6 +39,8 @@ pub enum ArtifactStep {
     SetOverwritten(bool),
     /// Remove the condition `OCICleanup`, because the tag is in use.
     ClearCleanupFailure,
+    /// Set the condition `OCICleanup`, because the cleanup of an earlier bootstrap version fails.
+    SetCleanupFailure(Wanted),
     /// Set `spec.registryRef` to this Registry.
     Repin(ObjectName),
     /// Read the binding's owner from the API server. Delete the binding if the owner is gone or has another uid.
@@ -298,8 +300,9 @@ fn terminating(
     if let Some(duplicate) = duplicate(cache, artifact) {
         return ArtifactStep::LeaveTagTo(duplicate);
     }
-    if earlier_version(cache, artifact).is_some() {
-        return ArtifactStep::Wait(Some(now + ORDER_CHECK));
+    if let Some(earlier) = earlier_version(cache, artifact) {
+        let wait = ArtifactStep::Wait(Some(now + ORDER_CHECK));
+        return unreported_failure(artifact, earlier).map_or(wait, ArtifactStep::SetCleanupFailure);
     }
     match earlier_of_waits(memory, now) {
         Some(until) => ArtifactStep::Wait(Some(until)),

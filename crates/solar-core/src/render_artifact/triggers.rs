@@ -29,9 +29,14 @@ impl Triggers for CachedRenderArtifact {
                 }
             }
         }
-        // The newest bootstrap chart is deleted last.
-        let versions = old.filter(|_| new.is_none()).map(|gone| earlier_versions::versions(cache, gone));
-        for (_, other) in versions.into_iter().flatten().filter(|(_, other)| other.meta.terminating) {
+        // The newest bootstrap chart is deleted last, and reports why an earlier one is not.
+        let is_news = |old: &&Self| new.is_none_or(|new| new.meta.terminating && new.status != old.status);
+        let versions = old.filter(is_news).map(|old| earlier_versions::versions(cache, old));
+        for (_, other) in versions
+            .into_iter()
+            .flatten()
+            .filter(|(_, other)| other.meta.terminating && other.meta.name != name)
+        {
             add(to, RENDER_ARTIFACT, &other.meta.name);
         }
         let digest = |artifact: &Self| artifact.status.get().digest;

@@ -551,6 +551,7 @@ impl Model {
             ArtifactStep::AddFinalizer
             | ArtifactStep::SetOverwritten(_)
             | ArtifactStep::ClearCleanupFailure
+            | ArtifactStep::SetCleanupFailure(_)
             | ArtifactStep::Repin(_)
             | ArtifactStep::SkipTag(_)
             | ArtifactStep::LeaveTagTo(_) => {
