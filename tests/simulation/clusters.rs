@@ -104,10 +104,49 @@ impl Edge {
             }
             Event::Uninstalled(workload, _) | Event::LeftBehind(workload) => {
                 let repository = workload.release_chart.splitn(4, '/').nth(3).unwrap_or_default();
-                self.unbound.contains(repository)
+                // A binding may come and go between two observations.
+                self.unbound.contains(repository) || !self.bound.contains(repository)
             }
             // The guard of the chart has prevented such a replacement, or the record was lost with a Target.
             Event::Refused { .. } => self.targets.len() > 1 || !self.unbound.is_empty(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use flux_model::{Reference, Workload};
+
+    use super::*;
+
+    #[test]
+    fn only_an_unbound_release_may_be_uninstalled_and_only_a_missed_version_excuses_a_new_identity() {
+        let workload = Workload {
+            helm_release: String::new(),
+            owner: String::new(),
+            unique_name: String::new(),
+            release_chart: "oci://host/a/a/release-web".into(),
+            namespace: String::new(),
+            chart: String::new(),
+            url: String::new(),
+            reference: Reference::default(),
+            values: Value::Null.into(),
+            uid: 1,
+            revision: 1,
+        };
+        for (is_bound, was_unbound, cause, version, is_allowed) in [
+            (true, false, Cause::Removed, 2, false),
+            (true, true, Cause::Removed, 2, true),
+            (false, false, Cause::Removed, 2, true),
+            (false, true, Cause::IdentityChanged, 2, false),
+            (true, true, Cause::IdentityChanged, 3, true),
+            (true, false, Cause::IdentityChanged, 3, false),
+        ] {
+            let release = |is_in: bool| is_in.then(|| "a/a/release-web".to_owned()).into_iter().collect();
+            let (bound, unbound) = (release(is_bound), release(was_unbound));
+            let edge = Edge { version: 1, targets: ["uid".into()].into(), bound, unbound, ..Edge::default() };
+            let allows = edge.allows(&Event::Uninstalled(workload.clone(), cause), version);
+            assert_eq!(allows, is_allowed, "{is_bound} {was_unbound} {cause} {version}");
         }
     }
 }

@@ -73,11 +73,19 @@ pub fn is_bound_too_late(binding: &Value, now: Timestamp) -> bool {
 ///
 /// The controller itself never binds a tag while it deletes it. But it adopts a restored binding at any time to mark its
 /// chart as replaced.
-pub fn is_restored_too_late(binding: &Value, now: Timestamp) -> bool {
+fn is_restored_too_late(binding: &Value, now: Timestamp) -> bool {
     let metadata = &binding["metadata"];
     let is_in_use =
         !metadata["ownerReferences"].is_null() && metadata["annotations"][REPLACED_AT_ANNOTATION].is_null();
     !metadata["labels"][RESTORED].is_null() && !is_in_use && is_bound_too_late(binding, now)
+}
+
+/// Returns whether a deletion at `now` may miss `binding`, whose artifact has the hostname of the request.
+///
+/// `has_other_cleanup`: an artifact for the tag under another hostname is being deleted. After a change of the hostname, it
+/// sends its requests to the new one.
+pub fn may_miss(binding: &Value, has_other_cleanup: bool, now: Timestamp) -> bool {
+    is_restored_too_late(binding, now) || has_other_cleanup && is_bound_too_late(binding, now)
 }
 
 #[cfg(test)]
@@ -131,6 +139,14 @@ mod tests {
                 "annotations": is_replaced.then(|| json!({ REPLACED_AT_ANNOTATION: at(0).to_string() })),
             } });
             assert_eq!(is_restored_too_late(&binding, at(age)), may_miss, "{what}");
+        }
+    }
+
+    #[test]
+    fn a_cleanup_for_an_earlier_hostname_may_miss_a_new_binding_for_the_current_one() {
+        let binding = json!({ "metadata": { "creationTimestamp": at(0).to_string() } });
+        for (has_other_cleanup, age, expected) in [(true, 59, true), (true, 60, false), (false, 0, false)] {
+            assert_eq!(may_miss(&binding, has_other_cleanup, at(age)), expected, "{has_other_cleanup} {age}");
         }
     }
 

@@ -10,7 +10,7 @@ use serde_json::Value;
 use solar_core::object::ObjectName;
 use solar_core::{layout, names};
 
-use crate::deletions::{is_bound_too_late, is_restored_too_late};
+use crate::deletions::{is_bound_too_late, may_miss};
 use crate::fleet::{self, OWN_KINDS, USER_KINDS};
 use crate::keeping::{Chart, Installation};
 use crate::packages;
@@ -258,10 +258,16 @@ pub fn may_delete(world: &World, host: &str, repository: &str, tag: &str) {
         world.server.get_object("RenderArtifact", namespace, artifact).is_some()
     };
     let other_hosts = all_hosts(main_host(host)).filter(|other| *other != host);
+    let other_hosts: Vec<&str> = other_hosts.collect();
+    let has_other_cleanup = other_hosts.iter().any(|host| {
+        let artifact = names::artifact(namespace, host, repository, tag);
+        world.server.get_object("RenderArtifact", namespace, &artifact).is_some_and(|it| is_terminating(&it))
+    });
     let elsewhere = other_hosts
+        .into_iter()
         .filter_map(bound)
         .find(|binding| has_artifact(binding) && !is_bound_too_late(binding, now));
-    let here = bound(host).filter(|binding| !is_restored_too_late(binding, now));
+    let here = bound(host).filter(|binding| !may_miss(binding, has_other_cleanup, now));
     if let Some(binding) = here.or(elsewhere) {
         let what = format!("{host}/{repository}:{tag} is deleted while {:?} holds it", name_of(&binding));
         world.broken.lock().unwrap().push(what);
