@@ -79,7 +79,7 @@ pub struct RegistrySpec {
     pub target_proxy_secret_name: Option<String>,
     /// The cloud with whose identity the target clusters log in: `aws`, `azure` or `gcp`. `generic` means none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 63), regex(pattern = r"^(generic|aws|azure|gcp)?$"))]
+    #[schemars(regex(pattern = r"^(generic|aws|azure|gcp)?$"))]
     pub target_provider: Option<String>,
     /// Name of a ServiceAccount on the target clusters, whose image pull secrets or cloud identity are used.
     #[serde(default, skip_serializing_if = "Option::is_none")]

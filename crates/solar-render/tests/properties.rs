@@ -10,7 +10,8 @@ use solar_render::{RenderedChart, render_bootstrap, render_release, unpack};
 const MAX_EXACT: i64 = 1 << 53;
 
 /// All scalars without quotes in values.yaml of the sample release.
-const WORDS: [&str; 13] = [
+const WORDS: [&str; 14] = [
+    "inlineValues",
     "component",
     "name",
     "label",

@@ -63,7 +63,12 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
     let many = |count: u64| match found {
         Value::Array(items) => json!(vec![items[0].clone(); usize::try_from(count).unwrap()]),
         Value::Object(fields) => {
-            let one = fields.values().next().unwrap();
+            // Thousands of complete entries would be too large for etcd.
+            let mut one = fields.values().next().unwrap().clone();
+            if let Some(entry) = one.as_object_mut() {
+                entry.remove("helm");
+                entry.remove("pullOptions");
+            }
             Value::Object((0..count).map(|n| (format!("r{n}"), one.clone())).collect::<Map<_, _>>())
         }
         other => panic!("{field}: {other} has no items"),

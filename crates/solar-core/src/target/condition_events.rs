@@ -13,6 +13,7 @@ use crate::condition::{self, Status};
 
 const BOOTSTRAP_READY: &str = "BootstrapReady";
 const BOOTSTRAP_MOVED: &str = "BootstrapMoved";
+const HELD_BACK: &str = "HeldBack";
 const RENDER_FAILED: &str = "RenderFailed";
 const REGISTRY_BINDING_CONFLICT: &str = "RegistryBindingConflict";
 
@@ -35,7 +36,7 @@ pub(super) fn of_change(
         let reason = match rendered.reason.as_str() {
             releases_rendered::RELEASE_FAILED => Some(RENDER_FAILED),
             releases_rendered::REGISTRY_BINDING_CONFLICT => Some(REGISTRY_BINDING_CONFLICT),
-            releases_rendered::HELD_BACK => Some(releases_rendered::HELD_BACK),
+            releases_rendered::HELD_BACK => Some(HELD_BACK),
             _ => None,
         };
         events.extend(reason.map(|reason| warning(reason, &rendered.message)));

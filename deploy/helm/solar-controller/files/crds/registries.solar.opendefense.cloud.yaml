@@ -86,7 +86,6 @@ spec:
                 type: string
               targetProvider:
                 description: "The cloud with whose identity the target clusters log in: `aws`, `azure` or `gcp`. `generic` means none."
-                maxLength: 63
                 nullable: true
                 pattern: ^(generic|aws|azure|gcp)?$
                 type: string
