@@ -229,3 +229,30 @@ fn a_status_that_another_controller_keeps_changing_is_restored_with_backoff() {
         });
     }
 }
+
+#[test]
+fn a_late_write_that_withdraws_the_verdict_of_a_target_is_corrected() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        pass(Duration::from_secs(600)).await;
+        // The binding's actor writes this while the Target is missing. The Target may be back before it arrives.
+        let binding = sim.server.get_object("ReleaseBinding", "fleet", "one-web").unwrap();
+        let mut conditions = binding["status"]["conditions"].clone();
+        let accepted =
+            conditions.as_array_mut().unwrap().iter_mut().find(|it| it["type"] == "Accepted").unwrap();
+        (accepted["status"], accepted["reason"]) = (json!("Unknown"), json!("TargetNotResolved"));
+        sim.patch(
+            "releasebindings",
+            "fleet",
+            "one-web/status",
+            json!({ "status": { "conditions": conditions } }),
+        )
+        .await;
+        pass(Duration::from_secs(5)).await;
+        let binding = sim.server.get_object("ReleaseBinding", "fleet", "one-web").unwrap();
+        let accepted =
+            binding["status"]["conditions"].as_array().unwrap().iter().find(|it| it["type"] == "Accepted");
+        assert_eq!(accepted.unwrap()["status"], "True");
+        sim.shut_down().await;
+    });
+}

@@ -35,7 +35,7 @@ pub struct CachedReleaseBinding {
     /// Conditions without the name of the Target, so that the bindings of a Release can share them. Read them with
     /// [`CachedObject::conditions`].
     pub shared_conditions: Packed<Vec<Condition>>,
-    /// [`condition::content_hash`] of the condition `Accepted`; 0 if there is none.
+    /// [`condition::content_hash`] of the Target's verdict in the condition `Accepted`; 0 if there is none.
     pub accepted: u64,
 }
 
@@ -43,7 +43,9 @@ impl From<&api::ReleaseBinding> for CachedReleaseBinding {
     fn from(binding: &api::ReleaseBinding) -> Self {
         let meta = Meta::of(&binding.metadata);
         let conditions = binding.status.iter().flat_map(|status| &status.conditions);
-        let accepted = conditions.clone().find(|condition| condition.type_ == accepted::TYPE);
+        let is_verdict =
+            |it: &&Condition| it.type_ == accepted::TYPE && it.reason != accepted::TARGET_NOT_RESOLVED;
+        let accepted = conditions.clone().find(is_verdict);
         let target = ObjectName::referred(&binding.spec.target_ref, &meta.name.namespace);
         let name = target.to_string();
         let without_target = |condition: &Condition| Condition {

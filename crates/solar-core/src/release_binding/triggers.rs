@@ -2,6 +2,7 @@
 
 use crate::actor::ActorKind;
 use crate::cache::Cache;
+use crate::grant;
 use crate::profile::{self, PROFILE, PROFILE_BINDINGS};
 use crate::protection::Protected;
 use crate::release_binding::{CachedReleaseBinding, RELEASE_BINDING};
@@ -18,10 +19,19 @@ impl Triggers for CachedReleaseBinding {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         let metas = (old.map(|b| &b.meta), new.map(|b| &b.meta));
         let has_changed = has_changed(metas.0, metas.1);
-        // Another client has removed the condition `Accepted`, which the Target sets again.
+        // The Target sends a lost verdict again. Another client may have removed it, or a write may have arrived late that
+        // was decided while the Target was missing.
         if let (Some(old), Some(new)) = (old, new)
             && old.accepted != 0
             && new.accepted == 0
+            && cache.targets.get(&new.target).is_some()
+            && grant::allowed(
+                cache,
+                "ReleaseBinding",
+                &new.meta.name.namespace,
+                "Target",
+                &new.target.namespace,
+            )
         {
             add(to, TARGET, &new.target);
         }
