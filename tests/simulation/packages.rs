@@ -224,9 +224,12 @@ pub fn settled(world: &World) -> Result<(), String> {
         let wrong = |what: &str| Err(format!("package {name}: {what}\n{revision:#}"));
         let (ready, rendered) = (condition(&revision, "Ready"), condition(&revision, "Rendered"));
         let Some(content) = world.server.get_object("PackageRevisionResources", NAMESPACE, name) else {
-            let says = ["there are no files", "`web-v1`", "a published revision does not change any more"]
-                .iter()
-                .any(|text| ready.2.contains(text));
+            let expected: &[&str] = if revision["status"]["revision"].is_null() {
+                &["there are no files", "`web-v1`"]
+            } else {
+                &["the published files were deleted", "a published revision does not change any more"]
+            };
+            let says = expected.iter().any(|text| ready.2.contains(text));
             if ready.0 == "False" && says {
                 continue;
             }
