@@ -658,7 +658,7 @@ fn target_step(step: &TargetStep, stored: &[Condition]) -> String {
         }
         TargetStep::WriteStatus(status) => status_change(stored, &status.conditions),
         TargetStep::LookUpBootstrapHistory { registry, repository, .. } => {
-            format!("List the tags of {repository} in Registry {registry}.")
+            format!("Read the earlier bootstrap charts of {repository} in Registry {registry}.")
         }
         TargetStep::Unbind { artifact } => format!("Ask RenderArtifact {artifact} to unbind."),
         TargetStep::RequestRender { name, .. } => format!("Copy the render request to RenderTask {name}."),

@@ -194,7 +194,7 @@ pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
         }
         BootstrapState::VersionUnknown { cause: None, .. } => return preparing(),
         BootstrapState::VersionUnknown { cause: Some(cause), .. } => {
-            let message = format!("The tags of earlier bootstrap charts could not be listed: {cause}");
+            let message = format!("The earlier bootstrap charts could not be listed or read: {cause}");
             return Wanted::no(TYPE, FAILED, message);
         }
         BootstrapState::NoVersionLeft { repository } => {
