@@ -257,6 +257,10 @@ impl Application for App {
         key.kind.0
     }
 
+    fn namespace(key: &ActorKey) -> Arc<str> {
+        key.object.namespace.clone()
+    }
+
     fn rng(&self, key: &ActorKey) -> fastrand::Rng {
         self.seeded_rng(&key.to_string())
     }

@@ -19,7 +19,10 @@ use solar_core::event::NewEvent;
 use solar_core::object::{ObjectName, Revision};
 use solar_core::registry::REGISTRY;
 use solar_core::render_artifact::{Owner, PushDecision, PushRequest, RENDER_ARTIFACT, Written};
-use solar_core::render_task::{CachedRenderTask, JobOutcome, RENDER_TASK, TaskMemory, is_owned_by_target};
+use solar_core::render_task::{
+    CachedRenderTask, JobOutcome, Origin, RENDER_TASK, TaskMemory, is_owned_by_target,
+};
+use solar_core::target::TARGET;
 use solar_render::RenderedChart;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -142,8 +145,9 @@ impl RenderJob for ChartJob {
         &self.submitter
     }
 
-    fn owner(&self) -> &ObjectName {
-        &self.owner
+    fn origin(&self) -> Origin {
+        let cause = self.app.actors.last_change(&ActorKey::new(TARGET, self.owner.clone()));
+        Origin { cause: cause.unwrap_or_default(), owner: self.owner.clone() }
     }
 
     fn content_key(&self) -> &str {

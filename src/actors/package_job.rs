@@ -16,6 +16,7 @@ use solar_core::package_revision::{
     is_rendered_already, outcome,
 };
 use solar_core::pending::PendingWrite;
+use solar_core::render_task::Origin;
 use solar_core::render_task::{Fault, JobOutcome};
 use tokio::time::Instant;
 
@@ -287,8 +288,8 @@ impl RenderJob for PackageJob {
         &self.submitter
     }
 
-    fn owner(&self) -> &ObjectName {
-        &self.submitter.object
+    fn origin(&self) -> Origin {
+        Origin { cause: Arc::default(), owner: self.submitter.object.clone() }
     }
 
     fn content_key(&self) -> &str {

@@ -2,7 +2,7 @@
 //!
 //! A full pool never blocks. Jobs with equal content wait for the first of them without using a slot. They reuse its
 //! result, and so do later jobs as long as the pool keeps it. A free slot is reserved for a second for the next
-//! submitter in the queue. Namespaces take turns, and so do the owners within a namespace.
+//! submitter in the queue. [`Admissions`] decides who is next.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroUsize;
@@ -115,7 +115,7 @@ impl RenderPool {
             metrics::counter!("solar_render_joins_total").increment(1);
             return job.admission(Admission::Admitted);
         }
-        if self.admissions.take(&submitter, job.owner(), self.app.now()) {
+        if self.admissions.take(&submitter, &job.origin(), self.app.now()) {
             self.lists().refused.remove(&submitter);
             job.admission(Admission::Admitted);
             self.start(ctx, job);
@@ -130,7 +130,7 @@ impl RenderPool {
         }
         // A job of equal content waits for the running one without a slot.
         let joins = self.lists().leaders.contains_key(job.content_key());
-        if joins || self.admissions.reserve(job.submitter(), job.owner(), self.app.now()) {
+        if joins || self.admissions.reserve(job.submitter(), &job.origin(), self.app.now()) {
             self.lists().refused.remove(job.submitter());
             job.admission(Admission::SlotFree);
         } else {
@@ -246,7 +246,7 @@ impl RenderPool {
         let Some(mut waiting) = self.joined.remove(content) else { return };
         let now = self.app.now();
         while let Some(next) = waiting.front().filter(|_| !self.is_stopped) {
-            if !self.admissions.take(next.submitter(), next.owner(), now) {
+            if !self.admissions.take(next.submitter(), &next.origin(), now) {
                 break;
             }
             if let Some(next) = waiting.pop_front() {

@@ -66,7 +66,10 @@ impl Reconciler for TargetKind {
             return Ok(Action::requeue(Duration::ZERO));
         }
         let next_check = next_check(ctx);
-        Ok([plan.wake_after, next_check, told].into_iter().flatten().min().into())
+        let action = Action::from([plan.wake_after, next_check, told].into_iter().flatten().min());
+        // The push of the bootstrap chart does not count. A slow registry would hold up the rollout, and the render pool
+        // has a limit of its own.
+        Ok(action.unfinished(plan.is_preparing || ctx.memory().core.awaits_effect()))
     }
 
     fn debounce(app: &App, key: &ActorKey) -> Duration {

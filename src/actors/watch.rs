@@ -23,7 +23,7 @@ use solar_core::backoff;
 use solar_core::event::NewEvent;
 use solar_core::object::{Meta, ObjectName};
 use solar_core::package_revision::CachedPackageContent;
-use solar_core::triggers::{Affected, Triggers};
+use solar_core::triggers::{Affected, Triggers, cause_of_work};
 use tokio::time::Instant;
 use tracing::Span;
 
@@ -50,10 +50,6 @@ const ROOT_IS_FULL: Duration = Duration::from_millis(50);
 const RESTART_BASE: Duration = Duration::from_secs(1);
 /// Longest delay before a dead loop is restarted: that of the last restart that the limit allows.
 const RESTART_CAP: Duration = Duration::from_secs(16);
-
-/// Kinds that usually only this controller writes. Their changes begin no trace, because they are consequences of other
-/// changes.
-const INTERNAL: [&str; 3] = ["RenderTask", "RenderArtifact", "RenderBinding"];
 
 /// The namespaces that a watch follows, each with its own stream; a single `None` means all namespaces.
 struct Scopes {
@@ -216,8 +212,9 @@ struct Unwoken<'a> {
 
 impl Unwoken<'_> {
     fn wake(&mut self) {
+        let cause: Arc<str> = "list".into();
         for key in std::mem::take(&mut self.keys) {
-            self.app.actors.wake(&key, ReconcileReason::RelatedChange);
+            self.app.actors.wake_for(&key, ReconcileReason::RelatedChange, Some(cause.clone()));
         }
     }
 }
@@ -382,7 +379,12 @@ impl Stream {
 
     /// Wakes the actors that a change affects. The change continues the trace of `parent`, or else begins one.
     fn wake<R: Triggers>(&self, kind: &str, meta: &ObjectMeta, parent: Option<&String>, affected: &Affected) {
-        let span = if affected.is_empty() || (parent.is_none() && INTERNAL.contains(&kind)) {
+        if affected.is_empty() {
+            return;
+        }
+        let cause = cause_of_work(kind, &Meta::of(meta).name);
+        // A consequence of another change begins no trace.
+        let span = if parent.is_none() && cause.is_none() {
             Span::none()
         } else {
             tracing::info_span!(target: TRACES_ONLY, "change", kind, namespace = meta.namespace, name = meta.name)
@@ -397,7 +399,7 @@ impl Stream {
             for key in affected {
                 let reason =
                     if is_own(key) { ReconcileReason::Change } else { ReconcileReason::RelatedChange };
-                self.app.actors.wake(key, reason);
+                self.app.actors.wake_for(key, reason, cause.clone());
             }
         });
     }

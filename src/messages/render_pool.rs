@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use actix::Message;
 use solar_core::actor::ActorKey;
-use solar_core::object::ObjectName;
-use solar_core::render_task::JobOutcome;
+use solar_core::render_task::{JobOutcome, Origin};
 use tokio::time::Instant;
 
 /// Something that is rendered and pushed, such as the chart of a RenderTask.
@@ -17,8 +16,8 @@ pub trait RenderJob: Send + Sync + 'static {
     /// Returns the actor that submits the job. It has one job at a time.
     fn submitter(&self) -> &ActorKey;
 
-    /// Returns the object that the job is for. Owners take turns at the render slots.
-    fn owner(&self) -> &ObjectName;
+    /// Returns what the job is for. Causes and owners take turns at the render slots.
+    fn origin(&self) -> Origin;
 
     /// Returns a key that is equal only for jobs with the same content and destination. Such jobs are rendered once.
     fn content_key(&self) -> &str;

@@ -6,6 +6,7 @@ mod bad_input;
 mod conflicting_objects;
 mod contested_status;
 mod failures;
+mod fairness;
 #[path = "../fixtures/mod.rs"]
 mod fixtures;
 mod gitops;

@@ -336,8 +336,9 @@ fn targets_that_wait_for_a_shared_chart_do_not_reconcile_every_ten_seconds() {
             sim.server.install(binding(&name, "one")).unwrap();
             sim.server.install(target(&name)).unwrap();
         }
-        tokio::time::sleep(Duration::from_secs(70)).await;
         let last = ActorKey::new(TARGET, ObjectName::new("fleet", "target-199"));
+        sim.until("the last Target has begun", |sim| !sim.running.app.actors.history(&last).is_empty()).await;
+        tokio::time::sleep(Duration::from_secs(70)).await;
         let mut reconciles = sim.running.app.actors.history(&last);
         reconciles.retain(|past| past.started.elapsed() < Duration::from_secs(60));
         assert_eq!(reconciles.len(), 1, "{reconciles:#?}");

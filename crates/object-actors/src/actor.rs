@@ -16,7 +16,7 @@ use crate::actors::{Actors, Address, Application, Kind, Queued, Remains};
 use crate::gauge::StateGauge;
 use crate::history::{PastReconcile, SUCCESS};
 use crate::inbox::{Received, ReconcileReason, Snapshot};
-use crate::limiter::{Granted, Permit, Ticket};
+use crate::limiter::{Cause, Flow, Granted, Held, Permit, Position, Waiter};
 use crate::reconciler::{Action, BackgroundTask, CellOf, Context, KeyOf, Reconciler, Restore};
 use crate::retry::{Failure, Retry, backoff};
 use crate::spawner::{Begun, Died, TaskHandle};
@@ -37,6 +37,8 @@ const SOON_RETRIES: u32 = 5;
 const DIED: &str = "died";
 /// Delay after an aborted reconcile, until it has dropped everything that it holds.
 const STILL_RUNNING: Duration = Duration::from_millis(10);
+/// How long an actor keeps its place after the start or the end of a reconcile.
+const PLACE_KEPT: Duration = Duration::from_secs(1);
 
 /// While more actors than this wait or reconcile, an actor whose first reconcile needs no I/O is passivated at once.
 /// Otherwise all objects would have a running actor for some seconds after the start of a program.
@@ -60,16 +62,24 @@ struct Handle<R: Reconciler> {
 }
 
 impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
-    fn notify(&self, reason: Option<ReconcileReason>) {
-        let mut inbox = self.cell.inbox();
-        inbox.reason = inbox.reason.or(reason);
-        if let Some(reason) = reason {
-            reason.continue_trace(&mut inbox.trace_parent, R::App::trace_parent);
-        }
-        if !std::mem::replace(&mut inbox.is_notified, true) {
+    fn notify(&self) {
+        if !std::mem::replace(&mut self.cell.inbox().is_notified, true) {
             // The mailbox always has room for it. It is closed only during shutdown.
             let _ = self.addr.try_send(Notified);
         }
+    }
+
+    fn wake(&self, reason: ReconcileReason, cause: Cause) {
+        {
+            let mut inbox = self.cell.inbox();
+            inbox.add_reason(reason, cause);
+            reason.continue_trace(&mut inbox.trace_parent, R::App::trace_parent);
+        }
+        self.notify();
+    }
+
+    fn last_change(&self) -> Cause {
+        self.cell.inbox().last_change.clone()
     }
 
     fn receive(&self, from: KeyOf<R>, message: &mut dyn Any) -> bool {
@@ -78,7 +88,7 @@ impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
         };
         let is_urgent = R::is_urgent(&message);
         self.cell.inbox().push(Received { from, at: Instant::now(), message }, is_urgent);
-        self.notify(Some(ReconcileReason::Message));
+        self.wake(ReconcileReason::Message, None);
         true
     }
 
@@ -90,7 +100,7 @@ impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
         };
         // The response to the actor's own write may still be in flight. The actor checks again after its reconcile.
         if is_edited {
-            self.notify(None);
+            self.notify();
         }
     }
 
@@ -126,7 +136,7 @@ fn start<R: Reconciler>(
         |remains| ((remains.memory)(), remains.rng, remains.status),
     );
     let status = status.map_or_else(ShownStatus::default, |status| *status);
-    let cell = Arc::new(CellOf::<R>::new(memory, status, actors.limiter().backlog()));
+    let cell = Arc::new(CellOf::<R>::new(memory, status));
     let now = Instant::now();
     let mut actor = ObjectActor::<R> {
         key: key.clone(),
@@ -137,7 +147,9 @@ fn start<R: Reconciler>(
         is_background_running: false,
         phase: Phase::Idle,
         has_reconciled: false,
-        ticket: None,
+        position: None,
+        place: None,
+        exclusive: Arc::default(),
         is_task_running: false,
         failures: 0,
         rng,
@@ -151,7 +163,8 @@ fn start<R: Reconciler>(
         *cell.snapshot() = queued.snapshot();
         let mut inbox = cell.inbox();
         (inbox.reason, inbox.trace_parent) = (Some(queued.reason), queued.trace_parent);
-        (actor.phase, actor.ticket, actor.gauge) = (Phase::Queued, Some(queued.ticket), queued.gauge);
+        inbox.cause = queued.position.as_ref().map(Position::cause);
+        (actor.phase, actor.position, actor.gauge) = (Phase::Queued, queued.position, queued.gauge);
     }
     actors.postpone_passivation(key);
     let addr = Supervisor::start_in_arbiter(actors.arbiter(key), move |_| AnyActor(Box::new(actor)));
@@ -186,8 +199,12 @@ struct ObjectActor<R: Reconciler> {
     phase: Phase,
     /// Whether the actor has reconciled since it was started.
     has_reconciled: bool,
-    /// Its place while it is queued behind begun work.
-    ticket: Option<Ticket>,
+    /// Its position while it waits for a place.
+    position: Option<Position>,
+    /// The place for its work, and when the actor loses it if nothing happens.
+    place: Option<(Held, Instant)>,
+    /// Locked by a reconcile until it has ended, or was aborted and dropped.
+    exclusive: Arc<tokio::sync::Mutex<()>>,
     /// Whether the actor awaits the task of a reconcile.
     is_task_running: bool,
     /// Consecutive failed reconciles.
@@ -251,7 +268,10 @@ impl<R: Reconciler> Behaviour for ObjectActor<R> {
 
     fn notified(&mut self, ctx: &mut ActorContext) {
         self.cell.inbox().is_notified = false;
-        self.guarded(ctx, "a notification", |actor, _| actor.passivate_if_idle());
+        self.guarded(ctx, "a notification", |actor, _| {
+            actor.leave_place_if_stuck();
+            actor.passivate_if_idle();
+        });
     }
 
     fn granted(&mut self, permit: Permit, ctx: &mut ActorContext) {
@@ -311,9 +331,9 @@ impl<R: Reconciler> ObjectActor<R> {
     }
 
     fn reconcile_if_needed(&mut self, ctx: &mut ActorContext) {
-        if let Some(ticket) = self.ticket.filter(|_| self.continues_work()) {
-            self.actors.limiter().promote(R::KIND, ticket);
-            self.ticket = None;
+        if let Some(position) = self.position.take() {
+            self.position = self.actors.limiter().transfer(position, &self.flow());
+            self.actors.limiter().hand_out();
         }
         if self.phase != Phase::Idle {
             return;
@@ -323,15 +343,19 @@ impl<R: Reconciler> ObjectActor<R> {
             return;
         }
         self.phase = Phase::Queued;
-        match self.actors.limiter().enter(R::KIND, !self.continues_work(), || ctx.address().recipient()) {
-            Ok(permit) => self.reconcile(ctx, permit),
-            Err(ticket) => self.ticket = ticket,
+        let (limiter, flow) = (self.actors.limiter().clone(), self.flow());
+        if let Some(permit) = limiter.try_enter(&flow) {
+            return self.reconcile(ctx, permit);
         }
+        self.position = limiter.enqueue(&flow, Waiter::Running(ctx.address().recipient()));
+        limiter.hand_out();
     }
 
-    /// Returns whether the next reconcile continues work that this actor or the sender of a message has begun.
-    fn continues_work(&self) -> bool {
-        self.has_reconciled || self.cell.inbox().len() > 0
+    /// Returns the flow of the next reconcile. With a place or a message, the actor continues work that has begun.
+    fn flow(&self) -> Flow {
+        let inbox = self.cell.inbox();
+        let cause = inbox.cause.clone().filter(|_| self.place.is_none() && inbox.len() == 0);
+        Actors::<R::App>::flow(&self.key, cause)
     }
 
     /// Returns whether the next reconcile should wait for more changes. A timer then starts it.
@@ -356,7 +380,7 @@ impl<R: Reconciler> ObjectActor<R> {
         match self.edits.wait_until(now) {
             None => {
                 Actors::<R::App>::count_wake(&self.key, ReconcileReason::StatusEdit);
-                self.cell.inbox().reason.get_or_insert(ReconcileReason::StatusEdit);
+                self.cell.inbox().add_reason(ReconcileReason::StatusEdit, None);
             }
             Some(until) if self.next_timer.is_none_or(|next| until < next) => {
                 self.requeue(Some(until - now));
@@ -369,14 +393,20 @@ impl<R: Reconciler> ObjectActor<R> {
         if self.phase != Phase::Queued {
             return;
         }
-        if Arc::strong_count(&self.cell) > 2 {
-            // A third reference means that an aborted reconcile still holds the cell. A second one must not run beside
-            // it.
+        let Ok(exclusive) = self.exclusive.clone().try_lock_owned() else {
+            // An aborted reconcile has not been dropped yet. A second one must not run beside it.
             self.phase = Phase::Idle;
             self.requeue(Some(STILL_RUNNING));
             return;
+        };
+        (self.phase, self.position) = (Phase::Reconciling, None);
+        let Permit { slot, place } = permit;
+        if let Some(place) = place {
+            if place.flow.cause != ReconcileReason::Timer.cause() {
+                self.cell.inbox().last_change.clone_from(&place.flow.cause);
+            }
+            self.place = Some((place, Instant::now()));
         }
-        self.phase = Phase::Reconciling;
         let is_first = !std::mem::replace(&mut self.has_reconciled, true);
         let (reason, trace_parent) = {
             let mut inbox = self.cell.inbox();
@@ -406,6 +436,7 @@ impl<R: Reconciler> ObjectActor<R> {
         let start = Start { reason, at: Instant::now() };
         let span = R::App::span(&self.key, reason, trace_parent.as_deref());
         let task = counted(async move {
+            let _exclusive = exclusive;
             let result = R::reconcile(&mut context).await;
             if let Err(error) = &result {
                 R::App::reconcile_failed(error);
@@ -414,7 +445,7 @@ impl<R: Reconciler> ObjectActor<R> {
         });
         match self.actors.spawner().begin(&self.key, task.instrument(span)) {
             Begun::Ended(ended) => {
-                self.ended(ctx, start, ended, permit);
+                self.ended(ctx, start, ended, slot);
                 let is_needed_soon =
                     self.next_timer.is_some_and(|at| at <= Instant::now() + self.actors.passivate_after());
                 if is_first && !is_needed_soon && self.actors.busy() > CROWDED {
@@ -424,17 +455,18 @@ impl<R: Reconciler> ObjectActor<R> {
             }
             Begun::Running(task) => {
                 self.is_task_running = true;
+                self.renew_place();
                 Self::await_task(ctx, task, move |actor, ctx, ended| {
                     actor.is_task_running = false;
                     actor.guarded(ctx, "the end of a reconcile", |actor, ctx| {
-                        actor.ended(ctx, start, ended, permit);
+                        actor.ended(ctx, start, ended, slot);
                     });
                 });
             }
         }
     }
 
-    fn ended(&mut self, ctx: &mut ActorContext, start: Start, ended: Ended<R>, permit: Permit) {
+    fn ended(&mut self, ctx: &mut ActorContext, start: Start, ended: Ended<R>, slot: Held) {
         let took = start.at.elapsed();
         metrics::histogram!(R::App::METRICS.reconcile_seconds, "kind" => R::KIND).record(took.as_secs_f64());
         let (result, writes) = match &ended {
@@ -445,7 +477,7 @@ impl<R: Reconciler> ObjectActor<R> {
             &self.key,
             PastReconcile { reason: start.reason, started: start.at, took, result, writes },
         );
-        self.actors.limiter().record(took, writes);
+        let is_unfinished = matches!(&ended, Ok(((_, Ok(action)), _)) if action.is_unfinished);
         self.phase = Phase::Idle;
         let now = Instant::now();
         self.stays_until = now + self.actors.passivate_after();
@@ -468,10 +500,11 @@ impl<R: Reconciler> ObjectActor<R> {
                 }
             }
         }
+        self.place.take_if(|_| !is_unfinished);
         self.actors.postpone_passivation(&self.key);
-        self.cell.inbox().set_failing(self.failures > 0);
+        self.renew_place();
         // Lets the next actor start.
-        drop(permit);
+        drop(slot);
     }
 
     fn succeeded(&mut self, action: Action) {
@@ -533,7 +566,7 @@ impl<R: Reconciler> ObjectActor<R> {
                         tracing::warn!(actor = %actor.key, %died, "a background task has no result");
                     }
                 }
-                actor.cell.inbox().reason.get_or_insert(ReconcileReason::BackgroundTask);
+                actor.cell.inbox().add_reason(ReconcileReason::BackgroundTask, None);
             });
         });
     }
@@ -545,12 +578,30 @@ impl<R: Reconciler> ObjectActor<R> {
         self.actors.set_timer(&self.key, self.next_timer);
     }
 
+    /// Keeps the place for another second.
+    fn renew_place(&mut self) {
+        if let Some((_, until)) = &mut self.place {
+            *until = Instant::now() + PLACE_KEPT.min(self.actors.passivate_after());
+            self.actors.check_idle_at(&self.key, *until);
+        }
+    }
+
+    /// Gives up the place if the work has not continued in time, because a write or a host is slow. An actor that waits
+    /// for a slot keeps it: more work would only make the queue longer.
+    fn leave_place_if_stuck(&mut self) {
+        if self.phase != Phase::Queued && self.place.take_if(|(_, until)| *until <= Instant::now()).is_some()
+        {
+            self.actors.check_idle_at(&self.key, self.stays_until);
+        }
+    }
+
     /// Passivates the actor if it has been idle for a while and expects nothing. Its timer remains set and starts the
     /// next actor.
     fn passivate_if_idle(&mut self) {
         let now = Instant::now();
         let is_idle = self.phase == Phase::Idle
             && now >= self.stays_until
+            && self.place.is_none()
             && self.failures == 0
             && self.found.is_none()
             && !self.is_background_running
@@ -558,7 +609,7 @@ impl<R: Reconciler> ObjectActor<R> {
             && self.edits.is_forgotten(now)
             && !self.cell.status().is_edited()
             // An aborted reconcile may still hold the memory.
-            && Arc::strong_count(&self.cell) == 2;
+            && self.exclusive.try_lock().is_ok();
         if !is_idle {
             return;
         }

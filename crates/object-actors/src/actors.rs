@@ -24,7 +24,7 @@ use crate::background::{BackgroundLimits, ResourceUse};
 use crate::gauge::StateGauge;
 use crate::history::{History, PastReconcile};
 use crate::inbox::{ReconcileReason, Snapshot};
-use crate::limiter::{Granted, Limiter, LimiterState, Ticket};
+use crate::limiter::{Cause, Flow, Granted, Limiter, LimiterState, Position, Waiter};
 use crate::spawner::Spawner;
 use crate::timers::{Alarm, Timers};
 
@@ -44,6 +44,12 @@ pub trait Application: Send + Sync + Sized + 'static {
 
     /// Returns the kind of the actor of `key`.
     fn kind(key: &Self::Key) -> &'static str;
+
+    /// Returns the namespace of `key`. The actors of one namespace get at most half of the concurrent reconciles.
+    fn namespace(key: &Self::Key) -> Arc<str> {
+        let _ = key;
+        Arc::default()
+    }
 
     /// Returns the random number generator for the actor of `key`. Seed it with the key to make runs reproducible.
     fn rng(&self, key: &Self::Key) -> fastrand::Rng;
@@ -115,8 +121,12 @@ pub enum Undelivered {
 
 /// The operations on an actor whose type is not known.
 pub(crate) trait Address<K>: Send + Sync {
-    /// Notifies the actor, with a reason to reconcile if there is one.
-    fn notify(&self, reason: Option<ReconcileReason>);
+    /// Makes the actor read its inbox.
+    fn notify(&self);
+    /// Gives the actor a reason to reconcile.
+    fn wake(&self, reason: ReconcileReason, cause: Cause);
+    /// Returns the cause of the last work that a change has begun.
+    fn last_change(&self) -> Cause;
     /// Takes the message out of `message`, an `Option` of the actor's message type. Returns whether it is of that type.
     fn receive(&self, from: K, message: &mut dyn Any) -> bool;
     /// Records the version in which the watch shows a changed status.
@@ -179,7 +189,7 @@ impl<K> Place<K> {
 pub(crate) struct Queued {
     pub reason: ReconcileReason,
     pub trace_parent: Option<Arc<str>>,
-    pub ticket: Ticket,
+    pub position: Option<Position>,
     pub gauge: StateGauge,
     since: Instant,
 }
@@ -250,10 +260,6 @@ impl<A: Application> Actors<A> {
 
     /// Wakes actors when their timers expire, forever. If it ends, stop the program, because nothing would be retried.
     pub async fn run_timers(self) {
-        tokio::join!(self.wake_on_time(), self.0.limiter.run());
-    }
-
-    async fn wake_on_time(&self) {
         let mut shrunk = Instant::now();
         loop {
             for (key, alarm) in self.0.timers.next_due().await {
@@ -273,33 +279,52 @@ impl<A: Application> Actors<A> {
 
     /// Makes the actor of `key` reconcile. Several calls before the reconcile starts have the same effect as one.
     pub fn wake(&self, key: &A::Key, reason: ReconcileReason) {
+        self.wake_for(key, reason, reason.cause());
+    }
+
+    /// Like [`Self::wake`], with the cause of the work. Causes take turns, so a change for one actor does not wait for
+    /// another change that concerns thousands. `None` stands for a step of work that has begun already.
+    pub fn wake_for(&self, key: &A::Key, reason: ReconcileReason, cause: Option<Arc<str>>) {
         Self::count_wake(key, reason);
         // No actor depends on changes of kinds that do not run here.
         let Some(mut place) = self.place(key) else { return };
-        if let Place::Queued(queued) = &mut *place {
-            reason.continue_trace(&mut queued.0.trace_parent, A::trace_parent);
-        } else if matches!(*place, Place::Passivated(_))
-            && let Some(queued) = self.queue(key, reason)
-        {
-            *place = Place::Queued(Box::new((queued, place.take().0)));
-        } else if let Some(actor) = self.started(key, &mut place) {
-            actor.notify(Some(reason));
+        match &mut *place {
+            Place::Running(actor) => return actor.wake(reason, cause),
+            Place::Queued(queued) => {
+                let Queued { trace_parent, position, .. } = &mut queued.0;
+                reason.continue_trace(trace_parent, A::trace_parent);
+                *position =
+                    position.take().and_then(|at| self.0.limiter.transfer(at, &Self::flow(key, cause)));
+            }
+            Place::Passivated(remains) => {
+                *place = Place::Queued(Box::new((self.queue(key, reason, cause), remains.take())));
+            }
+        }
+        drop(place);
+        self.0.limiter.hand_out();
+    }
+
+    /// Returns the cause of the last work that a change has begun for the actor of `key`, unless it is passivated.
+    pub fn last_change(&self, key: &A::Key) -> Option<Arc<str>> {
+        match &*self.0.places.get(key)? {
+            Place::Running(actor) => actor.last_change(),
+            Place::Queued(_) | Place::Passivated(_) => None,
         }
     }
 
-    /// Queues the actor of `key` without starting it. Returns `None` if it does not have to wait.
-    fn queue(&self, key: &A::Key, reason: ReconcileReason) -> Option<Queued> {
-        let (kind, key, actors) = (A::kind(key), key.clone(), Arc::downgrade(&self.0));
+    /// Queues the actor of `key` without starting it.
+    fn queue(&self, key: &A::Key, reason: ReconcileReason, cause: Cause) -> Queued {
+        let (flow, key, actors) = (Self::flow(key, cause), key.clone(), Arc::downgrade(&self.0));
         let start = move || {
             Self(actors.upgrade()?).reach(&key, |actor| {
                 // Every actor begins with a notification.
-                actor.notify(None);
+                actor.notify();
                 actor.recipient()
             })
         };
-        let ticket = self.0.limiter.queue_unstarted(kind, start)?;
-        let gauge = StateGauge::new(A::METRICS.actors, kind, "queued");
-        Some(Queued { reason, trace_parent: A::trace_parent(), ticket, gauge, since: Instant::now() })
+        let position = self.0.limiter.enqueue(&flow, Waiter::Unstarted(Box::new(start)));
+        let gauge = StateGauge::new(A::METRICS.actors, flow.kind, "queued");
+        Queued { reason, trace_parent: A::trace_parent(), position, gauge, since: Instant::now() }
     }
 
     /// Adds a message to the inbox of the actor of `to`. It replaces an earlier message from the same sender.
@@ -443,13 +468,22 @@ impl<A: Application> Actors<A> {
             && let Place::Running(actor) = place.value()
         {
             self.postpone_passivation(key);
-            actor.notify(None);
+            actor.notify();
         }
     }
 
     /// Schedules the next check whether the actor of `key` can be passivated.
     pub(crate) fn postpone_passivation(&self, key: &A::Key) {
-        self.0.timers.set(key, Alarm::Passivate, Some(Instant::now() + self.0.passivate_after));
+        self.check_idle_at(key, Instant::now() + self.0.passivate_after);
+    }
+
+    /// Notifies the actor of `key` at this time, so that it checks whether it is idle.
+    pub(crate) fn check_idle_at(&self, key: &A::Key, at: Instant) {
+        self.0.timers.set(key, Alarm::Passivate, Some(at));
+    }
+
+    pub(crate) fn flow(key: &A::Key, cause: Cause) -> Flow {
+        Flow { namespace: A::namespace(key), kind: A::kind(key), cause }
     }
 
     /// Removes the entry of `key`. `leave` is called while the entry is locked. If it returns `None`, the actor stays.

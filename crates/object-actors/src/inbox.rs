@@ -1,14 +1,14 @@
 //! The shared part of an actor, which others can access without sending a message: its inbox, memory and snapshot.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
 
+use crate::limiter::Cause;
 use crate::status_edits::ShownStatus;
 
-/// Why an actor reconciles. Used in logs, metrics and dumps, never for decisions.
+/// Why an actor reconciles. Used in logs, metrics and dumps, never for the decisions of a reconcile.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReconcileReason {
     /// The object changed.
@@ -34,6 +34,11 @@ impl ReconcileReason {
         }
     }
 
+    /// Returns the cause of work for which the application names none.
+    pub(crate) fn cause(self) -> Cause {
+        matches!(self, Self::Change | Self::RelatedChange | Self::Timer).then(|| self.as_str().into())
+    }
+
     /// Returns the label for metrics and dumps. The labels are older than the variants, and dashboards depend on them.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -57,16 +62,6 @@ pub struct Received<K, M> {
     pub message: M,
 }
 
-/// The number of messages in all inboxes, except those of failing actors. Clones share it.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Backlog(Arc<AtomicUsize>);
-
-impl Backlog {
-    pub fn get(&self) -> usize {
-        self.0.load(Ordering::Relaxed)
-    }
-}
-
 /// The reasons and messages that an actor has not handled yet, with at most one message from each sender.
 #[derive(Debug)]
 pub(crate) struct Inbox<K, M> {
@@ -74,30 +69,31 @@ pub(crate) struct Inbox<K, M> {
     pub is_notified: bool,
     /// Why the actor has to reconcile: the first reason since the last reconcile started.
     pub reason: Option<ReconcileReason>,
+    /// The cause of the work that the next reconcile begins.
+    pub cause: Cause,
+    /// The cause of the last work that a change has begun.
+    pub last_change: Cause,
     /// The span whose trace the reconciles continue: that of the last change, or else of a message. Kept for retries, timers
     /// and background tasks, until the actor is passivated.
     pub trace_parent: Option<Arc<str>>,
     // The map has room for at least eleven entries, and most inboxes hold one message. So the messages are boxed.
     messages: BTreeMap<Place, Box<Received<K, M>>>,
     places: BTreeMap<K, Place>,
-    backlog: Backlog,
-    /// Whether the last reconcile failed. Messages that are stuck must not slow down healthy actors.
-    is_failing: bool,
 }
 
 /// The place of a message: `false` for urgent ones, which come first, and its position among those.
 type Place = (bool, i64);
 
-impl<K, M> Inbox<K, M> {
-    fn new(backlog: Backlog) -> Self {
+impl<K, M> Default for Inbox<K, M> {
+    fn default() -> Self {
         Self {
             is_notified: false,
             reason: None,
+            cause: None,
+            last_change: None,
             trace_parent: None,
             messages: BTreeMap::new(),
             places: BTreeMap::new(),
-            backlog,
-            is_failing: false,
         }
     }
 }
@@ -108,13 +104,12 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
         self.messages.len()
     }
 
-    /// Removes the messages from the backlog while the actor is failing, and adds them again afterwards.
-    pub fn set_failing(&mut self, is_failing: bool) {
-        match (std::mem::replace(&mut self.is_failing, is_failing), is_failing) {
-            (false, true) => self.backlog.0.fetch_sub(self.len(), Ordering::Relaxed),
-            (true, false) => self.backlog.0.fetch_add(self.len(), Ordering::Relaxed),
-            _ => return,
-        };
+    /// Adds a reason to reconcile. A step of begun work does not wait because of a later change.
+    pub fn add_reason(&mut self, reason: ReconcileReason, cause: Cause) {
+        if self.reason.is_none() || self.cause.is_some() {
+            self.cause = cause;
+        }
+        self.reason.get_or_insert(reason);
     }
 
     /// Returns whether there is no message, no reason to reconcile and no notification in flight.
@@ -138,17 +133,12 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
     /// Adds a message at `place`, or at the place of an earlier message from the same sender.
     fn insert(&mut self, received: Received<K, M>, place: Place) {
         let place = *self.places.entry(received.from.clone()).or_insert(place);
-        if self.messages.insert(place, Box::new(received)).is_none() && !self.is_failing {
-            self.backlog.0.fetch_add(1, Ordering::Relaxed);
-        }
+        self.messages.insert(place, Box::new(received));
     }
 
     /// Removes and returns the first message.
     pub fn pop(&mut self) -> Option<Received<K, M>> {
         let (_, received) = self.messages.pop_first()?;
-        if !self.is_failing {
-            self.backlog.0.fetch_sub(1, Ordering::Relaxed);
-        }
         self.places.remove(&received.from);
         if self.messages.is_empty() {
             // An emptied map would keep its memory.
@@ -224,9 +214,9 @@ pub(crate) struct Cell<K, M, S> {
 
 impl<K, M, S> Cell<K, M, S> {
     /// Creates an empty inbox. `memory` and `status` are those of an earlier actor with the same key.
-    pub fn new(memory: S, status: ShownStatus, backlog: Backlog) -> Self {
+    pub fn new(memory: S, status: ShownStatus) -> Self {
         Self {
-            inbox: Mutex::new(Inbox::new(backlog)),
+            inbox: Mutex::default(),
             memory: Mutex::new(memory),
             status: Mutex::new(status),
             snapshot: Mutex::default(),
@@ -263,18 +253,14 @@ mod tests {
     }
 
     fn drain(inbox: &mut Inbox<&'static str, u8>) -> Vec<u8> {
-        for (is_failing, backlog) in [(false, inbox.len()), (true, 0), (true, 0), (false, inbox.len())] {
-            inbox.set_failing(is_failing);
-            assert_eq!(inbox.backlog.get(), backlog);
-        }
         let taken = std::iter::from_fn(|| inbox.pop()).map(|received| received.message).collect();
-        assert!(inbox.is_quiet() && inbox.places.is_empty() && inbox.backlog.get() == 0);
+        assert!(inbox.is_quiet() && inbox.places.is_empty());
         taken
     }
 
     #[test]
     fn a_later_message_takes_the_place_of_the_earlier_one_of_its_sender() {
-        let mut inbox = Inbox::new(Backlog::default());
+        let mut inbox = Inbox::default();
         for (from, message) in [("a", 1), ("b", 2), ("c", 3), ("a", 4)] {
             inbox.push(received(from, message), false);
         }
@@ -286,7 +272,7 @@ mod tests {
 
     #[test]
     fn a_message_is_put_back_first_unless_its_sender_has_sent_a_later_one() {
-        let mut inbox = Inbox::new(Backlog::default());
+        let mut inbox = Inbox::default();
         for (from, message) in [("a", 1), ("b", 2), ("c", 3)] {
             inbox.push(received(from, message), false);
         }
@@ -299,7 +285,7 @@ mod tests {
 
     #[test]
     fn urgent_messages_keep_their_order_and_precede_those_that_are_put_back() {
-        let mut inbox = Inbox::new(Backlog::default());
+        let mut inbox = Inbox::default();
         inbox.push(received("a", 1), false);
         inbox.push(received("b", 2), true);
         inbox.push(received("c", 3), true);

@@ -13,7 +13,6 @@ mod spawner;
 mod status_edits;
 mod supervision;
 mod timers;
-mod window;
 mod writes;
 
 pub use actors::{Actors, Application, Kind, MetricNames, Settings, Undelivered};

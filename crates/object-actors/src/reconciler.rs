@@ -71,24 +71,32 @@ pub trait Reconciler: Sized + Send + Sync + 'static {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Action {
     pub(crate) requeue_after: Option<Duration>,
+    pub(crate) is_unfinished: bool,
 }
 
 impl Action {
     /// Reconciles again after this delay, even if nothing changes.
     pub fn requeue(after: Duration) -> Self {
-        Self { requeue_after: Some(after) }
+        Some(after).into()
     }
 
     /// Reconciles again only after a change or a message.
     pub fn await_change() -> Self {
-        Self { requeue_after: None }
+        None.into()
+    }
+
+    /// Says whether the work continues soon, with an answer or a change. Then the actor keeps its place among those that
+    /// have begun work, until nothing has happened for a second. So a change for thousands of actors is finished for a
+    /// few at a time.
+    pub fn unfinished(self, is_unfinished: bool) -> Self {
+        Self { is_unfinished, ..self }
     }
 }
 
 impl From<Option<Duration>> for Action {
     /// Returns [`Self::requeue`] if there is a delay, else [`Self::await_change`].
     fn from(requeue_after: Option<Duration>) -> Self {
-        Self { requeue_after }
+        Self { requeue_after, is_unfinished: false }
     }
 }
 

@@ -16,7 +16,7 @@ pub(crate) const FARTHEST: Duration = Duration::from_secs(24 * 3600);
 pub(crate) enum Alarm {
     /// The actor reconciles again.
     Reconcile,
-    /// The actor may have been idle for long enough to be passivated.
+    /// The actor may have been idle for long enough to lose its place, or to be passivated.
     Passivate,
 }
 

@@ -1,4 +1,4 @@
-//! Counts the writes of a reconcile, for its record in the history and for the window.
+//! Counts the writes of a reconcile, for its record in the history.
 
 use std::cell::Cell;
 
@@ -6,7 +6,7 @@ tokio::task_local! {
     static WRITES: Cell<u16>;
 }
 
-/// Counts a write of the current reconcile, for its history and for the latency of writes. Has no effect in other tasks.
+/// Counts a write of the current reconcile, for its history. Has no effect in other tasks.
 pub fn count_write() {
     let _ = WRITES.try_with(|writes| writes.set(writes.get().saturating_add(1)));
 }

@@ -21,6 +21,11 @@ pub fn hash8(text: &str) -> String {
     hex
 }
 
+/// Returns a number from 0 to 1 that depends only on `text`.
+pub fn fraction(text: &str) -> f64 {
+    f64::from(u32::from_str_radix(&hash8(text), 16).unwrap_or_default()) / f64::from(u32::MAX)
+}
+
 /// Returns whether `text` has the form of a [`hash8`].
 pub fn is_hash8(text: &str) -> bool {
     text.len() == 8 && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))

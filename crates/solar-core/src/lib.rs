@@ -19,9 +19,9 @@
 //! | [`object`], [`names`], [`hash`], [`fit`] | names and metadata of objects |
 //! | [`coordinates`], [`layout`], [`content`], [`host`], [`oci_name`] | addresses and contents of charts |
 //! | [`grant`], [`pull_secret`], [`selector`], [`resolver`] | references between namespaces, and the releases of a Target |
-//! | [`condition`], [`summary`], [`binding`], [`event`] | conditions and events |
+//! | [`condition`], [`summary`], [`binding`], [`event`], [`quota`] | conditions and events |
 //! | [`credential`], [`last_secrets`] | registry credentials in Secrets |
-//! | [`moment`], [`backoff`], [`schedule`], [`queue`] | time, retries, periodic checks and queues |
+//! | [`moment`], [`backoff`], [`schedule`] | time, retries and periodic checks |
 //! | [`lease`] | leader election |
 //! | [`packed`], [`interner`] | compact storage for the cache |
 
@@ -56,7 +56,7 @@ pub mod profile;
 pub mod protection;
 pub mod pull_access;
 pub mod pull_secret;
-pub mod queue;
+pub mod quota;
 pub mod reference_grant;
 pub mod registry;
 pub mod registry_binding;

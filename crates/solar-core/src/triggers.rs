@@ -1,6 +1,7 @@
 //! Finds the actors that a change affects: those on the old and on the new side of each reference, through indexes.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::actor::{ActorKey, ActorKind};
 use crate::cache::{Cache, HasTable};
@@ -82,4 +83,16 @@ pub(crate) fn existence_changed(old: Option<&Meta>, new: Option<&Meta>) -> bool 
 pub(crate) fn finalizer_changed(old: Option<&Meta>, new: Option<&Meta>, finalizer: &str) -> bool {
     let held = |meta: Option<&Meta>| meta.is_some_and(|meta| meta.has_finalizer(finalizer));
     held(old) != held(new)
+}
+
+/// Returns the cause of the work that follows a change of an object. Causes take turns.
+///
+/// Objects that many Targets share are causes of their own. Targets and bindings come in thousands, so each kind is one
+/// cause. Changes of the controller's own objects have none: they are steps of work that has begun already.
+pub fn cause_of_work(kind: &str, name: &ObjectName) -> Option<Arc<str>> {
+    match kind {
+        "RenderTask" | "RenderArtifact" | "RenderBinding" => None,
+        "Target" | "ReleaseBinding" | "RegistryBinding" => Some(kind.into()),
+        _ => Some(format!("{kind} {name}").into()),
+    }
 }

@@ -21,8 +21,9 @@ use super::patch::merge_difference;
 use super::seen::{Seen, Whole};
 use crate::adapters::leadership::Leadership;
 
-/// Maximum number of concurrent requests. kube speaks HTTP/1.1, so each one uses a connection.
-const IN_FLIGHT: usize = 32;
+/// Maximum number of concurrent requests, each of which needs a connection. It only protects the file descriptors of a
+/// process without a limit for reconciles: with the default limits, requests never wait here.
+const IN_FLIGHT: usize = 512;
 /// Time limit of a request; the client has no read timeout of its own.
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// Maximum attempts of a persistent request.

@@ -70,12 +70,6 @@ pub struct Reconciles {
     /// How many of them wait because of the limit.
     #[serde(skip)]
     pub limited: usize,
-    /// Messages in inboxes, which take up slots in a large rollout.
-    #[serde(skip)]
-    pub backlog: usize,
-    /// The number of slots that a large rollout uses, given the latency of the API server.
-    #[serde(skip)]
-    pub window: Option<usize>,
 }
 
 /// The render pool.
@@ -267,8 +261,6 @@ impl Parts {
                 slots: Used { used: limiter.running, limit: limiter.limit },
                 queued: limiter.queued,
                 limited: limiter.limited,
-                backlog: limiter.backlog,
-                window: limiter.window,
             },
             api_requests: Used { used: requests, limit: most_requests },
             events: Used { used: events, limit: most_events },

@@ -84,12 +84,8 @@ impl Link {
 
     /// The limit of concurrent reconciles.
     pub fn limit(parts: &Parts, since: Option<Timestamp>) -> Self {
-        let (slots, backlog) = (parts.reconciles.slots, parts.reconciles.backlog);
-        let window = parts.reconciles.window.filter(|window| *window < slots.limit);
-        let window = window.map(|window| format!("; large rollouts are currently limited to {window}"));
-        let window = window.unwrap_or_default();
-        let state =
-            format!("{slots} reconciles are in progress, and {backlog} messages wait in inboxes{window}");
+        let (slots, waiting) = (parts.reconciles.slots, parts.reconciles.limited);
+        let state = format!("{slots} reconciles are in progress, and {waiting} actors wait for their turn");
         Self::shared("limit of reconciles", state, since)
     }
 

@@ -140,10 +140,10 @@ fn a_panic_loses_the_message_that_caused_it_and_no_other() {
 }
 
 #[test]
-fn reconciles_are_limited_and_the_shortest_queue_is_served_first() {
+fn reconciles_are_limited_and_kinds_take_turns() {
     on_paused_time(|| async {
         let mut options = Options::default();
-        options.settings.max_concurrent_reconciles = 2;
+        options.settings.max_concurrent_reconciles = 4;
         let bank = Bank::closed(options);
         for number in 0..6 {
             bank.tell(&red(number), Order::Take(seconds(10)));
@@ -163,48 +163,6 @@ fn reconciles_are_limited_and_the_shortest_queue_is_served_first() {
         assert_eq!(log.len(), 7);
         assert_eq!(log[2], "Blue last reconciles", "before the four others: {log:?}");
         assert_eq!((bank.actors.running(), bank.actors.busy()), (0, 0));
-    });
-}
-
-#[test]
-fn begun_work_is_finished_before_new_work_begins() {
-    on_paused_time(|| async {
-        let mut options = Options::default();
-        options.settings.max_concurrent_reconciles = 1;
-        let bank = Bank::open(options);
-        for number in 0..2 {
-            bank.tell(&red(number), Order::Take(seconds(1)));
-        }
-        pass(Duration::from_millis(500)).await;
-        bank.actors.wake(&red(2), ReconcileReason::Change);
-        for number in 0..40 {
-            pass(seconds(1)).await;
-            // While one of the first two reconciles, the other gets more to do.
-            bank.tell(&red(number % 2), Order::Take(seconds(1)));
-        }
-        let log = bank.take_log();
-        let third = log.iter().position(|line| line == "Red 2 reconciles");
-        assert_eq!(third, Some(33), "new work waits for begun work, but not forever: {log:?}");
-    });
-}
-
-#[test]
-fn the_only_actor_of_a_kind_does_not_wait_for_those_of_another() {
-    on_paused_time(|| async {
-        let mut options = Options::default();
-        options.settings.max_concurrent_reconciles = 5;
-        let bank = Bank::open(options);
-        for number in 0..6 {
-            bank.tell(&red(number), Order::Take(seconds(10)));
-        }
-        pass(seconds(1)).await;
-        let state = || bank.actors.limiter_state();
-        assert_eq!((state().running, state().limited), (4, 2), "the last permit is reserved for other kinds");
-        bank.tell(&blue("one"), Order::Take(seconds(10)));
-        pass(seconds(1)).await;
-        assert_eq!((state().running, state().limited), (5, 2));
-        pass(seconds(60)).await;
-        assert_eq!(bank.take_log().len(), 7);
     });
 }
 
@@ -439,25 +397,6 @@ fn a_queued_actor_only_starts_when_it_is_next_and_then_has_its_memory() {
 }
 
 #[test]
-fn a_message_moves_a_queued_actor_ahead_of_new_work() {
-    on_paused_time(|| async {
-        let mut options = Options::default();
-        options.settings.max_concurrent_reconciles = 1;
-        let bank = Bank::closed(options);
-        for key in (0..5).map(red).chain((0..2).map(blue)) {
-            bank.actors.wake(&key, ReconcileReason::Change);
-        }
-        bank.tell(&red(4), Order::Take(seconds(1)));
-        pass(seconds(1)).await;
-        bank.actors.open(["Red", "Blue"]);
-        pass(seconds(5)).await;
-        let log = bank.take_log();
-        assert_eq!(log[..2], ["Red 4 reconciles", "Blue 0 reconciles"]);
-        assert_eq!(log.len(), 7, "{log:?}");
-    });
-}
-
-#[test]
 fn actors_that_find_nothing_to_do_make_room_while_thousands_wait() {
     on_paused_time(|| async {
         let bank = Bank::closed(Options { never_yields: true, ..Options::default() });
@@ -493,7 +432,7 @@ fn endless_begun_work_of_one_kind_does_not_starve_another_kind() {
             bank.tell(&red(number % 2), Order::Take(seconds(1)));
             pass(seconds(1)).await;
         }
-        assert_eq!((bank.sum(&blue(0)), bank.sum(&blue(9))), (Some(0), None));
+        assert_eq!((bank.sum(&blue(9)), bank.sum(&red(11))), (Some(0), Some(0)));
     });
 }
 
@@ -510,87 +449,5 @@ fn only_a_queued_actor_of_an_open_kind_is_limited() {
         bank.actors.wake(&red("closed"), ReconcileReason::Change);
         let keys = [blue("running"), blue("queued"), red("closed"), blue("unknown")];
         assert_eq!(keys.map(|key| bank.actors.is_limited(&key)), [false, true, false, false]);
-    });
-}
-
-#[test]
-fn a_full_inbox_slows_down_a_long_queue_of_new_actors_but_does_not_stop_it() {
-    on_paused_time(|| async {
-        let mut options = Options::default();
-        options.settings.max_concurrent_reconciles = 10;
-        let bank = Bank::closed(options);
-        bank.actors.open(["Blue"]);
-        for number in 0..3 {
-            bank.tell(&blue(number), Order::Take(seconds(60)));
-        }
-        bank.tell(&red("slow"), Order::Take(seconds(50)));
-        for number in 0..20 {
-            bank.tell_from(job(number), &blue(0), Order::Add(1));
-            bank.actors.wake(&red(number), ReconcileReason::Change);
-        }
-        pass(seconds(1)).await;
-        bank.actors.open(["Red"]);
-        bank.actors.wake(&red(20), ReconcileReason::Change);
-        bank.actors.wake(&blue("single"), ReconcileReason::Change);
-        pass(seconds(1)).await;
-        let done = || (0..=20).filter(|number| bank.sum(&red(number)).is_some()).count();
-        assert_eq!((done(), bank.sum(&blue("single"))), (0, Some(0)));
-        bank.tell(&red(10), Order::Add(1));
-        pass(seconds(1)).await;
-        assert_eq!(done(), 1, "an actor with a message is not held back");
-        for _ in 0..40 {
-            bank.tell(&blue("single"), Order::Add(1));
-            pass(seconds(1)).await;
-        }
-        assert_eq!(done(), 2, "the queue gets its turn");
-        pass(seconds(10)).await;
-        assert_eq!(done(), 21, "a kind without a running reconcile is not held back");
-    });
-}
-
-#[test]
-fn an_inbox_stops_holding_back_new_actors_when_it_is_empty_or_its_actor_fails() {
-    for fails in [false, true] {
-        on_paused_time(move || async move {
-            let mut options = Options::default();
-            options.settings.max_concurrent_reconciles = 10;
-            let bank = Bank::closed(options);
-            for number in 0..3 {
-                bank.tell(&red(format!("slow-{number}")), Order::Take(seconds(60)));
-            }
-            bank.tell(&red("shared"), Order::Take(seconds(10)));
-            for number in 0..20 {
-                let order = if fails { Order::Fail(Retry::backoff(seconds(60))) } else { Order::Add(1) };
-                bank.tell_from(job(number), &red("shared"), order);
-                bank.actors.wake(&red(number), ReconcileReason::Change);
-            }
-            pass(seconds(1)).await;
-            bank.actors.open(["Red"]);
-            let done = || (0..20).filter(|number| bank.sum(&red(number)).is_some()).count();
-            pass(seconds(9)).await;
-            assert_eq!(done(), 0);
-            pass(seconds(2)).await;
-            assert_eq!((done(), bank.actors.limiter_state().backlog), (20, 0), "fails: {fails}");
-        });
-    }
-}
-
-#[test]
-fn reconciles_that_hang_leave_the_window_even_if_nothing_else_happens() {
-    on_paused_time(|| async {
-        let bank = Bank::closed(Options::default());
-        for number in 0..8 {
-            bank.tell(&red(format!("slow-{number}")), Order::Take(seconds(60)));
-        }
-        for number in 0..20 {
-            bank.actors.wake(&red(number), ReconcileReason::Change);
-        }
-        pass(seconds(1)).await;
-        bank.actors.open(["Red"]);
-        let done = || (0..20).filter(|number| bank.sum(&red(number)).is_some()).count();
-        pass(millis(100)).await;
-        assert_eq!(done(), 1, "a queue may always begin one actor per second");
-        pass(millis(150)).await;
-        assert_eq!(done(), 20);
     });
 }

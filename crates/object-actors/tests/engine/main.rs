@@ -1,5 +1,6 @@
 //! Everything that the engine promises, on one thread with paused time.
 
 mod behaviour;
+mod scheduling;
 mod supervision;
 mod support;

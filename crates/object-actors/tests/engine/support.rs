@@ -55,6 +55,8 @@ pub enum Order {
     Fetch { host: &'static str, takes: Duration, add: u64 },
     /// Reconciles again after this time.
     Requeue(Duration),
+    /// The work is finished.
+    Finish,
     /// Writes the status in this version.
     WriteStatus(&'static str),
 }
@@ -109,6 +111,10 @@ impl Application for App {
 
     fn kind(key: &Key) -> &'static str {
         key.0
+    }
+
+    fn namespace(key: &Key) -> Arc<str> {
+        key.1.split_once('/').unwrap_or_default().0.into()
     }
 
     fn rng(&self, _: &Key) -> fastrand::Rng {
@@ -190,7 +196,11 @@ impl<C: Colour> Reconciler for Account<C> {
             tokio::task::yield_now().await;
         }
         *ctx.memory() += ctx.found.take().unwrap_or(0);
-        let mut action = Action::await_change();
+        // The end of the name says what a reconcile does without a message.
+        if ctx.key.1.ends_with("hangs") {
+            pass(seconds(60)).await;
+        }
+        let mut action = Action::await_change().unfinished(ctx.key.1.ends_with("waits"));
         while let Some(received) = ctx.next_message() {
             match received.message {
                 Order::Add(number) | Order::AddFirst(number) => {
@@ -213,6 +223,7 @@ impl<C: Colour> Reconciler for Account<C> {
                     });
                 }
                 Order::Requeue(after) => action = Action::requeue(after),
+                Order::Finish => action = action.unfinished(false),
                 Order::WriteStatus(version) => ctx.wrote_status(version),
             }
         }

@@ -1,25 +1,35 @@
-//! Assigns render slots. Namespaces take turns, and within a namespace the owners of the tasks.
+//! Assigns render slots. Namespaces take turns, within a namespace the causes, and within a cause the owners of the tasks.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use fair_queue::UniqueQueue;
+
 use crate::actor::ActorKey;
 use crate::moment::Moment;
 use crate::object::ObjectName;
-use crate::queue::Queue;
 
 /// How long a free slot is reserved for the task that was woken for it.
 const KEPT_FOR: Duration = Duration::from_secs(1);
 
+/// What a job is for.
+#[derive(Clone, Debug)]
+pub struct Origin {
+    /// The change that has led to the job; empty if it is unknown.
+    pub cause: Arc<str>,
+    /// The object that needs the result.
+    pub owner: ObjectName,
+}
+
 /// The render slots, and the tasks that wait for one.
 ///
-/// Owners take turns, so that a Target with a thousand charts does not delay the only chart of another Target.
+/// Neither a rollout to a thousand Targets nor a Target with a thousand charts delays the only chart of another change.
 #[derive(Debug, Default)]
 pub struct Admissions {
     slots: usize,
     in_use: usize,
-    waiting: Queue<ActorKey, Arc<str>>,
+    waiting: UniqueQueue<ActorKey, Arc<str>>,
     /// The end of each reservation, by task.
     kept: BTreeMap<ActorKey, Moment>,
 }
@@ -31,7 +41,7 @@ impl Admissions {
     }
 
     /// Takes a slot for `task`. Returns `false` if none is free; then the task waits for its turn.
-    pub fn take(&mut self, task: &ActorKey, owner: &ObjectName, now: Moment) -> bool {
+    pub fn take(&mut self, task: &ActorKey, origin: &Origin, now: Moment) -> bool {
         self.kept.retain(|_, until| now < *until);
         let kept_for_others = self.kept.len() - usize::from(self.kept.contains_key(task));
         if self.slots == 0 || self.in_use + kept_for_others < self.slots {
@@ -39,14 +49,14 @@ impl Admissions {
             self.in_use += 1;
             return true;
         }
-        let groups = [task.object.namespace.clone(), owner.to_string().into()];
+        let groups = [task.object.namespace.clone(), origin.cause.clone(), origin.owner.to_string().into()];
         self.waiting.push_back(&groups, task.clone());
         false
     }
 
     /// Reserves a slot for `task` for a moment. Returns `false` if none is free; then the task waits for its turn.
-    pub fn reserve(&mut self, task: &ActorKey, owner: &ObjectName, now: Moment) -> bool {
-        let is_free = self.take(task, owner, now);
+    pub fn reserve(&mut self, task: &ActorKey, origin: &Origin, now: Moment) -> bool {
+        let is_free = self.take(task, origin, now);
         if is_free {
             self.in_use -= 1;
             self.kept.insert(task.clone(), now + KEPT_FOR);
@@ -80,7 +90,22 @@ mod tests {
 
     /// Takes a slot for a task of the only Target in its namespace.
     fn take(pool: &mut Admissions, task: &ActorKey, now: Moment) -> bool {
-        pool.take(task, &task.object.sibling("target"), now)
+        pool.take(task, &origin("", "target"), now)
+    }
+
+    fn origin(cause: &str, owner: &str) -> Origin {
+        Origin { cause: cause.into(), owner: ObjectName::new("a", owner) }
+    }
+
+    #[test]
+    fn a_change_for_one_target_waits_for_one_chart_of_a_rollout_only() {
+        let (mut pool, now) = (Admissions::new(1), Moment::START);
+        for name in (0..100).map(|number| format!("edge-{number:02}")) {
+            pool.take(&task("a", &name), &origin("rollout", &name), now);
+        }
+        pool.take(&task("a", "solo"), &origin("urgent", "solo"), now);
+        let woken = [(); 2].map(|()| pool.give_back(now));
+        assert_eq!(woken, ["edge-01", "solo"].map(|name| Some(task("a", name))));
     }
 
     #[test]
@@ -164,7 +189,7 @@ mod tests {
     fn a_target_with_one_chart_waits_for_one_chart_of_another_target_only() {
         let mut pool = Admissions::new(1);
         let now = Moment::START;
-        let (large, small) = (ObjectName::new("a", "large"), ObjectName::new("a", "small"));
+        let (large, small) = (origin("", "large"), origin("", "small"));
         for number in 0..100 {
             pool.take(&task("a", &format!("large-{number:02}")), &large, now);
         }

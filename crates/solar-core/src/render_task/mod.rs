@@ -5,6 +5,6 @@ mod cached;
 mod decide;
 mod triggers;
 
-pub use admission::Admissions;
+pub use admission::{Admissions, Origin};
 pub use cached::{CachedRenderTask, InstalledRelease, RENDER_TASK};
 pub use decide::*;

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use solar_api as api;
 
+use super::begun::Begun;
 use super::chart::{self, Chart, ChartState, Stage};
 use super::events;
 use super::installation::{Installation, Record};
@@ -33,8 +34,8 @@ pub(super) enum BootstrapState {
     Unknown,
     /// The next chart would uninstall releases, which may only be missing for a moment.
     Removes {
-        /// Their unique names; empty if no release is left.
-        releases: Vec<Arc<str>>,
+        /// The releases; empty if no release is left.
+        releases: Vec<Missing>,
         /// When to create the chart.
         after: Duration,
     },
@@ -71,6 +72,9 @@ pub(super) struct Bootstrap {
     skipped: Vec<String>,
     /// Whether the chart uninstalls releases.
     uninstalls: bool,
+    userdata: PayloadHash,
+    /// Whether the chart is finished although newer input exists.
+    pub(super) is_superseded: bool,
 }
 
 impl BootstrapState {
@@ -95,6 +99,23 @@ impl BootstrapState {
                 )
             }
             Self::Unknown | Self::Removes { .. } | Self::VersionUnknown { .. } => false,
+        }
+    }
+
+    /// Returns whether the chart makes progress, and has no task yet.
+    pub(super) fn is_preparing(&self) -> bool {
+        let is_unbound = self.wanted().is_some_and(|bootstrap| bootstrap.state.stage == Stage::Preparing);
+        is_unbound || matches!(self, Self::VersionUnknown { cause: None, .. })
+    }
+
+    /// Adds the chart to `begun`. Returns `None` if it is finished or stuck.
+    pub(super) fn begun(&self, begun: Begun) -> Option<Begun> {
+        match self {
+            Self::Unknown | Self::VersionUnknown { cause: None, .. } => Some(begun),
+            Self::Wanted(bootstrap) if bootstrap.state.stage.is_in_progress() => {
+                Some(Begun { userdata: Some(bootstrap.userdata), ..begun })
+            }
+            _ => None,
         }
     }
 
@@ -186,12 +207,29 @@ pub(super) fn plan(
         let releases = if was_emptied { Vec::new() } else { releases.removed.clone() };
         return BootstrapState::Removes { releases, after };
     }
+    let with = |userdata| with_userdata(view, owned, registry, record, releases, release_charts, userdata);
+    let begun = view.memory.begun.userdata.filter(|begun| *begun != view.target.userdata).map(with);
+    let begun =
+        begun.filter(|begun| begun.wanted().is_some_and(|bootstrap| bootstrap.state.stage.is_begun()));
+    begun.unwrap_or_else(|| with(view.target.userdata))
+}
+
+/// Determines the state of the chart with this userdata.
+fn with_userdata(
+    view: &View<'_>,
+    owned: &Owned,
+    registry: &CachedRegistry,
+    record: &Record,
+    releases: &Releases,
+    release_charts: &ReleaseCharts,
+    userdata: PayloadHash,
+) -> BootstrapState {
     let uninstalls = !releases.removed.is_empty();
     let releases = input(registry, release_charts);
     // The two names only differ for an empty chart, because the change is held back otherwise.
     let name =
         record.installation.as_ref().map_or_else(|| view.target.bootstrap_name(), |it| it.chart.to_string());
-    let input = content::bootstrap_input(&name, &releases, view.target.userdata);
+    let input = content::bootstrap_input(&name, &releases, userdata);
     let repository = layout::bootstrap_repository(view.name());
     let unknown = |up_to| BootstrapState::VersionUnknown {
         registry: registry.meta.name.clone(),
@@ -219,14 +257,16 @@ pub(super) fn plan(
         state,
         skipped,
         uninstalls,
+        userdata,
+        is_superseded: userdata != view.target.userdata || release_charts.is_superseded(),
     }))
 }
 
 /// Returns how long to wait before the releases `removed` are uninstalled, or `None` if the time is over for all of them. If
 /// releases are removed again and again, the first one does not wait forever.
-fn removal_in(view: &View<'_>, removed: &[Arc<str>]) -> Option<Duration> {
+fn removal_in(view: &View<'_>, removed: &[Missing]) -> Option<Duration> {
     let delay = view.options.removal_delay;
-    let waits = removed.iter().map(|name| view.missing_for(&Missing::Release(name.clone())));
+    let waits = removed.iter().map(|release| view.missing_for(release));
     let (shortest, longest) = (waits.clone().min()?, waits.max()?);
     let left = delay.checked_sub(shortest).filter(|left| !left.is_zero())?;
     (longest < delay * MAX_DELAYS).then_some(left)

@@ -83,6 +83,18 @@ pub(super) enum Stage {
     },
 }
 
+impl Stage {
+    /// Returns whether the chart will be pushed without waiting for anything that may take long.
+    pub(super) fn is_in_progress(&self) -> bool {
+        matches!(self, Self::Preparing | Self::WithoutTask | Self::Rendering)
+    }
+
+    /// Returns whether the chart has a task that has not failed.
+    pub(super) fn is_begun(&self) -> bool {
+        matches!(self, Self::Rendering | Self::Rendered { .. })
+    }
+}
+
 /// A chart with its progress and the next steps.
 pub(super) struct ChartState {
     pub(super) chart: Chart,

@@ -7,6 +7,7 @@ use solar_api::conditions::{bootstrap_ready, registry_resolved, releases_rendere
 
 use super::bootstrap_chart::BootstrapState;
 use super::chart::Stage;
+use super::plan::Missing;
 use super::registry::RenderRegistry;
 use super::release_charts::{ReleaseChart, ReleaseCharts};
 use super::releases::Releases;
@@ -178,16 +179,20 @@ pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
             return Wanted::no(TYPE, WAITING, "Waits for the releases to be resolved and rendered");
         }
         BootstrapState::Removes { releases, .. } => {
+            let names = releases.iter().filter_map(|missing| match missing {
+                Missing::Release(name) => Some(&**name),
+                Missing::UnknownReleases | Missing::PullSecret(_) => None,
+            });
             let message = match &releases[..] {
                 [] => "The next bootstrap chart is empty, unless a ReleaseBinding follows soon".to_owned(),
-                [unknown] if unknown.is_empty() => {
+                [Missing::UnknownReleases] => {
                     "Waits for further ReleaseBindings: a cluster may still run releases of \
                     an earlier Target of this name"
                         .to_owned()
                 }
-                releases => format!(
+                _ => format!(
                     "The next bootstrap chart uninstalls {}, unless a ReleaseBinding follows soon",
-                    releases.join(", ")
+                    names.collect::<Vec<_>>().join(", ")
                 ),
             };
             return Wanted::no(TYPE, WAITING, message);
@@ -209,6 +214,7 @@ pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
     let chart = &bootstrap.state.chart;
     match &bootstrap.state.stage {
         Stage::Preparing => preparing(),
+        Stage::Rendered { .. } if bootstrap.is_superseded => preparing(),
         Stage::WithoutTask | Stage::Rendering => {
             Wanted::no(TYPE, RENDERING, format!("Waits for RenderTask {}", chart.task))
         }
@@ -238,11 +244,7 @@ pub(super) fn next_check(view: &View<'_>, status: &api::TargetStatus) -> Option<
     });
     let releases = || find(reason::TYPE).filter(|rendered| rendered.reason == reason::MISSING_DEPENDENCIES);
     let since = registry.or_else(releases)?.last_transition_time.0;
-    Some(backoff::until_next_check(since, view.now, RECHECK_BASE, RECHECK_CAP, spread(view)))
-}
-
-/// Returns a fraction that differs between Targets, so that they do not all check at the same time.
-fn spread(view: &View<'_>) -> f64 {
-    let number = u32::from_str_radix(&hash::hash8(&view.target.meta.uid), 16).unwrap_or_default();
-    f64::from(number) / f64::from(u32::MAX)
+    // Targets do not all check at the same time.
+    let spread = hash::fraction(&view.target.meta.uid);
+    Some(backoff::until_next_check(since, view.now, RECHECK_BASE, RECHECK_CAP, spread))
 }

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::cached::CachedTarget;
 use super::installation::Record;
 use super::owned::Owned;
-use super::plan::{Missing, TargetMemory, TargetOptions, TargetPlan, TargetStep};
+use super::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::view::View;
 use super::{
     bootstrap_chart, condition_events, conditions, deletion, outdated, registry, release_charts, releases,
@@ -92,21 +92,30 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     steps.extend(condition_events::of_change(view, &status, &bootstrap_chart));
     steps.extend(bootstrap_chart.steps());
     steps.extend(outdated.steps);
+    let begun = release_charts.begun(view).and_then(|begun| bootstrap_chart.begun(begun));
+    let begun = begun.filter(|_| status::failure(&status.conditions).is_none());
+    let is_superseded =
+        release_charts.is_superseded() || bootstrap_chart.wanted().is_some_and(|chart| chart.is_superseded);
     let waits = [
+        // The newer input is next.
+        (is_superseded && begun.is_none()).then_some(Duration::ZERO),
         release_charts.ask_again(),
         bootstrap_chart.ask_again(),
         outdated.due_in,
         conditions::next_check(view, &status),
     ];
+    let is_preparing = release_charts.is_rendering() || bootstrap_chart.is_preparing();
     // While something else is wrong, nothing is uninstalled, and the delay does not begin.
     let is_faulty = registry.usable.is_none()
         || !workloads.holds.is_empty()
         || !(releases.missing.is_empty() && releases.invalid.is_empty() && releases.ungranted.is_empty());
-    let removed = releases.removed.into_iter().filter(|_| !is_faulty).map(Missing::Release);
+    let removed = releases.removed.into_iter().filter(|_| !is_faulty);
     TargetPlan {
         steps,
         missing: removed.chain(release_charts.lost_secrets).collect(),
         acceptances: releases.acceptances,
+        begun: begun.unwrap_or_default(),
+        is_preparing,
         wake_after: earliest(waits),
     }
 }

@@ -12,6 +12,7 @@
 //! | `installation`, `history`, `predecessors` | the record of what the cluster runs, from tasks, the registry and deleted Targets |
 //! | `identities`, `workloads` | the names that workloads keep, and the changes that are held back |
 //! | `chart`, `release_charts`, `bootstrap_chart`, `version` | the progress of each chart, and the version of the bootstrap chart |
+//! | `begun` | the version of the charts that is finished before newer input is taken |
 //! | `outdated`, `deletion` | charts and tasks to delete |
 //! | `conditions`, `status`, `readiness` | the status, and the number of Targets by readiness |
 //! | `events`, `condition_events`, `acceptance` | events, and the condition `Accepted` of ReleaseBindings |
@@ -19,6 +20,7 @@
 //! | `task_spec`, `confirm` | the specs of new tasks, and checks before steps that cannot be undone |
 
 mod acceptance;
+mod begun;
 mod bootstrap_chart;
 mod cached;
 mod chart;
@@ -48,6 +50,7 @@ mod view;
 mod workloads;
 
 pub use acceptance::{Acceptance, SentAcceptances};
+pub use begun::Begun;
 pub use cached::{CachedTarget, TARGET};
 pub use chart::RETRY_AFTER_REFUSAL;
 pub use conditions::{awaited_artifact, concerns_task};

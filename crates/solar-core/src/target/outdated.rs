@@ -1,7 +1,7 @@
 //! Deletes charts and tasks that the Target does not need any more.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +16,7 @@ use super::releases::{BoundRelease, Releases, repository};
 use super::view::View;
 use crate::layout;
 use crate::object::ObjectName;
+use crate::quota;
 use crate::registry::CachedRegistry;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::{CachedRenderBinding, Replaced};
@@ -47,7 +48,9 @@ pub(super) fn plan(
         bootstrap_chart.wanted().filter(|bootstrap| matches!(bootstrap.state.stage, Stage::Rendered { .. }));
     let never_installed = releases.never_installed(view);
     if current.is_none() && !never_installed {
-        return Outdated { steps: withdraw_removals(view, owned, releases), due_in: None };
+        let mut steps = withdraw_removals(view, owned, releases);
+        steps.extend(make_room(view, owned, releases, release_charts));
+        return Outdated { steps, due_in: None };
     }
     let charts = release_charts.charts.iter().map(|chart| &chart.state).filter(|_| current.is_some());
     for state in charts.chain(current.map(|bootstrap| &bootstrap.state)) {
@@ -88,6 +91,24 @@ pub(super) fn plan(
         stale.steps.extend(bindings);
     }
     stale
+}
+
+/// Returns the steps that delete replaced release tasks early, while a quota refuses a task. Otherwise all Targets could
+/// take half of what they need, and none would finish. The charts of these tasks stay.
+fn make_room(view: &View<'_>, owned: &Owned, releases: &Releases, charts: &ReleaseCharts) -> Vec<TargetStep> {
+    if !view.memory.refused.values().any(|refused| quota::exceeded_in(&refused.cause).is_some()) {
+        return Vec::new();
+    }
+    // Only its task says which pull secrets the last chart of a Release has, so each bound Release keeps one.
+    let bound = releases.still_bound(view);
+    let begun = charts.charts.iter().map(|chart| &chart.state).filter(|state| state.stage.is_begun());
+    let begun: BTreeMap<&str, _> =
+        begun.map(|it| (&*it.chart.coordinates.repository, &it.chart.task)).collect();
+    let is_replaced = |task: &&Arc<CachedRenderTask>| match begun.get(&*task.coordinates.repository) {
+        Some(successor) => **successor != task.meta.name.name,
+        None => task.type_ == RenderTaskType::Release && !bound.contains(&*task.coordinates.repository),
+    };
+    owned.tasks.iter().filter(is_replaced).filter_map(owned::delete_task).collect()
 }
 
 /// Returns the steps that delete pending bootstrap tasks whose charts would uninstall a release that is accepted again.

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use solar_api as api;
 
 use super::acceptance::Acceptance;
+use super::begun::Begun;
 use super::installation::{Installation, Known};
 use crate::coordinates::Coordinates;
 use crate::event::NewEvent;
@@ -92,6 +93,8 @@ pub struct TargetMemory {
     /// and also kept if the reconcile fails. Otherwise a version whose task is not in the cache yet would seem unused,
     /// and the next version would be assigned.
     pub given: Option<AssignedVersion>,
+    /// [`TargetPlan::begun`] of the last reconcile.
+    pub begun: Begun,
     /// Since when each entry of [`TargetPlan::missing`] has been missing.
     pub missing: BTreeMap<Missing, Timestamp>,
 }
@@ -101,8 +104,10 @@ pub struct TargetMemory {
 /// It may only be missing for a moment, because a renamed binding is deleted and created again.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Missing {
-    /// The release with this unique name. An empty name stands for all releases that may be installed.
+    /// The release with this unique name.
     Release(Arc<str>),
+    /// Whatever the cluster may run, because the content of the last bootstrap chart is unknown.
+    UnknownReleases,
     /// The pull secret for this host.
     PullSecret(Box<str>),
 }
@@ -126,6 +131,10 @@ pub struct TargetPlan {
     pub acceptances: Vec<Acceptance>,
     /// What the current charts contain, and the next ones would not.
     pub missing: Vec<Missing>,
+    /// The charts that later plans finish, even if their input changes.
+    pub begun: Begun,
+    /// Whether charts are being prepared, and the task of the bootstrap chart is still to come.
+    pub is_preparing: bool,
     /// When to reconcile again if nothing changes.
     pub wake_after: Option<Duration>,
 }

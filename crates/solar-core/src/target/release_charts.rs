@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use solar_api as api;
 
+use super::begun::Begun;
 use super::chart::{self, Chart, ChartState, Stage};
 use super::identities::Assigned;
 use super::owned::{self, Owned};
@@ -18,7 +19,7 @@ use crate::coordinates::Coordinates;
 use crate::hash::{ContentHash, PayloadHash};
 use crate::layout;
 use crate::names;
-use crate::object::ObjectName;
+use crate::object::{Meta, ObjectName};
 use crate::pull_access::PullAccess;
 use crate::registry::CachedRegistry;
 use crate::render_task::CachedRenderTask;
@@ -31,6 +32,7 @@ pub(super) struct ReleaseChart {
     pub(super) state: ChartState,
     secrets: BTreeMap<Box<str>, PullAccess>,
     drops_secret: bool,
+    is_superseded: bool,
 }
 
 /// A host without a RegistryBinding, for which a chart has to wait.
@@ -61,6 +63,36 @@ impl ReleaseCharts {
         let prepare = self.charts.iter().flat_map(|chart| chart.state.steps());
         let unmade = self.charts.iter().filter(|chart| chart.state.create);
         prepare.chain(unmade.map(ReleaseChart::create)).collect()
+    }
+
+    /// Returns whether a chart makes progress.
+    pub(super) fn is_rendering(&self) -> bool {
+        self.charts.iter().any(|chart| chart.state.stage.is_in_progress())
+    }
+
+    /// Returns whether a chart is finished although its Release has changed again.
+    pub(super) fn is_superseded(&self) -> bool {
+        self.charts.iter().any(|chart| chart.is_superseded)
+    }
+
+    /// Returns the charts that were begun since the last bootstrap chart, or `None` if one of them is stuck.
+    pub(super) fn begun(&self, view: &View<'_>) -> Option<Begun> {
+        let mut begun = Begun::default();
+        for ReleaseChart { bound, assigned, state, .. } in &self.charts {
+            let (release, content) = (&bound.release.meta.name, state.chart.content);
+            let is_begun = match state.stage {
+                Stage::Preparing => false,
+                Stage::WithoutTask | Stage::Rendering => true,
+                Stage::Rendered { .. } => {
+                    view.memory.begun.content(release, &assigned.identity) == Some(content)
+                }
+                _ => return None,
+            };
+            if is_begun {
+                begun.releases.insert(release.clone(), (assigned.identity.clone(), content));
+            }
+        }
+        Some(begun)
     }
 
     pub(super) fn ask_again(&self) -> Option<Duration> {
@@ -205,26 +237,48 @@ fn release_chart(
         target_namespace: &bound.release.target_namespace,
         pull_secrets: &secrets,
     };
-    let content = content.hash();
     let release = &bound.release.meta.name;
-    let repository = layout::release_repository(&view.name().namespace, release);
+    let state_of = |content| chart_state(view, owned, tasks, registry, &bound.release.meta, content);
+    let newest = state_of(content.hash());
+    let begun = view.memory.begun.content(release, &assigned.identity);
+    let begun = begun.filter(|begun| *begun != newest.chart.content && !newest.stage.is_begun());
+    let begun = begun.map(state_of).filter(|begun| begun.stage.is_begun());
+    ReleaseChart {
+        bound: bound.clone(),
+        assigned: assigned.clone(),
+        is_superseded: begun.is_some(),
+        state: begun.unwrap_or(newest),
+        secrets,
+        drops_secret: false,
+    }
+}
+
+/// Determines the progress of the chart of `release` with this content.
+fn chart_state(
+    view: &View<'_>,
+    owned: &Owned,
+    tasks: &TasksByRepository<'_>,
+    registry: &CachedRegistry,
+    release: &Meta,
+    content: PayloadHash,
+) -> ChartState {
+    let repository = layout::release_repository(&view.name().namespace, &release.name);
     let generation = existing_generation(view, owned, tasks, &repository, content);
-    let generation = generation.unwrap_or(bound.release.meta.generation);
+    let generation = generation.unwrap_or(release.generation);
     let state_at = |generation| {
         let coordinates = Coordinates {
             base_url: (&*registry.host).into(),
             repository: (&*repository).into(),
             tag: layout::release_tag(generation, &ContentHash::of(content)).into(),
         };
-        let task = task_name(view, owned, release, &coordinates);
+        let task = task_name(view, owned, &release.name, &coordinates);
         let chart = Chart { coordinates, registry: registry.meta.name.clone(), task, content };
         chart::examine(view, owned, chart)
     };
     // Another artifact may have the needed name, which contains a short hash. Another tag leads to another name.
     let mut states = (generation..=i64::MAX).map(state_at);
     let free = states.find(|state| !matches!(state.stage, Stage::Collision { .. }));
-    let state = free.unwrap_or_else(|| state_at(generation));
-    ReleaseChart { bound: bound.clone(), assigned: assigned.clone(), state, secrets, drops_secret: false }
+    free.unwrap_or_else(|| state_at(generation))
 }
 
 /// Returns the name of the task for the chart at `coordinates`: that of the existing task, or the first unused one.

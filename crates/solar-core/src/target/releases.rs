@@ -9,6 +9,7 @@ use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 use super::acceptance::Acceptance;
 use super::installation::Record;
 use super::owned::Owned;
+use super::plan::Missing;
 use super::version;
 use super::view::View;
 use crate::component_version::CachedComponentVersion;
@@ -51,8 +52,8 @@ pub(super) struct Releases {
     pub(super) filtered: Vec<Filtered>,
     /// Installed releases that are filtered because of what may be a typo: a sentence for each binding.
     pub(super) invalid: BTreeMap<ObjectName, String>,
-    /// The unique names of installed releases that are not accepted any more.
-    pub(super) removed: Vec<Arc<str>>,
+    /// The installed releases that are not accepted any more.
+    pub(super) removed: Vec<Missing>,
     /// Missing objects that bindings refer to, one sentence each.
     pub(super) missing: Vec<String>,
     /// Pull secrets by host.
@@ -218,15 +219,15 @@ impl<'a> Installed<'a> {
     }
 }
 
-/// Returns the unique names of installed releases that `accepted` does not continue. Without the task of the last bootstrap
-/// chart, one empty name stands for all releases that may be installed, even by an earlier Target of this name.
+/// Returns the installed releases that `accepted` does not continue. They are unknown without the task of the last bootstrap
+/// chart, which an earlier Target of this name may have pushed.
 fn removed(
     view: &View<'_>,
     owned: &Owned,
     record: &Record,
     accepted: &[BoundRelease],
     bound: &[BoundRelease],
-) -> Vec<Arc<str>> {
+) -> Vec<Missing> {
     // A chart that waits for the registry has waited for this delay already.
     let planned = owned.planned();
     if planned.is_none() {
@@ -236,7 +237,7 @@ fn removed(
         let was_restored = !has_chart && version::stored(view) > 0 && view.memory.given.is_none();
         let was_rebuilt = !has_chart && view.memory.history.is_some_and(|highest| highest > 0);
         if was_emptied || was_restored || was_rebuilt {
-            return vec!["".into()];
+            return vec![Missing::UnknownReleases];
         }
     }
     let staying: BTreeSet<String> =
@@ -249,7 +250,7 @@ fn removed(
             let successor = accepted.get(&*installed.name);
             successor.is_none_or(|successor| has_waited(view, successor, installed, bound))
         });
-    removed.map(|installed| installed.name.clone()).collect()
+    removed.map(|installed| Missing::Release(installed.name.clone())).collect()
 }
 
 /// Returns whether `successor` replaces the release `installed` only because that one is no longer bound. Its binding may

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use solar_api::names::REGISTRY_REF_FINALIZER;
 
 use super::acceptance::SentAcceptances;
+use super::begun::Begun;
 use super::cached::CachedTarget;
 use super::chart::RETRY_AFTER_REFUSAL;
 use super::decide::decide;
@@ -19,16 +20,21 @@ use super::plan::{
 use super::{predecessors, status};
 use crate::backoff::FailedCheck;
 use crate::cache::Cache;
+use crate::condition;
 use crate::grant;
+use crate::hash;
 use crate::layout;
 use crate::moment::Moment;
 use crate::object::ObjectName;
 use crate::pending::PostponedWrite;
+use crate::quota;
 use crate::render_task::{CachedRenderTask, RETRY_BASE, RETRY_CAP};
 use crate::table::IndexKey;
 
 /// How long to wait before repeating an action whose effect is not visible yet.
 pub const REPEAT_AFTER: Duration = Duration::from_secs(10);
+/// The first delay after a quota has refused a RenderTask.
+const RETRY_UNDER_QUOTA: Duration = Duration::from_secs(2);
 /// How long a RenderArtifact may need for each message in its inbox.
 const WAIT_PER_MESSAGE: Duration = Duration::from_millis(200);
 /// The longest wait for a RenderArtifact before a request is repeated.
@@ -93,6 +99,7 @@ struct FailedLookUp {
 #[derive(Clone, Debug)]
 struct Refused {
     cause: String,
+    since: Moment,
     retry_at: Moment,
 }
 
@@ -111,10 +118,13 @@ pub struct TargetState {
     recent: BTreeMap<RecentAction, Moment>,
     /// Since when releases and pull secrets of the current charts have been missing.
     missing: BTreeMap<Missing, Moment>,
+    begun: Begun,
     /// The number of ReleaseBindings at the last reconcile before the first bootstrap chart.
     bindings: usize,
     /// The write of a status that only shows progress.
     progress: PostponedWrite,
+    /// The hash of its conditions.
+    progress_state: u64,
     /// The `Accepted` conditions that were sent to ReleaseBindings.
     pub acceptances: SentAcceptances,
 }
@@ -134,6 +144,7 @@ impl TargetState {
         let mut plan = decide(cache, target, &self.input(cache, target, now, wall), options, wall);
         self.postpone_progress(&mut plan, target, now);
         self.drop_unneeded(&plan, now);
+        self.begun.clone_from(&plan.begun);
         self.missing.retain(|missing, _| plan.missing.contains(missing));
         for missing in &plan.missing {
             self.missing.entry(missing.clone()).or_insert(now);
@@ -158,10 +169,16 @@ impl TargetState {
         self.bindings = bindings;
     }
 
-    /// Removes the status write if it can wait. When thousands of Targets roll out, nobody reads states that last for
-    /// less than a second.
+    /// Removes the status write if it can wait. When thousands of Targets roll out, nobody reads a state that the Target
+    /// leaves within a second.
     fn postpone_progress(&mut self, plan: &mut TargetPlan, target: &CachedTarget, now: Moment) {
         let Some(write) = status::postponable(target, &plan.steps) else { return self.progress.end() };
+        if let Some(TargetStep::WriteStatus(status)) = plan.steps.get(write) {
+            let state = status.conditions.iter().map(condition::content_hash).fold(0, u64::wrapping_add);
+            if std::mem::replace(&mut self.progress_state, state) != state {
+                self.progress.end();
+            }
+        }
         let Some(until) = self.progress.wait(now) else { return };
         plan.steps.remove(write);
         let wait = until.duration_since(now);
@@ -223,6 +240,7 @@ impl TargetState {
             known: self.known.as_ref().map(|(known, _)| known.clone()),
             history_failure: self.failed_lookup.as_ref().map(|failed| failed.cause.clone()),
             given: self.given,
+            begun: self.begun.clone(),
             missing: self.missing.iter().map(|(missing, since)| (missing.clone(), past(*since))).collect(),
         }
     }
@@ -274,6 +292,11 @@ impl TargetState {
         self.recent.contains_key(action)
     }
 
+    /// Returns whether an action may still take effect.
+    pub fn awaits_effect(&self) -> bool {
+        !self.recent.is_empty()
+    }
+
     /// Notes that `action` failed, so that the next reconcile repeats it.
     pub fn failed(&mut self, action: &RecentAction) {
         self.recent.remove(action);
@@ -305,7 +328,16 @@ impl TargetState {
 
     /// Notes that the API server refused the RenderTask `task`. Returns whether the cause is a new one.
     pub fn refused(&mut self, task: &Arc<str>, cause: &str, now: Moment) -> bool {
-        let refused = Refused { cause: cause.to_owned(), retry_at: now + RETRY_AFTER_REFUSAL };
+        let since = self.refused.get(task).map_or(now, |before| before.since);
+        let mut wait = RETRY_AFTER_REFUSAL;
+        if quota::exceeded_in(cause).is_some() {
+            // Other Targets make room soon. Their attempts are spread, so that the room is used at once.
+            wait = now
+                .duration_since(since)
+                .clamp(RETRY_UNDER_QUOTA, wait)
+                .mul_f64(1.0 - hash::fraction(task) / 2.0);
+        }
+        let refused = Refused { cause: cause.to_owned(), since, retry_at: now + wait };
         let before = self.refused.insert(task.clone(), refused);
         before.is_none_or(|before| before.cause != cause)
     }
@@ -372,6 +404,7 @@ impl TargetState {
 
     fn is_settled(&self) -> bool {
         self.missing.is_empty()
+            && self.begun == Begun::default()
             && self.known.as_ref().is_none_or(|(known, _)| known.installation.is_none())
             && self.failed_lookup.is_none()
             && self.answers.is_empty()

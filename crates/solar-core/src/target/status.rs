@@ -78,10 +78,8 @@ fn summary(stages: &[Wanted]) -> Wanted {
 /// Returns the step that writes `status`, if it differs from the stored one.
 pub(super) fn write(view: &View<'_>, status: &api::TargetStatus) -> Option<TargetStep> {
     let stored = view.target.status.get();
-    let same = stored.bootstrap_version == status.bootstrap_version
-        && stored.chart_url == status.chart_url
-        && stored.observed_generation == status.observed_generation
-        && condition::same(&stored.conditions, &status.conditions);
+    let same = condition::same(&stored.conditions, &status.conditions)
+        && api::TargetStatus { conditions: status.conditions.clone(), ..stored } == *status;
     (!same).then(|| TargetStep::WriteStatus(status.clone()))
 }
 

@@ -1,0 +1,108 @@
+//! Which actor is next. The bank has 50 slots and 25 places.
+
+use object_actors::ReconcileReason;
+
+use crate::support::{Bank, Key, Options, Order, blue, millis, on_paused_time, pass, red, seconds};
+
+fn change(bank: &Bank, cause: &str, keys: impl IntoIterator<Item = Key>) {
+    for key in keys {
+        bank.actors.wake_for(&key, ReconcileReason::Change, Some(cause.into()));
+    }
+}
+
+/// Returns 100 accounts whose names end in `does`.
+fn many(namespace: &'static str, does: &'static str) -> impl Iterator<Item = Key> {
+    (0..100).map(move |number| red(format!("{namespace}/{number:02}-{does}")))
+}
+
+async fn reconciles(bank: &Bank) -> Vec<String> {
+    pass(millis(10)).await;
+    bank.take_log()
+}
+
+#[test]
+fn a_change_for_many_is_begun_for_a_few_at_a_time() {
+    on_paused_time(|| async {
+        let bank = Bank::open(Options::default());
+        change(&bank, "rollout", many("a", "waits"));
+        assert_eq!(reconciles(&bank).await.len(), 9, "a third of the places");
+        bank.tell(&red("a/00-waits"), Order::Finish);
+        assert_eq!(reconciles(&bank).await, ["Red a/00-waits reconciles", "Red a/09-waits reconciles"]);
+        pass(millis(900)).await;
+        bank.tell(&red("a/01-waits"), Order::Add(1));
+        bank.actors.wake_for(&red("a/02-waits"), ReconcileReason::RelatedChange, None);
+        pass(millis(10)).await;
+        assert_eq!(bank.take_times("reconciles").len(), 2);
+        pass(millis(200)).await;
+        assert_eq!(bank.take_log().len(), 7, "two accounts have just continued, and keep their places");
+        pass(seconds(20)).await;
+        assert_eq!(bank.take_log().len(), 83, "the others lose it after a second");
+    });
+}
+
+#[test]
+fn another_cause_kind_or_namespace_does_not_wait_for_reconciles_that_hang() {
+    on_paused_time(|| async {
+        let bank = Bank::open(Options::default());
+        change(&bank, "rollout", many("a", "hangs"));
+        for key in many("a", "also-hangs") {
+            bank.tell(&key, Order::Take(seconds(1)));
+        }
+        assert_eq!(reconciles(&bank).await.len(), 20);
+        change(&bank, "urgent", [red("a/solo")]);
+        change(&bank, "rollout", [blue("a/solo"), red("b/solo"), red("a/last")]);
+        let mut log = reconciles(&bank).await;
+        log.sort();
+        assert_eq!(log, ["Blue a/solo reconciles", "Red a/solo reconciles", "Red b/solo reconciles"]);
+    });
+}
+
+#[test]
+fn no_namespace_holds_more_than_half_of_the_slots() {
+    on_paused_time(|| async {
+        let bank = Bank::open(Options::default());
+        for key in many("a", "hangs") {
+            change(&bank, &key.1, [key.clone()]);
+            bank.tell(&blue(&key.1), Order::Take(seconds(1)));
+            bank.tell(&red(format!("{}-and-hangs", key.1)), Order::Take(seconds(1)));
+        }
+        pass(millis(500)).await;
+        assert!((20..=25).contains(&bank.actors.running()), "{}", bank.actors.running());
+        bank.take_log();
+        change(&bank, "rollout", many("b", "works"));
+        assert_eq!(reconciles(&bank).await.len(), 100);
+    });
+}
+
+#[test]
+fn a_second_cause_or_a_message_takes_an_actor_out_of_a_long_queue() {
+    for is_running in [false, true] {
+        on_paused_time(move || async move {
+            let bank = Bank::open(Options::default());
+            let [urgent, told, same] = ["urgent", "told", "same"].map(|name| red(format!("a/{name}")));
+            if is_running {
+                change(&bank, "earlier", [urgent.clone(), told.clone(), same.clone()]);
+                assert_eq!(reconciles(&bank).await.len(), 3);
+            }
+            change(&bank, "rollout", many("a", "hangs").chain([urgent.clone(), told.clone(), same.clone()]));
+            assert_eq!(reconciles(&bank).await.len(), 9);
+            change(&bank, "rollout", [same]);
+            change(&bank, "fix", [urgent.clone()]);
+            assert_eq!(reconciles(&bank).await, ["Red a/urgent reconciles"]);
+            assert_eq!(bank.actors.last_change(&urgent).as_deref(), Some("fix"));
+            bank.tell(&told, Order::Finish);
+            assert_eq!(reconciles(&bank).await, ["Red a/told reconciles"]);
+        });
+    }
+}
+
+#[test]
+fn a_reconcile_that_hangs_loses_its_place_but_not_its_slot() {
+    on_paused_time(|| async {
+        let bank = Bank::open(Options::default());
+        change(&bank, "rollout", many("a", "hangs").take(9).chain(many("a", "works")));
+        assert_eq!(reconciles(&bank).await.len(), 9);
+        pass(seconds(1)).await;
+        assert_eq!((bank.take_log().len(), bank.actors.running()), (100, 9));
+    });
+}

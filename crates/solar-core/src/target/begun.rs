@@ -1,0 +1,25 @@
+//! The version of a Target's charts that is finished before newer input is taken.
+//!
+//! Otherwise input that changes faster than a chart is pushed would keep every change from the cluster. Only a Target
+//! that makes progress keeps its version: one that has waited for a person would deliver long outdated input.
+
+use std::collections::BTreeMap;
+
+use crate::hash::PayloadHash;
+use crate::object::ObjectName;
+
+/// The input of the charts that were begun since the last bootstrap chart.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Begun {
+    /// By Release: the identity of its workload, and the content hash of its chart.
+    pub(super) releases: BTreeMap<ObjectName, (String, PayloadHash)>,
+    /// The userdata of the bootstrap chart.
+    pub(super) userdata: Option<PayloadHash>,
+}
+
+impl Begun {
+    /// Returns the content of the chart that was begun for `release`, if it is for the same workload.
+    pub(super) fn content(&self, release: &ObjectName, identity: &str) -> Option<PayloadHash> {
+        self.releases.get(release).filter(|(begun, _)| begun == identity).map(|(_, content)| *content)
+    }
+}
