@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
+use solar_explain::{Object, UNWRITTEN_FOR, Unwritten};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -14,12 +15,17 @@ use crate::adapters::bucket::{BURST, TokenBucket};
 use crate::adapters::kubernetes::Holder;
 use crate::messages::render_pool::{JobStep, RenderJob};
 
+/// Maximum number of refused statuses that are kept.
+const MAX_UNWRITTEN: usize = 1_000;
+
 /// The observable state of the render pool, the registry actor, the watches and the leader election.
 #[derive(Default)]
 pub struct Observed {
     jobs: Mutex<Jobs>,
     checks: Mutex<Checks>,
     watches: Mutex<BTreeMap<WatchName, WatchState>>,
+    /// The statuses that the API server has refused, with the time of the last attempt.
+    unwritten: Mutex<BTreeMap<Object, (Unwritten, Instant)>>,
     /// Who holds the Lease. Empty without leader election.
     pub lease: OnceLock<watch::Receiver<Option<Holder>>>,
 }
@@ -59,6 +65,24 @@ impl Observed {
                 watch.wrote(version);
             }
         }
+    }
+
+    /// Records that the API server has refused the status of `object`.
+    pub fn status_refused(&self, object: Object, refused: Unwritten) {
+        let mut unwritten = lock(&self.unwritten);
+        if unwritten.len() >= MAX_UNWRITTEN {
+            unwritten.retain(|_, (_, at)| at.elapsed() < UNWRITTEN_FOR);
+        }
+        if unwritten.len() < MAX_UNWRITTEN || unwritten.contains_key(&object) {
+            unwritten.insert(object, (refused, Instant::now()));
+        }
+    }
+
+    /// Returns the statuses that the API server has refused recently.
+    pub fn unwritten(&self) -> BTreeMap<Object, Unwritten> {
+        let mut unwritten = lock(&self.unwritten);
+        unwritten.retain(|_, (_, at)| at.elapsed() < UNWRITTEN_FOR);
+        unwritten.iter().map(|(object, (refused, _))| (object.clone(), refused.clone())).collect()
     }
 
     /// Changes the state of a watch.

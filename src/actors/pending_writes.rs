@@ -8,9 +8,12 @@ use solar_core::cache::HasTable;
 use solar_core::object::ObjectName;
 use solar_core::pending::{PendingWrite, is_overdue, settle};
 
+use solar_core::event::NewEvent;
+use solar_explain::{Object, STATUS_NOT_WRITTEN, Unwritten};
+
 use super::app::App;
 use super::error::ReconcileError;
-use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, kind_name};
+use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, Regarding, kind_name};
 
 /// What the actor of an object keeps between reconciles.
 #[derive(Debug)]
@@ -118,10 +121,29 @@ where
     K: Namespaced,
     S: Serialize + Sync,
 {
-    let written = ctx.app.api.write_status::<K, S>(&ctx.key.object, expect, stored, wanted).await?;
+    let written = ctx.app.api.write_status::<K, S>(&ctx.key.object, expect, stored, wanted).await;
+    let written = written.inspect_err(|error| report_unwritten(&ctx.app, &ctx.key.object, expect, error))?;
     if let Some(version) = written.as_ref().and_then(|written| written.meta().resource_version.as_deref()) {
         ctx.wrote_status(version);
         ctx.app.observed.wrote(kind_name::<K>(), &ctx.key.object.namespace, version);
     }
     Ok(written)
+}
+
+/// Reports a refused status with an event and to the debug pages, because no condition can.
+fn report_unwritten(app: &App, name: &ObjectName, expect: Expect<'_>, error: &ApiError) {
+    let refusal = ReconcileError::Api(error.clone()).redacted().refusal();
+    let (Some(message), Some(version)) = (refusal, expect.resource_version) else { return };
+    let message = format!("The status is outdated, because it cannot be written: {message}");
+    let regarding = Regarding {
+        kind: error.kind,
+        name: name.clone(),
+        uid: expect.uid.into(),
+        resource_version: Some(version.into()),
+    };
+    app.events.emit(regarding, NewEvent { warning: true, reason: STATUS_NOT_WRITTEN, note: message.clone() });
+    app.observed.status_refused(
+        Object::new(error.kind, name),
+        Unwritten { resource_version: version.into(), message },
+    );
 }

@@ -230,18 +230,18 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
         let unready = ready.filter(|ready| ready.status != "True");
         let why = unready.map_or("its last change was not reconciled yet", |ready| &ready.message);
         let program = crate::cli::program_name();
-        eprintln!(
+        crate::cli::warn(&solar_explain::escape::line(&format!(
             "warning: Target {name} has no bootstrap chart in {} yet: {why}. Flux tries again until there is one. \
              `{program} trace target/{name}` shows the cause",
             registry.host
-        );
+        )));
     }
     let bound = match bound_registries(&connection.client, name).await {
         Ok(bound) => bound,
         Err(problem) => {
-            eprintln!(
+            crate::cli::warn(&solar_explain::escape::line(&format!(
                 "warning: further pull Secrets may be necessary, but RegistryBindings cannot be read: {problem}"
-            );
+            )));
             Vec::new()
         }
     };

@@ -9,11 +9,11 @@ use clap::Args;
 use http::StatusCode;
 use kube::client::Body;
 use kube::{Client, Config};
+use solar_explain::advice::CHECK_CONTROLLER;
 use tokio::time::{Instant, timeout};
 use url::Url;
 
 use crate::adapters::kubernetes::{Cluster, Problem};
-use crate::cli::CHECK_CONTROLLER;
 use crate::cli::connect::{self, ConnectArgs};
 use crate::cli::flags::more_than_zero;
 use crate::cli::terminal::{self, Output, Terminal};
@@ -222,7 +222,7 @@ pub fn run(args: &DebugArgs) -> Result<(), String> {
         let mut began = Instant::now();
         let mut text = args.read(&client, terminal).await?;
         if !args.watch {
-            crate::cli::say(text.trim_end());
+            Terminal::print(text.trim_end());
             return Ok(());
         }
         loop {

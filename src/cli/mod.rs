@@ -19,14 +19,16 @@ pub mod signals;
 pub mod status;
 pub mod terminal;
 pub mod trace;
+mod unwritten;
 
 use std::error::Error;
 use std::fmt::Display;
-use std::io::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+
+use solar_explain::escape;
 
 use self::bootstrap::BootstrapArgs;
 use self::crds::CrdsArgs;
@@ -36,6 +38,7 @@ use self::reference::ReferenceArgs;
 use self::render::RenderArgs;
 use self::run::RunArgs;
 use self::status::StatusArgs;
+use self::terminal::Terminal;
 use self::trace::TraceArgs;
 
 /// Name of the program.
@@ -112,12 +115,6 @@ pub(crate) fn program_name() -> &'static str {
     if is_plugin { "kubectl solar" } else { PROGRAM }
 }
 
-/// The folder of the documentation.
-pub(crate) const DOCS: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/");
-
-/// Shows the pods of the controller, in whatever namespace it is installed.
-pub(crate) const CHECK_CONTROLLER: &str = "kubectl get pods -A -l app.kubernetes.io/name=solar-controller";
-
 /// Runs the command of `cli`; prints an error to standard error.
 pub fn run(cli: Cli) -> ExitCode {
     // The TLS provider of the whole process. Nothing else installs one.
@@ -150,7 +147,7 @@ fn finished(done: Result<(), impl Display>) -> ExitCode {
     match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(message) => {
-            eprintln!("error: {message}");
+            warn(&format!("error: {message}"));
             ExitCode::FAILURE
         }
     }
@@ -161,13 +158,18 @@ fn checked<E: Display>(flags: Result<(), String>, run: impl FnOnce() -> Result<(
     match flags {
         Ok(()) => finished(run()),
         Err(error) => {
-            eprintln!("error: {error}");
+            warn(&format!("error: {error}"));
             ExitCode::from(2)
         }
     }
 }
 
-/// Prints a line. A closed pipe, as after `head`, is not an error.
+/// Prints a text without colours, which may contain foreign text.
 pub(crate) fn say(text: &str) {
-    let _ = writeln!(std::io::stdout(), "{text}");
+    Terminal::print(&escape::lines(text));
+}
+
+/// Like [`say`], to standard error.
+pub(crate) fn warn(text: &str) {
+    eprintln!("{}", escape::lines(text));
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use jiff::Timestamp;
+use solar_explain::escape;
 
 /// The shortest pause between two readings with `--watch`.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -83,6 +84,11 @@ impl Terminal {
         }
     }
 
+    /// Prints `text`, in which foreign text must be escaped already. A closed pipe, as after `head`, is not an error.
+    pub fn print(text: &str) {
+        let _ = writeln!(io::stdout(), "{text}");
+    }
+
     /// Prints `text`. On a screen it replaces what was printed before, and leaves out lines that do not fit.
     ///
     /// # Errors
@@ -137,7 +143,7 @@ pub(crate) async fn pause(took: Duration) {
 /// The least number of rows above the last paragraph, if lines are left out.
 const LEAST_START: usize = 5;
 
-/// A cell of a table.
+/// A cell of a table. Its text cannot control the terminal.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Cell {
     text: String,
@@ -147,13 +153,13 @@ pub(crate) struct Cell {
 impl Cell {
     /// A cell in a colour.
     pub fn colored(text: impl Into<String>, color: Color) -> Self {
-        Self { text: text.into(), color: Some(color) }
+        Self { color: Some(color), ..Self::from(text) }
     }
 }
 
 impl<T: Into<String>> From<T> for Cell {
     fn from(text: T) -> Self {
-        Self { text: text.into(), color: None }
+        Self { text: escape::line(&text.into()), color: None }
     }
 }
 
@@ -201,14 +207,6 @@ fn cut(text: &str, room: Option<usize>) -> String {
         Some(room) if length(text) > room => text.chars().take(room - 1).chain(['…']).collect(),
         _ => text.to_owned(),
     }
-}
-
-/// Returns a text from the cluster as one line that cannot control the terminal.
-pub(crate) fn one_line(text: &str) -> String {
-    text.split(|c: char| c.is_control() || c.is_whitespace())
-        .filter(|word| !word.is_empty())
-        .collect::<Vec<_>>()
-        .join(" ")
 }
 
 /// Returns the time since `since`, as short as kubectl shows it.
@@ -303,7 +301,8 @@ mod tests {
 
     #[test]
     fn a_text_from_the_cluster_cannot_control_the_terminal() {
-        assert_eq!(one_line("a\n  b\t\x1b[2Jc"), "a b [2Jc");
+        let rows = [["A"].map(Cell::from), [Cell::colored("a\nb\x1b[2J", Color::Bad)]];
+        assert_eq!(table(&rows, Terminal::default()), "A\na b\\u001b[2J\n");
     }
 
     #[test]

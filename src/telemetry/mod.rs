@@ -12,10 +12,15 @@ mod recent;
 pub mod tls;
 pub mod traces;
 
+use std::fmt;
 use std::io::IsTerminal as _;
 
+use solar_explain::escape;
 use tracing::Level;
+use tracing::field::Field;
+use tracing_subscriber::field::MakeExt as _;
 use tracing_subscriber::filter::{FilterExt as _, LevelFilter, filter_fn};
+use tracing_subscriber::fmt::format::{Writer, debug_fn};
 use tracing_subscriber::fmt::writer::MakeWriterExt as _;
 use tracing_subscriber::layer::SubscriberExt as _;
 use tracing_subscriber::util::SubscriberInitExt as _;
@@ -77,10 +82,22 @@ fn log_layer(filter: EnvFilter, format: LogFormat) -> BoxedLayer {
         .log_internal_errors(true)
         .with_writer(std::io::stderr.and(|| &recent::RECENT_LINES));
     let lines = match format {
-        LogFormat::Text => lines.with_ansi(std::io::stderr().is_terminal()).boxed(),
+        LogFormat::Text => lines
+            .with_ansi(std::io::stderr().is_terminal())
+            .fmt_fields(debug_fn(write_field).delimited(" "))
+            .boxed(),
         LogFormat::Json => lines.json().flatten_event(true).boxed(),
     };
     lines.with_filter(filter.and(discreet)).boxed()
+}
+
+/// Writes a field of a log line, which may contain foreign text.
+fn write_field(to: &mut Writer<'_>, field: &Field, value: &dyn fmt::Debug) -> fmt::Result {
+    let value = escape::line(&format!("{value:?}"));
+    match field.name() {
+        "message" => to.write_str(&value),
+        name => write!(to, "{name}={value}"),
+    }
 }
 
 /// Returns whether log lines of `target` contain no secrets at `level`. HTTP clients log whole URLs at `debug` and

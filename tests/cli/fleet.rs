@@ -254,7 +254,8 @@ fn status_reads_a_large_fleet_in_pages() {
     assert!(printed.contains("solar-controller trace target/fleet/edge-1"), "{printed}");
     assert_eq!(fleet.server.count_requests(Verb::List, "targets"), 3);
     assert_eq!(fleet.server.count_requests(Verb::List, "leases"), 1);
-    assert_eq!(fleet.server.request_count(), 4);
+    assert!(printed.contains("\nCause: Release fleet/web (for fleet/edge-1): "), "{printed}");
+    assert_eq!(fleet.server.request_count(), 12, "the cause is only read for one Target of each group");
     let printed: Value =
         serde_json::from_str(&fleet.prints(&["status", "-n", "fleet", "-o", "json"])).unwrap();
     assert_eq!(printed["namespaces"][0]["notReady"][0]["reason"], "ReleaseFailed");

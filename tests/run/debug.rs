@@ -382,7 +382,11 @@ fn every_object_with_a_problem_is_listed_and_its_story_has_the_cause() {
                 "Target fleet/none",
             ),
             ("Release fleet/new waits for ComponentVersion fleet/none", "release/fleet/new", "NotFound"),
-            ("Registry fleet/new is not ready: LoginFailed", "registry/fleet/new", "Secret fleet/none"),
+            (
+                "Registry fleet/new waits for Secret fleet/none",
+                "registry/fleet/new",
+                "is not ready: LoginFailed",
+            ),
             ("Profile fleet/new waits for Release fleet/missing", "profile/fleet/new", "ReleaseNotFound"),
             ("Registry platform/charts cannot be deleted", "registry/platform/charts", "Target fleet/edge-1"),
         ] {

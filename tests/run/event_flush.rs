@@ -13,8 +13,12 @@ use crate::support::{Simulation, on_paused_time};
 
 fn emit(sim: &Simulation, number: usize) {
     for number in 0..number {
-        let regarding =
-            Regarding { kind: "Target", name: ObjectName::new("default", "edge"), uid: "1".into() };
+        let regarding = Regarding {
+            kind: "Target",
+            name: ObjectName::new("default", "edge"),
+            uid: "1".into(),
+            resource_version: None,
+        };
         let order = NewEvent { warning: false, reason: "Tested", note: format!("event {number}") };
         sim.running.app.events.emit(regarding, order);
     }

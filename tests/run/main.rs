@@ -1,5 +1,6 @@
 //! `solar-controller run`: start, shutdown, flags, and its documentation.
 
+mod causes;
 mod chart;
 mod debug;
 mod default_ports;

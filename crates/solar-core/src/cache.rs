@@ -12,13 +12,13 @@ use crate::interner::Interner;
 use crate::object::{Meta, ObjectName};
 use crate::render_binding::CachedRenderBinding;
 use crate::render_task::CachedRenderTask;
-use crate::table::{CachedObject, HasMeta, IndexKey, Table};
+use crate::table::{AnyTable, CachedObject, HasMeta, IndexKey, Table};
 use crate::target::{CachedTarget, Predecessors, ReadinessCounts};
 
 /// Registers the kinds: declares [`Cache`] with a table for each, and implements [`HasTable`]. The function after `then` is
 /// called after each change of an object, to update data that is derived from several tables.
 macro_rules! tables {
-    ($($table:ident: $object:ty $(, then $changed:ident)?;)*) => {
+    ($($kind:ident in $table:ident: $object:ty $(, then $changed:ident)?;)*) => {
         /// The cached objects, with one table for each kind.
         #[derive(Debug, Default)]
         pub struct Cache {
@@ -28,6 +28,16 @@ macro_rules! tables {
             readiness: ReadinessCounts,
             predecessors: Predecessors,
             interner: Interner,
+        }
+
+        impl Cache {
+            /// Returns the table of the kind with this name.
+            pub fn table(&self, kind: &str) -> Option<&dyn AnyTable> {
+                match kind {
+                    $(stringify!($kind) => Some(&self.$table),)*
+                    _ => None,
+                }
+            }
         }
 
         $(impl HasMeta for $object {
@@ -59,20 +69,20 @@ macro_rules! tables {
 }
 
 tables! {
-    targets: crate::target::CachedTarget, then target_changed;
-    releases: crate::release::CachedRelease;
-    release_bindings: crate::release_binding::CachedReleaseBinding;
-    components: crate::component::CachedComponent;
-    component_versions: crate::component_version::CachedComponentVersion;
-    registries: crate::registry::CachedRegistry;
-    registry_bindings: crate::registry_binding::CachedRegistryBinding;
-    profiles: crate::profile::CachedProfile;
-    grants: crate::reference_grant::CachedGrant;
-    render_tasks: crate::render_task::CachedRenderTask, then render_task_changed;
-    render_artifacts: crate::render_artifact::CachedRenderArtifact;
-    render_bindings: crate::render_binding::CachedRenderBinding, then render_binding_changed;
-    package_revisions: crate::package_revision::CachedPackageRevision;
-    package_contents: crate::package_revision::CachedPackageContent;
+    Target in targets: crate::target::CachedTarget, then target_changed;
+    Release in releases: crate::release::CachedRelease;
+    ReleaseBinding in release_bindings: crate::release_binding::CachedReleaseBinding;
+    Component in components: crate::component::CachedComponent;
+    ComponentVersion in component_versions: crate::component_version::CachedComponentVersion;
+    Registry in registries: crate::registry::CachedRegistry;
+    RegistryBinding in registry_bindings: crate::registry_binding::CachedRegistryBinding;
+    Profile in profiles: crate::profile::CachedProfile;
+    ReferenceGrant in grants: crate::reference_grant::CachedGrant;
+    RenderTask in render_tasks: crate::render_task::CachedRenderTask, then render_task_changed;
+    RenderArtifact in render_artifacts: crate::render_artifact::CachedRenderArtifact;
+    RenderBinding in render_bindings: crate::render_binding::CachedRenderBinding, then render_binding_changed;
+    PackageRevision in package_revisions: crate::package_revision::CachedPackageRevision;
+    PackageRevisionResources in package_contents: crate::package_revision::CachedPackageContent;
 }
 
 impl Cache {

@@ -10,9 +10,12 @@ const MAX_NAME: usize = 253;
 /// The longest name of a ReleaseBinding that a Profile creates. The name also serves as a label value.
 const MAX_PROFILE_BINDING: usize = 63;
 
+/// The start of the name of every RenderArtifact that this controller creates.
+pub const ARTIFACT_PREFIX: &str = "render-art-";
+
 /// Returns the name of the RenderArtifact for a tag. `base_url` is a normalised host.
 pub fn artifact(namespace: &str, base_url: &str, repository: &str, tag: &str) -> String {
-    format!("render-art-{}", hash8(&format!("{namespace}/{base_url}/{repository}/{tag}")))
+    format!("{ARTIFACT_PREFIX}{}", hash8(&format!("{namespace}/{base_url}/{repository}/{tag}")))
 }
 
 /// Returns the name of the RenderArtifact for the chart at `coordinates`.

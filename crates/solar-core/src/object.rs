@@ -153,6 +153,16 @@ impl Meta {
         !self.terminating || self.has_finalizer(finalizer)
     }
 
+    /// Returns a finalizer of another program, if the object is being deleted. Those of the garbage collector do not count,
+    /// because they only wait for other objects.
+    pub fn held_by(&self) -> Option<&str> {
+        let is_foreign = |finalizer: &&str| {
+            finalizer.split('/').next() != Some(solar_api::GROUP)
+                && !["foregroundDeletion", "orphan"].contains(finalizer)
+        };
+        self.finalizers.iter().filter(|_| self.terminating).map(AsRef::as_ref).find(is_foreign)
+    }
+
     /// Returns whether the object has `finalizer`.
     pub fn has_finalizer(&self, finalizer: &str) -> bool {
         self.finalizers.iter().any(|held| held.as_ref() == finalizer)

@@ -78,6 +78,8 @@ pub enum IndexKey {
     PackageSource(ObjectName),
     /// Objects whose conditions report a problem. Every kind has this key.
     Problem,
+    /// Objects whose deletion waits for a finalizer of another program. Every kind has this key.
+    Held,
 }
 
 impl IndexKey {
@@ -165,7 +167,8 @@ impl<R: CachedObject> Table<R> {
     pub(crate) fn insert(&mut self, cached: Arc<R>) -> Option<Arc<R>> {
         let old = self.rows.replace(ByName(cached.clone())).map(|ByName(old)| old);
         let problem = summary::has_problem(&cached.conditions()).then_some(IndexKey::Problem);
-        let keys: Vec<_> = cached.index().into_iter().chain(problem).collect();
+        let held = cached.meta().held_by().map(|_| IndexKey::Held);
+        let keys: Vec<_> = cached.index().into_iter().chain(problem).chain(held).collect();
         if let Some(old) = &old {
             // The keys that stay get the new object below.
             for key in possible_keys(&**old).filter(|key| !keys.contains(key)) {
@@ -225,7 +228,7 @@ impl<R: CachedObject> AnyTable for Table<R> {
 
 /// Returns all keys that an object can have. Its conditions are packed, so they are not read only to remove a key.
 fn possible_keys(cached: &impl CachedObject) -> impl Iterator<Item = IndexKey> {
-    cached.index().into_iter().chain([IndexKey::Problem])
+    cached.index().into_iter().chain([IndexKey::Problem, IndexKey::Held])
 }
 
 /// An object that is hashed and compared by its name, so that the name is not stored twice.

@@ -37,12 +37,14 @@ pub struct Regarding {
     pub name: ObjectName,
     /// Its uid.
     pub uid: Box<str>,
+    /// Its version, if the event only holds for this one.
+    pub resource_version: Option<Box<str>>,
 }
 
 impl Regarding {
     /// Creates a reference to the object of `kind` with this metadata.
     pub fn new(kind: &'static str, meta: &Meta) -> Self {
-        Self { kind, name: meta.name.clone(), uid: meta.uid.clone() }
+        Self { kind, name: meta.name.clone(), uid: meta.uid.clone(), resource_version: None }
     }
 }
 
@@ -188,6 +190,7 @@ fn event(note: &Note, clock: &Clock, instance: &str) -> Event {
             name: Some(regarding.name.name.to_string()),
             namespace: Some(regarding.name.namespace.to_string()),
             uid: Some(regarding.uid.to_string()),
+            resource_version: regarding.resource_version.as_deref().map(ToOwned::to_owned),
             ..ObjectReference::default()
         }),
         note: Some(fit_text(&note.event.note, NOTE_LIMIT)),

@@ -16,7 +16,6 @@ use solar_api::{
 use solar_core::condition;
 
 use crate::adapters::kubernetes::Namespaced;
-use crate::cli::terminal::one_line;
 
 /// Reason of a finding: no object has this name.
 pub(super) const MISSING: &str = "Missing";
@@ -79,15 +78,16 @@ impl Finding {
 
     /// An object that the API server does not show.
     pub fn unreadable(why: &str) -> Self {
-        Self::new(State::Notice, UNREADABLE, one_line(why))
+        Self::new(State::Notice, UNREADABLE, why)
     }
 
-    fn of(condition: &Condition, state: State) -> Self {
+    /// A finding that repeats a condition.
+    pub fn of(condition: &Condition, state: State) -> Self {
         Self {
             type_: condition.type_.clone(),
             status: condition.status.clone(),
             reason: condition.reason.clone(),
-            message: one_line(&condition.message),
+            message: condition.message.clone(),
             since: Some(condition.last_transition_time.0),
             state,
             is_final: false,
@@ -184,7 +184,7 @@ pub(super) fn findings<K: Traced>(object: &K) -> Vec<Finding> {
             findings.clear();
         }
         let blocked = condition::find(object.conditions(), deletion_blocked::TYPE);
-        let message = blocked.map_or("it is being deleted".to_owned(), |blocked| one_line(&blocked.message));
+        let message = blocked.map_or("it is being deleted".to_owned(), |blocked| blocked.message.clone());
         let finding = Finding::new(State::Waiting, DELETING, message);
         findings.insert(0, Finding { since: Some(since.0), ..finding });
     }
@@ -379,7 +379,7 @@ impl Kind {
         let found = Self::ALL.iter().find(|kind| kind.names().contains(&name));
         found.copied().ok_or_else(|| {
             let known: Vec<String> = Self::ALL.iter().map(ToString::to_string).collect();
-            format!("`{}` cannot be traced: use one of {}", one_line(text), known.join(", "))
+            format!("`{}` cannot be traced: use one of {}", text, known.join(", "))
         })
     }
 }

@@ -1,6 +1,8 @@
 //! `solar-controller trace`: an object with everything that it depends on, and why it is not ready.
 
+mod cause;
 mod kinds;
+mod objects;
 mod print;
 mod read;
 #[cfg(test)]
@@ -8,8 +10,10 @@ mod tests;
 mod tree;
 
 use clap::Args;
+use kube::Client;
 use serde_json::json;
 use solar_core::object::ObjectName;
+use solar_explain::{Explanation, Object, escape};
 use tokio::time::Instant;
 
 use self::kinds::Kind;
@@ -75,52 +79,55 @@ impl TraceArgs {
 /// # Errors
 /// Says why the object cannot be read.
 pub fn run(args: &TraceArgs) -> Result<(), String> {
+    let Connection { runtime, client, url, .. } = args.connect.open()?;
+    let text = runtime.block_on(show(args, &client, &url, &Clock::machine()))?;
+    Terminal::print(text.trim_end());
+    Ok(())
+}
+
+/// Returns the output. With `--watch` it is printed again and again instead. `url` is the address of the API server.
+pub async fn show(args: &TraceArgs, client: &Client, url: &str, clock: &Clock) -> Result<String, String> {
     let Reference { kind, namespace, name } = args.reference()?;
-    let connection = args.connect.open()?;
-    let name = ObjectName::new(namespace.unwrap_or(&connection.namespace), name);
-    let clock = Clock::machine();
+    let name = ObjectName::new(namespace.unwrap_or(client.default_namespace()), name);
     let show = |tree: &Node, terminal| match args.output {
         Output::Text => print::text(tree, terminal, clock.wall()),
         Output::Json => json(tree),
     };
-    let first = read(&connection, kind, &name, args.all)?;
+    let read = async || {
+        let read = read::read(client, kind, &name, args.all, clock).await;
+        let objects = read.map_err(|why| format!("{why} (API server {url})"))?;
+        Ok(Trace::new(&objects, args.all).tree(kind, &name))
+    };
+    let first = read().await?;
     if !args.watch {
-        crate::cli::say(show(&first, Terminal::of_stdout()).trim_end());
-        return Ok(());
+        return Ok(show(&first, Terminal::of_stdout()));
     }
-    connection.runtime.block_on(async {
-        let mut shown: Option<Result<Node, String>> = None;
-        let mut next = Ok(first);
-        loop {
-            // The window may have a new size.
-            let terminal = Terminal::of_stdout();
-            let text = next.as_ref().map_or_else(|error| format!("{error}\n"), |tree| show(tree, terminal));
-            // Ages change all the time, which only matters on a screen.
-            if terminal.is_screen || shown.as_ref() != Some(&next) {
-                // The reader has closed the pipe.
-                let Ok(()) = terminal.replace(&text) else { return Ok(()) };
-            }
-            shown = Some(next);
-            let began = Instant::now();
-            next = tree(&connection, kind, &name, args.all).await;
-            terminal::pause(began.elapsed()).await;
+    let mut shown = None;
+    let mut next: Result<Node, String> = Ok(first);
+    loop {
+        // The window may have a new size.
+        let terminal = Terminal::of_stdout();
+        let text = next.as_ref().map_or_else(|error| escape::line(error) + "\n", |tree| show(tree, terminal));
+        // Ages change all the time, which only matters on a screen.
+        if (terminal.is_screen || shown.as_ref() != Some(&next)) && terminal.replace(&text).is_err() {
+            // The reader has closed the pipe.
+            return Ok(String::new());
         }
-    })
+        shown = Some(next);
+        let began = Instant::now();
+        next = read().await;
+        terminal::pause(began.elapsed()).await;
+    }
 }
 
-fn read(connection: &Connection, kind: Kind, name: &ObjectName, shows_all: bool) -> Result<Node, String> {
-    connection.runtime.block_on(tree(connection, kind, name, shows_all))
-}
-
-async fn tree(
-    connection: &Connection,
-    kind: Kind,
-    name: &ObjectName,
-    shows_all: bool,
-) -> Result<Node, String> {
-    let read = read::read(&connection.client, kind, name, shows_all).await;
-    let objects = read.map_err(|why| format!("{why} (API server {})", connection.url))?;
-    Ok(Trace::new(&objects, shows_all).tree(kind, name))
+/// Returns why `target` is not ready. Returns `None` if it is, or if it cannot be read.
+pub(super) async fn explain_target(
+    client: &Client,
+    target: &ObjectName,
+    clock: &Clock,
+) -> Option<Explanation> {
+    let objects = read::read(client, Kind::Target, target, false, clock).await.ok()?;
+    objects.explain(&objects.cache(), &Object::new("Target", target))
 }
 
 /// Returns the tree and its cause for scripts.
@@ -132,10 +139,11 @@ fn json(tree: &Node) -> String {
             "kind": kind,
             "namespace": namespace,
             "name": name,
+            "subject": node.subject(),
             "condition": finding,
             "help": Help::of(node, tree),
         }))
     });
     // All values are text, numbers and lists.
-    serde_json::to_string_pretty(&json!({ "tree": tree, "cause": cause })).unwrap_or_default()
+    escape::lines(&serde_json::to_string_pretty(&json!({ "tree": tree, "cause": cause })).unwrap_or_default())
 }

@@ -8,10 +8,13 @@ use solar_api::conditions::{
 };
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 
+use solar_explain::advice::{self, Advice, CHECK_CONTROLLER, DOCS};
+use solar_explain::{Cause, escape};
+
 use super::kinds::{DELETING, Finding, MISSING, NOT_RECONCILED, State, UNUSABLE};
 use super::tree::Node;
+use crate::cli::program_name;
 use crate::cli::terminal::{Cell, Color, Terminal, age, table};
-use crate::cli::{CHECK_CONTROLLER, DOCS, program_name};
 
 /// What a request for another attempt is good for.
 const TRY_AGAIN: &str = "Try again at once after the correction";
@@ -22,7 +25,7 @@ const MARKER: &str = "=>";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub(super) struct Help {
     /// What the command is good for.
-    pub purpose: &'static str,
+    pub purpose: String,
     /// A command that shows more or solves the problem.
     pub command: String,
     /// The section of the documentation.
@@ -32,8 +35,14 @@ pub(super) struct Help {
 impl Help {
     /// Returns the help for the cause in a tree.
     pub fn of(cause: &Node, tree: &Node) -> Self {
+        if let Some(explanation) = &cause.explanation
+            && matches!(explanation.cause, Cause::Quota(_) | Cause::Finalizer(_) | Cause::StatusNotWritten(_))
+        {
+            let Advice { fix, command, docs } = advice::of(explanation);
+            return Self { purpose: fix.trim_end_matches('.').to_owned(), command, docs };
+        }
         let finding = cause.worst().cloned().unwrap_or_default();
-        let Node { namespace, name, .. } = cause;
+        let (namespace, name) = words(cause);
         let (purpose, command) = if cause.kind == "Target" && !std::ptr::eq(cause, tree) {
             ("Find the cause", format!("{} trace target/{namespace}/{name}", program_name()))
         } else if finding.reason == UNUSABLE
@@ -46,12 +55,21 @@ impl Help {
         } else {
             command(cause, tree, &finding)
         };
-        Self { purpose, command, docs: format!("{DOCS}{}", section(cause.kind, &finding)) }
+        Self {
+            purpose: purpose.to_owned(),
+            command,
+            docs: format!("{DOCS}{}", section(cause.kind, &finding)),
+        }
     }
 }
 
+/// Returns namespace and name for a command. They come from a reference if the object is missing.
+fn words(node: &Node) -> (String, String) {
+    (escape::word(&node.namespace), escape::word(&node.name))
+}
+
 fn command(node: &Node, tree: &Node, finding: &Finding) -> (&'static str, String) {
-    let Node { namespace, name, .. } = node;
+    let (namespace, name) = words(node);
     let kind = node.kind.to_lowercase();
     match &*finding.reason {
         MISSING => ("Look for it", format!("kubectl get {kind} -n {namespace}")),
@@ -63,7 +81,7 @@ fn command(node: &Node, tree: &Node, finding: &Finding) -> (&'static str, String
             // Grants are in the namespace of the referred object, after whose kind the condition is named.
             let kind = finding.type_.strip_suffix("Resolved");
             let referred = node.children.iter().chain([tree]).find(|it| Some(it.kind) == kind);
-            let namespace = &referred.unwrap_or(node).namespace;
+            let (namespace, _) = words(referred.unwrap_or(node));
             ("List the grants", format!("kubectl get referencegrants -n {namespace} -o yaml"))
         }
         releases_resolved::NO_RELEASE_BINDINGS => (
@@ -80,8 +98,7 @@ fn command(node: &Node, tree: &Node, finding: &Finding) -> (&'static str, String
 
 /// Returns the command that makes a Target or RenderTask try again at once.
 fn render_request(node: &Node) -> String {
-    let Node { kind, namespace, name, .. } = node;
-    let kind = kind.to_lowercase();
+    let (kind, (namespace, name)) = (node.kind.to_lowercase(), words(node));
     format!(
         "kubectl annotate {kind} {name} -n {namespace} --overwrite {RENDER_REQUEST_ANNOTATION}=\"$(date)\""
     )
@@ -212,6 +229,6 @@ fn explain(cause: &Node, tree: &Node, terminal: Terminal) -> String {
     let Help { purpose, command, docs } = Help::of(cause, tree);
     let word = terminal.paint(color(finding.state), "Cause:");
     let colon = if finding.reason == MISSING { "" } else { ":" };
-    let (title, message) = (cause.title(), &finding.message);
+    let (title, message) = (escape::line(&cause.subject()), escape::line(&finding.message));
     format!("{word} {title}{colon} {message}\n{purpose}:\n  {command}\nDocumentation:\n  {docs}\n")
 }

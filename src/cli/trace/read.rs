@@ -11,9 +11,12 @@ use solar_core::object::ObjectName;
 use solar_core::release_binding::CachedReleaseBinding;
 
 use super::kinds::{self, Finding, Kind, MISSING, State, Traced, UNREADABLE};
-use super::tree::{Found, MAX_SHOWN, Objects, Trace};
+use super::objects::{Found, Objects};
+use super::tree::{MAX_SHOWN, Trace};
+use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Problem, kind_name};
 use crate::cli::connect::object_name;
+use crate::cli::unwritten;
 
 /// Objects per page of a list.
 const PAGE: u32 = 500;
@@ -174,6 +177,7 @@ pub(super) async fn read(
     kind: Kind,
     name: &ObjectName,
     shows_all: bool,
+    clock: &Clock,
 ) -> Result<Objects, String> {
     let mut objects = Objects::default();
     // These futures are large.
@@ -187,6 +191,7 @@ pub(super) async fn read(
         });
     }
     Box::pin(objects.list(client, kind, name)).await;
+    objects.unwritten = unwritten::read(client, Some(&name.namespace), clock).await;
     loop {
         // The tree decides what else is needed.
         let mut unread = Vec::new();
@@ -236,6 +241,9 @@ impl Objects {
                     }),
                     self.render_tasks.list(client, home, field("ownerName"), |_, _| true),
                 );
+                if self.targets.objects.get(name).is_some_and(|it| it.metadata.deletion_timestamp.is_some()) {
+                    self.render_bindings.list(client, home, field("ownerName"), |_, _| true).await;
+                }
             }
             Kind::Profile => {
                 let Some(profile) = self.profiles.objects.get(name) else { return };

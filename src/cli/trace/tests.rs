@@ -9,10 +9,11 @@ use serde_json::{Value, json};
 use solar_core::object::ObjectName;
 
 use super::kinds::{Finding, Kind, MISSING, State};
+use super::objects::{Found, Objects};
 use super::print::{section, text};
-use super::tree::{Found, Node, Objects, Trace};
-use crate::cli::CHECK_CONTROLLER;
+use super::tree::{Node, Trace};
 use crate::cli::terminal::Terminal;
+use solar_explain::advice::CHECK_CONTROLLER;
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
@@ -25,7 +26,7 @@ fn add<K: DeserializeOwned>(to: &mut Found<K>, name: &str, spec: Value, conditio
     let object = json!({
         "metadata": { "name": name, "namespace": "fleet" },
         "spec": spec,
-        "status": { "conditions": conditions },
+        "status": { "observedGeneration": 0, "conditions": conditions },
     });
     to.objects.insert(ObjectName::new("fleet", name), serde_json::from_value(object).unwrap());
 }
@@ -34,7 +35,12 @@ fn add<K: DeserializeOwned>(to: &mut Found<K>, name: &str, spec: Value, conditio
 fn target(conditions: &[[&str; 4]]) -> Objects {
     let mut objects = Objects::default();
     add(&mut objects.targets, "edge", json!({ "renderRegistryRef": { "name": "charts" } }), conditions);
-    add(&mut objects.registries, "charts", json!({ "hostname": "charts.example" }), &[READY]);
+    add(
+        &mut objects.registries,
+        "charts",
+        json!({ "hostname": "charts.example", "solarSecretRef": { "name": "push" } }),
+        &[READY],
+    );
     objects
 }
 
@@ -66,6 +72,7 @@ fn render(objects: &mut Objects, release: &str, tag: &str, condition: [&str; 4])
         "repository": format!("fleet/fleet/release-{release}"),
         "tag": tag,
         "baseURL": "charts.example",
+        "registryRef": { "name": "charts" },
         "ownerKind": "Target",
         "ownerName": "edge",
         "ownerNamespace": "fleet",

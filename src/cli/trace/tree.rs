@@ -5,57 +5,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde::Serialize;
-use solar_api::conditions::{ready, registry_resolved, releases_rendered};
-use solar_api::{
-    Component, ComponentVersion, PackageRevision, Profile, Registry, RegistryBinding, Release,
-    ReleaseBinding, RenderArtifact, RenderTask, RenderTaskSpec, RenderTaskType, Target,
-};
+use solar_api::conditions::releases_rendered;
+use solar_api::{RenderTask, RenderTaskSpec, RenderTaskType, Target};
+use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::source;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::target::concerns_task;
 use solar_core::{layout, names, render_task};
+use solar_explain::{Cause, Explanation, Object, named_artifacts};
 
-use super::kinds::{self, Finding, Kind, MISSING, NOT_RECONCILED, State, Traced, UNUSABLE};
+use super::cause::{self, blamed};
+use super::kinds::{self, Finding, Kind, MISSING, NOT_RECONCILED, State, Traced};
+use super::objects::{Found, Objects};
 use crate::adapters::kubernetes::kind_name;
-use crate::cli::terminal::{grouped, one_line};
+use crate::cli::terminal::grouped;
 
 /// Maximum number of similar objects that are shown, unless all are requested.
 pub(super) const MAX_SHOWN: usize = 10;
-
-/// The objects of one kind that were read.
-#[derive(Clone, Debug)]
-pub(super) struct Found<K> {
-    /// The objects by name.
-    pub objects: BTreeMap<ObjectName, K>,
-    /// Why the API server does not show an object.
-    pub missing: BTreeMap<ObjectName, Finding>,
-    /// Why a list is missing or incomplete.
-    pub unlisted: Option<String>,
-}
-
-impl<K> Default for Found<K> {
-    fn default() -> Self {
-        Self { objects: BTreeMap::new(), missing: BTreeMap::new(), unlisted: None }
-    }
-}
-
-/// Everything that was read for a tree.
-#[derive(Clone, Debug, Default)]
-#[allow(missing_docs, reason = "the names say it")]
-pub(super) struct Objects {
-    pub targets: Found<Target>,
-    pub profiles: Found<Profile>,
-    pub releases: Found<Release>,
-    pub release_bindings: Found<ReleaseBinding>,
-    pub registries: Found<Registry>,
-    pub registry_bindings: Found<RegistryBinding>,
-    pub components: Found<Component>,
-    pub component_versions: Found<ComponentVersion>,
-    pub render_tasks: Found<RenderTask>,
-    pub render_artifacts: Found<RenderArtifact>,
-    pub package_revisions: Found<PackageRevision>,
-}
 
 /// An object in the tree, or a line about several objects.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -81,6 +47,9 @@ pub(super) struct Node {
     /// Whether this object is why the first one is not ready.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_cause: bool,
+    /// Why the first object is not ready, if this one is the cause.
+    #[serde(skip)]
+    pub explanation: Option<Box<Explanation>>,
     /// Whether nobody has read this object yet.
     #[serde(skip)]
     pub is_unread: bool,
@@ -119,7 +88,7 @@ impl Node {
         self
     }
 
-    /// Finds the object that keeps this one from being ready: its state, and the way to it.
+    /// Finds the object with the worst problem: its state, and the way to it.
     fn find_cause(&self) -> Option<(State, Vec<usize>)> {
         if self.kind.is_empty() {
             return None;
@@ -129,8 +98,8 @@ impl Node {
             return self.find_unprocessed().map(|way| (State::Waiting, way));
         }
         let own = (self.state >= State::Waiting).then(|| (self.state, Vec::new()));
-        // The state of other objects does not matter yet.
-        if self.has(ready::SUSPENDED) || self.has(NOT_RECONCILED) {
+        // The explanation of a Target leads further. Below an unprocessed object, nothing matters yet.
+        if self.kind == "Target" || self.has(NOT_RECONCILED) {
             return own;
         }
         let mut below: Option<(State, Vec<usize>)> = None;
@@ -151,6 +120,18 @@ impl Node {
         }
         let mut children = self.children.iter().enumerate();
         children.find_map(|(at, child)| Some([at].into_iter().chain(child.find_unprocessed()?).collect()))
+    }
+
+    /// Returns the way to `object`.
+    fn way_to(&self, object: &Object) -> Option<Vec<usize>> {
+        if self.kind == object.kind
+            && *self.namespace == *object.name.namespace
+            && *self.name == *object.name.name
+        {
+            return Some(Vec::new());
+        }
+        let mut children = self.children.iter().enumerate();
+        children.find_map(|(at, child)| Some([at].into_iter().chain(child.way_to(object)?).collect()))
     }
 
     /// Returns the worst state of the object and everything below it.
@@ -176,6 +157,12 @@ impl Node {
         format!("{} {}/{}", self.kind, self.namespace, self.name)
     }
 
+    /// Returns what has to change, if the object is the cause.
+    pub fn subject(&self) -> String {
+        let shared = self.explanation.as_ref().and_then(|explanation| explanation.cause.shared());
+        shared.filter(|_| !self.has(MISSING)).map_or_else(|| self.title(), |(what, _)| what)
+    }
+
     /// Returns the first of the worst findings.
     pub fn worst(&self) -> Option<&Finding> {
         self.findings.iter().rev().max_by_key(|finding| finding.state)
@@ -193,7 +180,7 @@ impl<K: Traced> Found<K> {
         let kind = kind_name::<K>();
         if let Some(object) = self.objects.get(name) {
             let node = Node::new(kind, name, kinds::findings(object));
-            return Node { detail: one_line(&object.detail()), ..node };
+            return Node { detail: object.detail(), ..node };
         }
         let findings: Vec<_> = self.missing.get(name).cloned().into_iter().collect();
         Node { is_unread: findings.is_empty(), ..Node::new(kind, name, findings) }
@@ -201,7 +188,7 @@ impl<K: Traced> Found<K> {
 
     /// Returns a line that says why objects may be missing from the tree.
     fn gap(&self) -> Option<Node> {
-        let why = one_line(self.unlisted.as_deref()?);
+        let why = self.unlisted.as_deref()?;
         Some(Node::line(State::Notice, format!("{} may be missing here: {why}", K::plural(&()))))
     }
 }
@@ -220,24 +207,41 @@ enum Relevance {
 /// The objects that were read, with the tasks by Target and repository.
 pub(super) struct Trace<'o> {
     objects: &'o Objects,
+    cache: Cache,
     tasks: BTreeMap<(ObjectName, &'o str), (Relevance, &'o ObjectName)>,
+    /// The objects on the way to the causes of Targets, which are always shown.
+    blamed: Vec<Object>,
     shows_all: bool,
 }
 
 impl<'o> Trace<'o> {
     /// Prepares the objects. Shows more than [`MAX_SHOWN`] similar ones only with `shows_all`.
     pub fn new(objects: &'o Objects, shows_all: bool) -> Self {
+        let cache = objects.cache();
+        let explained = objects.targets.objects.keys().take(MAX_SHOWN);
+        let explained =
+            explained.filter_map(|target| objects.explain(&cache, &Object::new("Target", target)));
+        let blamed = explained.flat_map(|explanation| blamed(&cache, &explanation));
+        let blamed: Vec<_> = blamed.filter(|object| object.kind != "Target").collect();
         let mut tasks: BTreeMap<_, (Relevance, &ObjectName)> = BTreeMap::new();
         for (name, task) in &objects.render_tasks.objects {
             let target = owner(name, task);
-            let found = (relevance(objects.targets.objects.get(&target), name, task), name);
+            let is_awaited = blamed.contains(&Object::new("RenderTask", name));
+            let found = (
+                if is_awaited {
+                    Relevance::Awaited
+                } else {
+                    relevance(objects.targets.objects.get(&target), task)
+                },
+                name,
+            );
             let current = tasks.entry((target, &*task.spec.repository)).or_insert(found);
             let age = |name| age_of(&objects.render_tasks.objects[name]);
             if (found.0, age(found.1)) > (current.0, age(current.1)) {
                 *current = found;
             }
         }
-        Self { objects, tasks, shows_all }
+        Self { objects, cache, tasks, blamed, shows_all }
     }
 
     /// Returns the tree of an object, with the cause marked.
@@ -255,13 +259,32 @@ impl<'o> Trace<'o> {
             Kind::RenderArtifact => self.render_artifact(name),
             Kind::PackageRevision => self.package_revision(name),
         };
-        // Below a Registry are the objects that depend on it. A Notice matters only if somebody asks for the object.
-        let is_cause = kind == Kind::Registry && tree.state >= State::Waiting;
-        let found = tree.find_cause().filter(|_| !is_cause).map(|(_, way)| way);
-        if let Some(way) = found.or_else(|| (tree.state >= State::Notice).then(Vec::new)) {
-            mark_cause(&mut tree, &way);
-        }
+        self.mark_cause(&mut tree, &Object::new(kind.as_str(), name));
         tree
+    }
+
+    /// Marks the cause of `root`, or else that of the worst problem below it.
+    fn mark_cause(&self, tree: &mut Node, root: &Object) {
+        let explain = |object: &Object| self.objects.explain(&self.cache, object);
+        // Below a Registry are the objects that depend on it.
+        let is_final = |own: &Explanation| match own.cause {
+            Cause::Condition | Cause::Progress | Cause::Unprocessed | Cause::InUse => {
+                root.kind == "Registry" && tree.state >= State::Waiting
+            }
+            _ => true,
+        };
+        let way = if explain(root).is_some_and(|own| is_final(&own)) {
+            Some(Vec::new())
+        } else {
+            // A Notice matters only if somebody asks for the object.
+            tree.find_cause().map(|(_, way)| way).or_else(|| (tree.state >= State::Notice).then(Vec::new))
+        };
+        let Some(way) = way else { return };
+        let node = way.iter().fold(&*tree, |node, at| &node.children[*at]);
+        let explanation = explain(&Object::new(node.kind, &name_of_node(node)));
+        let blamed = explanation.iter().flat_map(|explanation| blamed(&self.cache, explanation));
+        let way = blamed.into_iter().find_map(|object| tree.way_to(&object)).unwrap_or(way);
+        cause::mark(tree, &way, explanation);
     }
 
     /// Returns a Target of which only the first finding matters, because it is not the subject.
@@ -276,45 +299,32 @@ impl<'o> Trace<'o> {
         let node = objects.targets.node(name);
         let Some(target) = objects.targets.objects.get(name) else { return node };
         let registry = ObjectName::referred(&target.spec.render_registry_ref, &name.namespace);
-        let mut registry = objects.registries.node(&registry);
-        // This replaces the own condition of the Registry, which may not know it yet.
-        let unresolved = node.findings.iter().find(|finding| finding.type_ == registry_resolved::TYPE);
-        if let Some(unresolved) = unresolved.filter(|_| !registry.has(MISSING)) {
-            registry.findings.retain(|own| own.type_ != ready::TYPE);
-            registry.findings.push(unresolved.clone());
-            registry.state = registry.state.max(unresolved.state);
-        }
-        let conflict =
-            node.findings.iter().find(|it| it.reason == releases_rendered::REGISTRY_BINDING_CONFLICT);
+        let registry = objects.registries.node(&registry);
         let registry_bindings = objects.registry_bindings.objects.keys().filter_map(|binding| {
-            let mut node = self.registry_binding(binding);
-            if let Some(conflict) = conflict.filter(|it| it.message.contains(&binding.to_string())) {
-                node.findings.push(conflict.clone());
-                node.state = conflict.state;
-            }
-            (node.state > State::Notice).then_some(node)
+            let node = self.registry_binding(binding);
+            let is_blamed = self.blamed.contains(&Object::new(node.kind, binding));
+            (node.state > State::Notice || is_blamed).then_some(node)
         });
         // If all bindings are filtered, they are the cause.
         let is_empty = node.has(releases_rendered::ALL_RELEASE_BINDINGS_FILTERED);
         let least = if is_empty { State::Failed } else { State::Ready };
-        let held = node.findings.iter().find(|it| it.reason == releases_rendered::HELD_BACK);
         let releases = self.shown(&objects.release_bindings, "Release", |binding, object| {
-            let release_name = CachedReleaseBinding::from(object).release;
-            let mut release = self.release(&release_name);
-            if let Some(held) = held.filter(|it| it.message.contains(&format!(" {release_name} "))) {
-                release.findings.push(held.clone());
-                release.state = release.state.max(held.state);
-            }
+            let release = self.release(&CachedReleaseBinding::from(object).release);
             let task = self.task(name, &layout::release_repository(&name.namespace, &name_of_node(&release)));
             objects.release_bindings.node(binding).limited(Ord::max, least).with([release.with(task)])
         });
         let bootstrap = self.task(name, &layout::bootstrap_repository(name));
         let gaps = [objects.render_tasks.gap(), objects.registry_bindings.gap()];
         let registry_bindings: Vec<Node> = registry_bindings.collect();
+        // Old charts are only shown if the Target waits for them.
+        let awaited = named_artifacts(name, target.conditions());
+        let awaited = awaited.iter().map(|artifact| objects.render_artifacts.node(&artifact.name));
+        let awaited: Vec<Node> = awaited.filter(|node| !node.has(MISSING)).collect();
         node.with([registry])
             .with(registry_bindings)
             .with(releases)
             .with(bootstrap)
+            .with(awaited)
             .with(gaps.into_iter().flatten())
     }
 
@@ -450,54 +460,18 @@ impl<'o> Trace<'o> {
         node: impl Fn(&ObjectName, &K) -> Node,
     ) -> Vec<Node> {
         let mut nodes: Vec<Node> = found.objects.iter().map(|(name, object)| node(name, object)).collect();
-        let bad = nodes.iter().filter(|node| !node.is_fine()).count();
+        let is_blamed =
+            |node: &Node| self.blamed.iter().any(|it| it.kind != "Registry" && node.way_to(it).is_some());
+        let is_fine = |node: &Node| node.is_fine() && !is_blamed(node);
+        let bad = nodes.iter().filter(|node| !is_fine(node)).count();
         let mut more = None;
         if !self.shows_all && (bad > 0 || nodes.len() > MAX_SHOWN) {
-            nodes.sort_by_key(|node| Reverse(node.overall()));
-            nodes.sort_by_key(Node::is_fine);
+            nodes.sort_by_cached_key(|node| (is_fine(node), !is_blamed(node), Reverse(node.overall())));
             let rest = nodes.split_off(bad.min(MAX_SHOWN));
             more = (!rest.is_empty()).then(|| summary(bad - nodes.len(), rest.len(), what, nodes.is_empty()));
         }
         nodes.into_iter().chain(more).chain(found.gap()).collect()
     }
-}
-
-/// Marks the object at the end of `way` as the cause, or the Registry if the object names it.
-fn mark_cause(tree: &mut Node, way: &[usize]) {
-    let mut parent = String::new();
-    let mut node = &mut *tree;
-    for at in way {
-        parent = node.title();
-        node = &mut node.children[*at];
-    }
-    if let Some(missing) = node.findings.iter_mut().find(|it| it.reason == MISSING) {
-        missing.message = match node.kind {
-            // The source of a PackageRevision is immutable.
-            "PackageRevision" => format!(
-                "does not exist: create it, or delete {parent} and create it again with the right source"
-            ),
-            _ => format!("does not exist: create it, or correct the reference in {parent}"),
-        };
-    }
-    // The charts of a Target may fail before the Registry is checked again.
-    let finding = node.worst().cloned().unwrap_or_default();
-    let names_it = |child: &Node| child.kind == "Registry" && finding.message.contains(&child.title());
-    if let Some(at) = tree.children.iter().position(names_it).filter(|at| !way.starts_with(&[*at])) {
-        // The finding is about a push only if charts are pushed for the first object.
-        let finding = match tree.kind {
-            "Target" | "RenderTask" => {
-                Finding { type_: String::new(), reason: UNUSABLE.to_owned(), ..finding }
-            }
-            _ => finding,
-        };
-        node = &mut tree.children[at];
-        node.state = finding.state;
-        node.findings.retain(|own| own.type_ != ready::TYPE);
-        node.findings.push(finding);
-    } else {
-        node = way.iter().fold(tree, |node, at| &mut node.children[*at]);
-    }
-    node.is_cause = true;
 }
 
 /// Summarises `count` objects that are not shown, of which `bad` are not ready.
@@ -523,15 +497,12 @@ fn owner(name: &ObjectName, task: &RenderTask) -> ObjectName {
 }
 
 /// Returns how `task` relates to the state of its Target, if that was read.
-fn relevance(target: Option<&Target>, name: &ObjectName, task: &RenderTask) -> Relevance {
-    let Some(target) = target else { return Relevance::Possible };
-    let failure = render_task::failure(task.conditions()).map(|failure| &*failure.message);
-    let mut messages = target.conditions().iter().map(|condition| &*condition.message);
-    match failure {
-        _ if messages.any(|message| concerns_task(message, &name.name, failure)) => Relevance::Awaited,
-        Some(_) => Relevance::Outdated,
-        None => Relevance::Possible,
-    }
+fn relevance(target: Option<&Target>, task: &RenderTask) -> Relevance {
+    let Some((target, failure)) = target.zip(render_task::failure(task.conditions())) else {
+        return Relevance::Possible;
+    };
+    let is_quoted = target.conditions().iter().any(|condition| condition.message.contains(&failure.message));
+    if is_quoted { Relevance::Awaited } else { Relevance::Outdated }
 }
 
 /// Orders the tasks for one repository. New content of a Release has a higher generation in its tag.

@@ -2,14 +2,13 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use jiff::Timestamp;
 use serde::Serialize;
 use solar_core::cache::Cache;
 use solar_core::grant;
-use solar_core::object::ObjectName;
-use solar_core::table::{HasMeta, IndexKey};
+use solar_core::table::HasMeta;
+use solar_explain::{Cause, referred};
 
 use super::parts::Parts;
 use super::waits::{Chain, Link};
@@ -33,39 +32,6 @@ pub struct Blocker {
 /// Counts the actors that wait for each thing.
 #[derive(Debug, Default)]
 pub struct Blockers(BTreeMap<String, Blocker>);
-
-/// A reference from one object to another.
-pub struct Reference<'a> {
-    key: &'a IndexKey,
-    kind: &'static str,
-    name: &'a ObjectName,
-    exists: bool,
-}
-
-impl<'a> Reference<'a> {
-    /// Returns the reference behind a key, if there is one.
-    pub fn of(cache: &Cache, key: &'a IndexKey) -> Option<Self> {
-        let (kind, name, exists) = match key {
-            IndexKey::Target(name) => ("Target", name, cache.targets.get(name).is_some()),
-            IndexKey::Registry(name) => ("Registry", name, cache.registries.get(name).is_some()),
-            IndexKey::Release(name) => ("Release", name, cache.releases.get(name).is_some()),
-            IndexKey::ComponentVersion(name) => {
-                ("ComponentVersion", name, cache.component_versions.get(name).is_some())
-            }
-            _ => return None,
-        };
-        Some(Self { key, kind, name, exists })
-    }
-
-    /// Returns what an object of the kind `from` in the namespace `own` needs for this reference: a grant, or the other
-    /// object.
-    pub fn lacks(&self, cache: &Cache, from: &str, own: &Arc<str>) -> Option<Link> {
-        if !grant::allowed(cache, from, own, self.kind, &self.name.namespace) {
-            return Some(Link::grant(own, &self.name.namespace));
-        }
-        (!self.exists).then(|| Link::missing(self.kind, self.name))
-    }
-}
 
 impl Blockers {
     /// Adds a Target. It also waits for everything in the middle of its chain, such as a full render pool.
@@ -91,10 +57,16 @@ impl Blockers {
     /// Adds the objects of a kind that refer to missing objects.
     pub fn add_references(&mut self, cache: &Cache, kind: &ObjectKind) {
         let table = (kind.table)(cache);
-        for reference in table.keys().filter_map(|key| Reference::of(cache, key)) {
-            let objects = table.by(reference.key).map(HasMeta::meta);
-            for object in objects.filter(|meta| !meta.terminating) {
-                if let Some(link) = reference.lacks(cache, kind.name, &object.name.namespace) {
+        for (key, to) in table.keys().filter_map(|key| Some((key, referred(key)?))) {
+            let exists = cache.table(to.kind).is_some_and(|table| table.get(&to.name).is_some());
+            for from in table.by(key).map(HasMeta::meta).filter(|meta| !meta.terminating) {
+                let (from, namespace) = (&from.name.namespace, &to.name.namespace);
+                let cause = match (grant::allowed(cache, kind.name, from, to.kind, namespace), exists) {
+                    (true, true) => continue,
+                    (true, false) => Cause::Missing(to.clone()),
+                    (false, _) => Cause::NotGranted { from: from.clone(), to: namespace.clone() },
+                };
+                if let Some(link) = Link::of_cause(&cause) {
                     self.add(&link, 1, None);
                 }
             }
@@ -127,6 +99,7 @@ impl Blockers {
 mod tests {
     use serde_json::{Value, json};
     use solar_api::{Profile, Release, ReleaseBinding};
+    use solar_core::object::ObjectName;
     use solar_core::profile::CachedProfile;
     use solar_core::release::CachedRelease;
     use solar_core::release_binding::CachedReleaseBinding;
@@ -141,9 +114,8 @@ mod tests {
 
     /// A Target that has been waiting for `host` since then.
     fn chain(since: i64, host: &str) -> Chain {
-        let first =
-            Link { since: Some(at(since)), ..Link::missing("Target", &ObjectName::new("fleet", "edge")) };
-        let links = vec![Link { is_shared: false, ..first }, Link::host(&Parts::default(), host)];
+        let first = Link::object("Target", &ObjectName::new("fleet", "edge"), "", Some(at(since)));
+        let links = vec![first, Link::host(&Parts::default(), host)];
         Chain { links, ..Chain::default() }
     }
 

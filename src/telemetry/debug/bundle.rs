@@ -68,7 +68,7 @@ pub async fn create(debug: &Debug) -> Result<String, Panicked> {
         "metrics",
         &debug.metrics.as_ref().map(PrometheusHandle::render).unwrap_or_default(),
     );
-    Ok(bundle)
+    Ok(solar_explain::escape::lines(&bundle))
 }
 
 fn section(bundle: &mut String, title: &str, text: &str) {

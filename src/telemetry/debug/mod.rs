@@ -11,7 +11,6 @@
 //! | `/debug/bundle` | `bundle` |
 
 mod actors;
-mod advice;
 mod blockers;
 mod bundle;
 mod compare;
@@ -27,6 +26,7 @@ mod text;
 mod times;
 mod waits;
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -37,6 +37,7 @@ use http::{HeaderMap, Uri, header};
 use http_server::StatusCode;
 use metrics_exporter_prometheus::PrometheusHandle;
 use serde::Serialize;
+use solar_explain::{Object, Unwritten, escape};
 use tokio::net::TcpListener;
 
 use self::actors::ActorsPage;
@@ -76,6 +77,8 @@ struct View<'a> {
     /// The cached objects. There are none if the cache is locked, so that the rest of the page can be shown.
     cache: &'a SharedCache,
     is_locked: bool,
+    /// The statuses that the API server refuses.
+    unwritten: BTreeMap<Object, Unwritten>,
     times: Times,
 }
 
@@ -87,7 +90,7 @@ trait Content: Serialize {
     /// Returns the page for programs.
     fn json(&self) -> String {
         // The types of this module always serialize.
-        serde_json::to_string_pretty(self).unwrap_or_default() + "\n"
+        escape::lines(&serde_json::to_string_pretty(self).unwrap_or_default()) + "\n"
     }
 }
 
@@ -161,7 +164,14 @@ impl Debug {
         let compute = move || {
             let (app, empty) = (&*running.app, SharedCache::default());
             let cache = if is_locked { &empty } else { &app.cache };
-            work(&View { running: &running, app, cache, is_locked, times: Times::read(app.clock) })
+            work(&View {
+                running: &running,
+                app,
+                cache,
+                is_locked,
+                unwritten: app.observed.unwritten(),
+                times: Times::read(app.clock),
+            })
         };
         self.running.app.cpu.run(compute).await
     }
@@ -226,7 +236,7 @@ fn print(content: &impl Content, format: Format, uri: &Uri) -> Page {
 }
 
 fn refuse(status: StatusCode, problem: &str) -> Page {
-    Page::text(status, format!("{problem}\n"))
+    Page::text(status, escape::line(problem) + "\n")
 }
 
 #[cfg(test)]

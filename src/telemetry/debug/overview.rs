@@ -9,6 +9,7 @@ use serde::Serialize;
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::table::IndexKey;
 use solar_core::target::TARGET;
+use solar_explain::Object;
 use tokio::time::Instant;
 
 use super::actors::{Totals, hang, push_totals, visit};
@@ -141,6 +142,8 @@ impl Survey {
 
     fn facts(mut self, view: &View<'_>) -> Facts {
         let (app, times) = (view.app, &view.times);
+        // A refused status is a cause of its own.
+        self.failing.retain(|it| !view.unwritten.contains_key(&Object::new(it.object_kind, &it.name)));
         for failing in &mut self.failing {
             let past = app.actors.history(&ActorKey::new(ActorKind(failing.kind), failing.name.clone()));
             // The first of the consecutive failures that are known.
@@ -149,7 +152,7 @@ impl Survey {
             }
         }
         let (chains, skipped_targets) = self.chains(view);
-        let (others, has_more) = self.others(view);
+        let (others, has_more) = self.others(view, &chains);
         let idle_wakes = self.busiest.iter().filter_map(|(_, key)| idle_wakes(view, key)).collect();
         Facts {
             now: times.of(times.now),
@@ -179,21 +182,26 @@ impl Survey {
         from_both_ends(unready, chain, || start.elapsed() > FOLLOWING)
     }
 
-    /// Follows what other objects with a problem in their conditions wait for. Also returns whether there may be more.
-    fn others(&self, view: &View<'_>) -> (Vec<Chain>, bool) {
-        let (mut chains, mut has_more) = (Vec::new(), false);
-        // A RenderTask is followed with its Target.
-        for kind in kinds::kinds().iter().filter(|kind| !["RenderTask", "Target"].contains(&kind.name)) {
-            let names: Vec<_> = {
-                let cache = view.cache.read();
-                let problems = (kind.table)(&cache).by(&IndexKey::Problem).take(MAX_PROBLEMS);
-                problems.map(|object| object.meta().name.clone()).collect()
-            };
-            has_more |= names.len() == MAX_PROBLEMS;
-            let key = |name| ActorKey::new(ActorKind(kind.name), name);
-            chains.extend(names.into_iter().map(|name| chain(view, &self.parts, &key(name))));
+    /// Follows what other objects with a problem wait for, except those in `targets`. Also returns
+    /// whether there may be more.
+    fn others(&self, view: &View<'_>, targets: &[Chain]) -> (Vec<Chain>, bool) {
+        let mut objects: BTreeSet<Object> = view.unwritten.keys().cloned().collect();
+        let mut has_more = false;
+        for kind in kinds::kinds() {
+            // A failed RenderTask is followed with its Target.
+            let problem = (!["RenderTask", "Target"].contains(&kind.name)).then_some(IndexKey::Problem);
+            for key in problem.into_iter().chain([IndexKey::Held]) {
+                let (cache, before) = (view.cache.read(), objects.len());
+                let found = (kind.table)(&cache).by(&key).take(MAX_PROBLEMS);
+                objects.extend(found.map(|object| Object::new(kind.name, &object.meta().name)));
+                has_more |= objects.len() == before + MAX_PROBLEMS;
+            }
         }
-        (chains, has_more)
+        let known: BTreeSet<&str> =
+            targets.iter().filter_map(|chain| Some(&*chain.links.first()?.what)).collect();
+        let objects = objects.into_iter().filter(|object| !known.contains(&*object.to_string()));
+        let chain = |Object { kind, name }| chain(view, &self.parts, &ActorKey::new(ActorKind(kind), name));
+        (objects.map(chain).collect(), has_more)
     }
 }
 
@@ -266,7 +274,7 @@ pub fn object_page(what: &str) -> Option<String> {
 pub fn chain(view: &View<'_>, parts: &Parts, key: &ActorKey) -> Chain {
     let (app, cache) = (view.app, view.cache.read());
     let sources = Sources {
-        cache: &cache,
+        facts: solar_explain::Facts { cache: &cache, is_missing: &|_| true, unwritten: &view.unwritten },
         parts,
         times: view.times,
         actor: &|key| app.actors.snapshot(key),

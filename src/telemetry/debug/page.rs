@@ -1,5 +1,8 @@
 //! The layout of a page, independent of its format. `text.rs` and `html.rs` print it.
 
+use solar_explain::advice::Advice;
+use solar_explain::escape;
+
 /// How a value is emphasised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Mark {
@@ -43,10 +46,8 @@ impl Value {
 }
 
 impl From<String> for Value {
-    /// Replaces control characters, which could break a line or control a terminal.
     fn from(text: String) -> Self {
-        let text = if text.contains(char::is_control) { text.replace(char::is_control, " ") } else { text };
-        Self { text, href: None, mark: Mark::Plain }
+        Self { text: escape::line(&text), href: None, mark: Mark::Plain }
     }
 }
 
@@ -60,6 +61,15 @@ impl From<Option<String>> for Value {
     fn from(text: Option<String>) -> Self {
         text.unwrap_or_default().into()
     }
+}
+
+/// Returns `advice` as labelled lines.
+pub fn advice_lines(advice: &Advice) -> [(&'static str, Value); 3] {
+    [
+        ("do", advice.fix.as_str().into()),
+        ("run", Value::from(advice.command.as_str()).marked(Mark::Code)),
+        ("read", Value::url(&advice.docs)),
+    ]
 }
 
 /// A part of a page.

@@ -8,8 +8,9 @@ use jiff::Timestamp;
 use serde::Serialize;
 use solar_core::object::ObjectName;
 
-use super::advice::{self, Advice};
-use super::page::{Mark, Value};
+use solar_explain::advice::{self, Advice};
+
+use super::page::{Mark, Value, advice_lines};
 use super::parts::{Parts, Watch};
 use super::times::{between, short};
 use super::waits::{Chain, ITS_ACTOR, Link};
@@ -272,7 +273,9 @@ fn blocked(facts: &Facts) -> Vec<Problem> {
         } else {
             chain.cause.clone()
         };
-        let group = if last.is_shared { last.what.clone() } else { without_names(&cause, &chain.links) };
+        // An object that others wait for is part of their problem.
+        let is_shared = last.is_shared || groups.contains_key(&last.what);
+        let group = if is_shared { last.what.clone() } else { without_names(&cause, &chain.links) };
         let is_target = first.what.starts_with("Target ");
         let new = || Problem {
             severity: match chain.is_broken {
@@ -390,7 +393,7 @@ impl Problem {
             let links: Vec<_> = self.chain.iter().map(|link| link.what.as_str()).collect();
             lines.push((if self.affected > 1 { "example" } else { "path" }, links.join(" → ").into()));
         }
-        lines.extend(self.advice.lines());
+        lines.extend(advice_lines(&self.advice));
         lines
     }
 }

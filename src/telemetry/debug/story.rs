@@ -14,7 +14,7 @@ use solar_core::table::CachedObject;
 use super::actors::{COLUMNS, Row, stage};
 use super::compare::Comparison;
 use super::overview;
-use super::page::{Document, Mark, Value};
+use super::page::{Document, Mark, Value, advice_lines};
 use super::parts::Parts;
 use super::times::{Times, between, short};
 use super::waits::Chain;
@@ -246,7 +246,7 @@ impl Content for Story {
             self.waits.advice.as_ref().filter(|_| self.waits.links.len() > 1 || self.waits.is_broken)
         {
             let cause = (!self.waits.cause.is_empty()).then(|| ("why", self.waits.cause.as_str().into()));
-            page.facts("What to do", cause.into_iter().chain(advice.lines()));
+            page.facts("What to do", cause.into_iter().chain(advice_lines(advice)));
         }
         let conditions = self.conditions.iter().map(|condition| {
             let mark = if condition.status == "True" { Mark::Good } else { Mark::Plain };

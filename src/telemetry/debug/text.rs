@@ -97,10 +97,10 @@ mod tests {
         };
         let expected = format!(
             "1 problem\nnow\n\n1. It hangs\n   why    a bug\n   since  2m\n\nACTORS\n\
-             NAME      STATE    IS IT\n\
-             edge-1    idle     -\n\
-             edge-100  a b [2J  yes\n\
-             {long}  idle     no\n"
+             NAME      STATE         IS IT\n\
+             edge-1    idle          -\n\
+             edge-100  a b\\u001b[2J  yes\n\
+             {long}  idle          no\n"
         );
         assert_eq!(print(&page, Terminal::default()), expected);
     }

@@ -1,26 +1,16 @@
-//! What an object waits for, followed to the end: from a Target to its RenderTask, the render pool and the registry host.
+//! What an object waits for: its [`Explanation`], continued through actors and jobs to the render pool and the registry host.
 
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::Snapshot;
 use serde::Serialize;
-use solar_api::conditions::{
-    bootstrap_ready, deletion_blocked, oci_cleanup, ready, registry_resolved, releases_rendered,
-    render_task as task_reason, summary,
-};
-use solar_core::actor::ActorKey;
-use solar_core::cache::Cache;
-use solar_core::condition;
+use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::object::ObjectName;
-use solar_core::render_artifact::RENDER_ARTIFACT;
-use solar_core::render_task::{self, CachedRenderTask, RENDER_TASK};
-use solar_core::summary::has_problem;
-use solar_core::table::IndexKey;
-use solar_core::target::{CachedTarget, TARGET, awaited_artifact, concerns_task};
+use solar_core::render_task::{CachedRenderTask, RENDER_TASK};
+use solar_core::target::TARGET;
+use solar_explain::advice::{self, Advice};
+use solar_explain::{Cause, Explanation, Facts, Object, explain};
 
 use super::actors::hang;
-use super::advice::{self, Advice};
-use super::blockers::Reference;
 use super::parts::Parts;
 use super::times::Times;
 use crate::actors::kinds;
@@ -89,20 +79,9 @@ impl Link {
         Self::shared("limit of reconciles", state, since)
     }
 
-    /// A Secret, given as `NAMESPACE/NAME`, whose credentials do not work.
-    fn secret(secret: &str) -> Self {
-        Self::shared(format!("Secret {secret}"), "does not work for this registry", None)
-    }
-
-    /// A ReferenceGrant that is missing in the namespace `to`.
-    pub fn grant(from: &str, to: &str) -> Self {
-        let state = format!("is missing for references from {from}");
-        Self::shared(format!("ReferenceGrant in namespace {to}"), state, None)
-    }
-
-    /// A missing object.
-    pub fn missing(kind: &str, name: &ObjectName) -> Self {
-        Self::shared(format!("{kind} {name}"), "does not exist", None)
+    /// A cause, if many objects can share it.
+    pub fn of_cause(cause: &Cause) -> Option<Self> {
+        cause.shared().map(|(what, state)| Self::shared(what, state, None))
     }
 }
 
@@ -135,7 +114,7 @@ impl Chain {
 
 /// Where the state of objects and actors comes from.
 pub struct Sources<'a> {
-    pub cache: &'a Cache,
+    pub facts: Facts<'a>,
     pub parts: &'a Parts,
     pub times: Times,
     /// Returns the snapshot of an actor that is not passivated.
@@ -148,144 +127,62 @@ impl Sources<'_> {
     /// Returns what the object of `key` waits for.
     pub fn chain(&self, key: &ActorKey) -> Chain {
         let mut chain = Chain::default();
-        match key.kind {
-            TARGET => match self.cache.targets.get(&key.object) {
-                Some(target) => self.target(&mut chain, key, target),
-                None => drop(chain.push(Link::object("Target", &key.object, "does not exist", None))),
-            },
-            RENDER_TASK => match self.cache.render_tasks.get(&key.object) {
-                Some(task) => self.task(&mut chain, task, 0),
-                None => drop(chain.push(Link::object("RenderTask", &key.object, "does not exist", None))),
-            },
-            _ => self.object(&mut chain, key),
+        let kind = kinds::of_actor(key.kind).map_or(key.kind.0, |kind| kind.name);
+        let object = Object::new(kind, &key.object);
+        let cached = self.facts.cache.table(kind).and_then(|table| table.get(&key.object));
+        let mut ends = |state| chain.links.push(Link::object(kind, &key.object, state, None));
+        match (explain(self.facts, &object), key.kind) {
+            (Some(explanation), _) => self.follow(&mut chain, key, explanation),
+            (None, TARGET | RENDER_TASK) if cached.is_none() => ends("does not exist"),
+            (None, TARGET) => {
+                let since = cached.and_then(|target| solar_core::target::since(&target.conditions()));
+                chain.push(Link::object(kind, &key.object, "is ready", since));
+            }
+            (None, RENDER_TASK) => ends("has pushed its chart"),
+            (None, _) => self.actor(&mut chain, key, kind),
         }
         chain
     }
 
-    fn target(&self, chain: &mut Chain, key: &ActorKey, target: &CachedTarget) {
-        let conditions = target.status.get().conditions;
-        let name = &target.meta.name;
-        let Some(ready) = condition::find(&conditions, ready::TYPE) else {
-            chain.push(Link::object("Target", name, "has no status yet", None));
-            return self.engine(chain, key);
-        };
-        let since = solar_core::target::since(&conditions);
-        if ready.status == "True" {
-            chain.push(Link::object("Target", name, "is ready", since));
-            return;
-        }
-        chain.push(Link::object("Target", name, format!("is not ready: {}", ready.reason), since));
-        if let Some(artifact) = awaited_artifact(&ready.message) {
-            chain.cause.clone_from(&ready.message);
-            return self.object(chain, &ActorKey::new(RENDER_ARTIFACT, name.sibling(artifact)));
-        }
-        match ready.reason.as_str() {
-            ready::SUSPENDED | releases_rendered::NO_RELEASE_BINDINGS => {
-                chain.cause.clone_from(&ready.message);
-            }
-            registry_resolved::NOT_FOUND
-            | registry_resolved::NOT_GRANTED
-            | registry_resolved::NOT_WATCHED
-            | registry_resolved::INVALID_HOSTNAME
-            | registry_resolved::MISSING_SOLAR_SECRET_REF => {
-                chain.push(registry_link(&ready.reason, name, &target.registry));
-                chain.breaks(&ready.message, advice::registry(&ready.reason, &target.registry));
-            }
-            releases_rendered::RELEASE_FAILED
-            | releases_rendered::PENDING
-            | bootstrap_ready::FAILED
-            | bootstrap_ready::RENDERING
-            | bootstrap_ready::WAITING => match self.unfinished_task(name, &ready.message) {
-                Some(task) => self.task(chain, task, 0),
-                None if !ready::HARMLESS.contains(&ready.reason.as_str()) => {
-                    chain.breaks(&ready.message, advice::conditions("Target", name));
+    /// Adds the objects of `explanation`, and then its cause, or what the controller does for the last of them.
+    fn follow(&self, chain: &mut Chain, key: &ActorKey, explanation: Explanation) {
+        let Explanation { path, cause, message, .. } = &explanation;
+        let links = path
+            .iter()
+            .map(|step| Link::object(step.object.kind, &step.object.name, &*step.state, step.since));
+        chain.links.extend(links);
+        chain.is_broken = explanation.is_broken();
+        chain.cause.clone_from(message);
+        chain.advice = (*cause != Cause::Idle).then(|| advice::of(&explanation));
+        let Object { kind, name } = explanation.object();
+        match cause {
+            Cause::Host { host, .. } => drop(chain.push(Link::host(self.parts, host))),
+            Cause::Progress | Cause::Unprocessed => match self.facts.cache.render_tasks.get(name) {
+                Some(task) if *kind == RENDER_TASK.0 && !task.meta.terminating => {
+                    chain.links.pop();
+                    self.task(chain, task, 0);
                 }
-                None => {
-                    chain.cause.clone_from(&ready.message);
-                    chain.advice = Some(advice::conditions("Target", name));
-                    self.engine(chain, key);
-                }
+                _ if path.len() == 1 => self.engine(chain, key),
+                _ => self.engine(chain, &ActorKey::new(ActorKind(kind), name.clone())),
             },
-            reason => {
-                let missing =
-                    self.missing(name).filter(|_| reason == releases_rendered::MISSING_DEPENDENCIES);
-                chain.links.extend(missing);
-                chain.breaks(&ready.message, advice::conditions("Target", name));
-            }
+            cause => chain.links.extend(Link::of_cause(cause)),
         }
     }
 
-    /// Returns the first missing object that a release of the Target needs.
-    fn missing(&self, target: &ObjectName) -> Option<Link> {
-        let bindings = self.cache.release_bindings.by(&IndexKey::Target(target.clone()));
-        let mut missing = bindings.filter_map(|binding| {
-            let Some(release) = self.cache.releases.get(&binding.release) else {
-                return Some(("Release", &binding.release));
-            };
-            let version = &release.component_version;
-            self.cache.component_versions.get(version).is_none().then_some(("ComponentVersion", version))
-        });
-        let (kind, name) = missing.next()?;
-        Some(Link::missing(kind, name))
-    }
-
-    /// Returns the task that keeps a Target with this message from being ready: a failed one, else the oldest.
-    fn unfinished_task(&self, target: &ObjectName, message: &str) -> Option<&CachedRenderTask> {
-        let tasks = self
-            .cache
-            .render_tasks
-            .by(&IndexKey::Owner(target.clone()))
-            .map(|task| (task, task.status.get()));
-        let unfinished = tasks.filter(|(task, status)| {
-            let failure = render_task::failure(&status.conditions).map(|failure| &*failure.message);
-            !condition::is_true(&status.conditions, task_reason::JOB_SUCCEEDED)
-                && concerns_task(message, &task.meta.name.name, failure)
-        });
-        let rank = |conditions: &[_]| {
-            let failure = render_task::failure(conditions);
-            let since = failure.or(conditions.first()).map(|condition| condition.last_transition_time.0);
-            (failure.is_none(), since.unwrap_or(Timestamp::MAX))
-        };
-        unfinished.min_by_key(|(_, status)| rank(&status.conditions)).map(|(task, _)| &**task)
-    }
-
+    /// Adds a task that makes progress, with what its job waits for.
     fn task(&self, chain: &mut Chain, task: &CachedRenderTask, depth: usize) {
-        let key = ActorKey::new(RENDER_TASK, task.meta.name.clone());
-        let name = &task.meta.name;
-        let conditions = task.status.get().conditions;
-        let host = &*task.coordinates.base_url;
-        if let Some(failure) = render_task::failure(&conditions) {
-            let since = Some(failure.last_transition_time.0);
-            chain.push(Link::object("RenderTask", name, "failed", since));
-            match blamed_secret(&failure.message) {
-                _ if failure.reason == task_reason::TAG_TAKEN => {
-                    chain.breaks(&failure.message, advice::task(name));
-                }
-                Some(secret) => {
-                    chain.push(Link::secret(secret)).breaks(&failure.message, advice::secret(secret));
-                }
-                // Errors of a registry name the host, as in `HEAD manifest at HOST/REPOSITORY`.
-                None if failure.message.contains(&format!(" at {host}/")) => {
-                    chain
-                        .push(Link::host(self.parts, host))
-                        .breaks(&failure.message, advice::host(&self.address(task)));
-                }
-                None => chain.breaks(&failure.message, advice::task(name)),
-            }
-            return;
-        }
-        if condition::is_true(&conditions, task_reason::JOB_SUCCEEDED) {
-            chain.push(Link::object("RenderTask", name, "has pushed its chart", None));
-            return;
-        }
-        chain.advice = Some(advice::task(name));
+        let (cache, name) = (self.facts.cache, &task.meta.name);
+        let key = ActorKey::new(RENDER_TASK, name.clone());
         match (self.job)(&key) {
             Some(JobState::Running { since, doing }) => {
                 let since = Some(self.times.of(since));
                 chain.push(Link::object("RenderTask", name, "is being rendered and pushed", since));
                 self.running_job(chain, doing);
                 if doing.is_some_and(|doing| doing.at_registry) {
-                    chain.push(Link::host(self.parts, host)).advice = Some(advice::host(&self.address(task)));
+                    let host = &*task.coordinates.base_url;
+                    let registry = task.registry.as_ref().and_then(|registry| cache.registries.get(registry));
+                    let is_plain = registry.map_or(task.plain_http, |registry| registry.plain_http);
+                    chain.push(Link::host(self.parts, host)).advice = Some(advice::host(host, is_plain));
                 }
             }
             Some(JobState::WaitsForSlot) => {
@@ -294,9 +191,7 @@ impl Sources<'_> {
             }
             Some(JobState::WaitsForEqual(leader)) => {
                 chain.push(Link::object("RenderTask", name, "waits for a chart of equal content", None));
-                if let Some(leader) =
-                    self.cache.render_tasks.get(&leader.object).filter(|_| depth < MAX_TASKS)
-                {
+                if let Some(leader) = cache.render_tasks.get(&leader.object).filter(|_| depth < MAX_TASKS) {
                     self.task(chain, leader, depth + 1);
                 }
             }
@@ -355,51 +250,6 @@ impl Sources<'_> {
         }
     }
 
-    /// An object of any other kind. Its conditions say what is wrong.
-    fn object(&self, chain: &mut Chain, key: &ActorKey) {
-        let name = &key.object;
-        let kind = kinds::of_actor(key.kind);
-        let object = kind.and_then(|kind| (kind.table)(self.cache).get(name));
-        let Some((kind, object)) = kind.zip(object) else {
-            return self.actor(chain, key, key.kind.0);
-        };
-        let conditions = object.conditions();
-        if let Some(failure) = condition::find(&conditions, oci_cleanup::TYPE) {
-            return self.failed_cleanup(chain, name, failure);
-        }
-        let blocked = condition::find(&conditions, deletion_blocked::TYPE).filter(|it| it.status == "True");
-        let unready = condition::find(&conditions, summary::READY).filter(|it| it.status != "True");
-        let Some(found) = blocked.or(unready) else { return self.actor(chain, key, kind.name) };
-        let since = Some(found.last_transition_time.0);
-        if blocked.is_some() {
-            chain.push(Link::object(kind.name, name, "cannot be deleted", since));
-            return chain.breaks(&found.message, advice::deletion(kind.name, name));
-        }
-        chain.push(Link::object(kind.name, name, format!("is not ready: {}", found.reason), since));
-        let keys = object.index();
-        let mut references = keys.iter().filter_map(|key| Reference::of(self.cache, key));
-        chain.links.extend(references.find_map(|it| it.lacks(self.cache, kind.name, &name.namespace)));
-        chain.breaks(&found.message, advice::conditions(kind.name, name));
-        chain.is_broken = has_problem(&conditions);
-        if !chain.is_broken {
-            self.engine(chain, key);
-        }
-    }
-
-    /// A RenderArtifact whose tag cannot be deleted. All tags of a registry usually have the same problem.
-    fn failed_cleanup(&self, chain: &mut Chain, name: &ObjectName, failure: &Condition) {
-        let since = Some(failure.last_transition_time.0);
-        chain.push(Link::object(RENDER_ARTIFACT.0, name, "cannot delete its tag", since));
-        let artifact = self.cache.render_artifacts.get(name);
-        let host = artifact.map_or("", |artifact| &*artifact.coordinates.base_url);
-        match blamed_secret(&failure.message) {
-            Some(secret) => {
-                chain.push(Link::secret(secret)).breaks(&failure.message, advice::secret(secret));
-            }
-            None => chain.push(Link::host(self.parts, host)).breaks(&failure.message, advice::cleanup(name)),
-        }
-    }
-
     /// An object whose conditions report no problem.
     fn actor(&self, chain: &mut Chain, key: &ActorKey, kind: &str) {
         let since = (self.actor)(key).map(|snapshot| self.times.of(snapshot.since));
@@ -413,20 +263,6 @@ impl Sources<'_> {
         chain.push(Link::object(kind, &key.object, state, since));
         self.engine(chain, key);
     }
-
-    /// Returns the address of the registry API that a task uses.
-    fn address(&self, task: &CachedRenderTask) -> String {
-        let registry = task.registry.as_ref().and_then(|registry| self.cache.registries.get(registry));
-        let is_plain = registry.map_or(task.plain_http, |registry| registry.plain_http);
-        format!("{}://{}/v2/", if is_plain { "http" } else { "https" }, task.coordinates.base_url)
-    }
-}
-
-/// Returns namespace and name of the Secret that an error about credentials names.
-fn blamed_secret(error: &str) -> Option<&str> {
-    let mut words = error.split([' ', ':', ',']);
-    words.find(|word| *word == "Secret");
-    words.next().filter(|name| name.contains('/'))
 }
 
 /// Lists the numbers that are not zero, such as "1 render job and 3 background tasks".
@@ -437,20 +273,6 @@ fn counted(numbers: &[(usize, &str)]) -> String {
     texts.collect::<Vec<_>>().join(" and ")
 }
 
-/// Returns the missing object behind a condition `RegistryResolved` that is not True.
-fn registry_link(reason: &str, target: &ObjectName, registry: &ObjectName) -> Link {
-    if reason == registry_resolved::NOT_GRANTED {
-        return Link::grant(&target.namespace, &registry.namespace);
-    }
-    let state = match reason {
-        registry_resolved::NOT_FOUND => "does not exist",
-        registry_resolved::NOT_WATCHED => "is in a namespace that is not watched",
-        registry_resolved::INVALID_HOSTNAME => "has an invalid hostname",
-        _ => "names no Secret for pushing",
-    };
-    Link::shared(format!("Registry {registry}"), state, None)
-}
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;
@@ -458,12 +280,14 @@ mod tests {
 
     use serde_json::{Value, json};
     use solar_api as api;
+    use solar_api::conditions::{bootstrap_ready, releases_rendered};
+    use solar_core::cache::Cache;
     use solar_core::package_revision::{CachedPackageRevision, PACKAGE, PACKAGE_REVISION};
     use solar_core::protection::REGISTRY_PROTECTION;
     use solar_core::registry::{CachedRegistry, REGISTRY};
-    use solar_core::release::CachedRelease;
     use solar_core::release_binding::{CachedReleaseBinding, RELEASE_BINDING};
     use solar_core::render_artifact::CachedRenderArtifact;
+    use solar_core::target::CachedTarget;
     use tokio::time::Instant;
 
     use super::*;
@@ -482,7 +306,7 @@ mod tests {
             "kind": kind,
             "metadata": { "namespace": "fleet", "name": name, "uid": name },
             "spec": spec,
-            "status": { "conditions": conditions.collect::<Vec<_>>() },
+            "status": { "observedGeneration": 0, "conditions": conditions.collect::<Vec<_>>() },
         })
     }
 
@@ -510,7 +334,7 @@ mod tests {
         parts.hosts =
             BTreeMap::from([("r.example.com".to_owned(), HostUse { jobs: 18, ..HostUse::default() })]);
         let sources = Sources {
-            cache,
+            facts: Facts { cache, is_missing: &|_| true, unwritten: &BTreeMap::new() },
             parts: &parts,
             times: Times { wall: SINCE.parse().unwrap(), now: Instant::now() },
             actor: &|_| actor.clone(),
@@ -557,12 +381,9 @@ mod tests {
         let pushed = ("Ready", "True", "Pushed", "");
         let waits = times("background", Some("r.example.com"));
         let unsupported = "registry does not support deletion (405)";
-        let refused =
-            "registry refuses the deletion: delete at r.example.com/web: 401: check Secret infra/push";
         let (artifact, host) = ("RenderArtifact fleet/render-art-1", "registry host r.example.com");
         for (conditions, expected, is_broken) in [
             (vec![pushed, cleanup(unsupported)], [artifact, host], true),
-            (vec![pushed, cleanup(refused)], [artifact, "Secret infra/push"], true),
             (vec![pushed], [artifact, host], false),
         ] {
             let message =
@@ -572,67 +393,13 @@ mod tests {
             let spec = json!({
                 "baseURL": "r.example.com", "repository": "web", "tag": "v1", "renderTaskRef": "task",
             });
-            let artifact = object("RenderArtifact", "render-art-1", spec, &conditions);
+            let mut artifact = object("RenderArtifact", "render-art-1", spec, &conditions);
+            artifact["metadata"]["deletionTimestamp"] = SINCE.into();
             let artifact: api::RenderArtifact = serde_json::from_value(artifact).unwrap();
             cache.insert(CachedRenderArtifact::from(&artifact));
             let (links, chain) = follow(&cache, None, Some(waits.clone()));
             assert_eq!((links, chain.is_broken), (strings(&expected), is_broken), "{conditions:?}");
             assert!(!chain.cause.is_empty());
-        }
-    }
-
-    #[test]
-    fn a_failed_task_is_the_cause_before_a_running_one() {
-        let failed = |message| [("JobFailed", "True", "JobFailed", message)];
-        let host = "registry host r.example.com";
-        for (message, expected) in [
-            ("push at r.example.com/web: connection refused", &["RenderTask fleet/failed", host][..]),
-            ("spec.values has no key a", &["RenderTask fleet/failed"]),
-            (
-                "Secret infra/push: it has no entry for r.example.com",
-                &["RenderTask fleet/failed", "Secret infra/push"],
-            ),
-            (
-                "push at r.example.com/web: the registry answered 401: check Secret infra/push",
-                &["RenderTask fleet/failed", "Secret infra/push"],
-            ),
-        ] {
-            let mut cache = Cache::default();
-            let failure = format!("Release fleet/web: {message}");
-            cache.insert(target(releases_rendered::RELEASE_FAILED, &failure));
-            cache.insert(task("a-running", &[]));
-            cache.insert(task("done", &[("JobSucceeded", "True", "JobSucceeded", "")]));
-            cache.insert(task("failed", &failed(message)));
-            let (links, chain) = follow(&cache, None, None);
-            assert_eq!(links, expected);
-            assert_eq!((chain.is_broken, chain.cause.as_str()), (true, message));
-        }
-    }
-
-    #[test]
-    fn missing_objects_and_grants_are_named() {
-        let missing = releases_rendered::MISSING_DEPENDENCIES;
-        for (reason, expected) in [
-            ("Ready", &[][..]),
-            ("Suspended", &[]),
-            ("NotFound", &["Registry infra/charts"]),
-            ("NotGranted", &["ReferenceGrant in namespace infra"]),
-            ("NameCollision", &[]),
-            (missing, &["ComponentVersion fleet/web-1"]),
-        ] {
-            let mut cache = Cache::default();
-            cache.insert(target(reason, "the message"));
-            let bound = json!({ "targetRef": { "name": "edge" }, "releaseRef": { "name": "web" } });
-            let bound: api::ReleaseBinding =
-                serde_json::from_value(object("ReleaseBinding", "web", bound, &[])).unwrap();
-            cache.insert(CachedReleaseBinding::from(&bound));
-            let release = json!({ "componentVersionRef": { "name": "web-1" } });
-            let release: api::Release =
-                serde_json::from_value(object("Release", "web", release, &[])).unwrap();
-            cache.insert(CachedRelease::from(&release));
-            let (links, chain) = follow(&cache, None, None);
-            assert_eq!(links, expected, "{reason}");
-            assert_eq!(chain.is_broken, !["Ready", "Suspended"].contains(&reason), "{reason}");
         }
     }
 
@@ -656,7 +423,7 @@ mod tests {
         cache.insert(registry("new", &[("Ready", "Unknown", "Other", "the message")]));
         cache.insert(registry("fine", &[("Ready", "True", "Ready", "")]));
         let sources = Sources {
-            cache: &cache,
+            facts: Facts { cache: &cache, is_missing: &|_| true, unwritten: &BTreeMap::new() },
             parts: &Parts::default(),
             times: Times { wall: SINCE.parse().unwrap(), now: Instant::now() },
             actor: &|_| None,
@@ -701,7 +468,7 @@ mod tests {
                 let mut cache = Cache::default();
                 cache.insert(CachedPackageRevision::from(&revision));
                 let sources = Sources {
-                    cache: &cache,
+                    facts: Facts { cache: &cache, is_missing: &|_| true, unwritten: &BTreeMap::new() },
                     parts: &Parts::default(),
                     times: Times { wall: SINCE.parse().unwrap(), now: Instant::now() },
                     actor: &|_| Some(times("idle", None)),

@@ -139,22 +139,8 @@ fn pending(release_charts: &ReleaseCharts) -> Fault {
     cleaned.or_else(awaited).map(|message| (reason::PENDING, message))
 }
 
-const AWAITS_ARTIFACT: &str = "Waits for RenderArtifact ";
-
 fn tag_being_deleted(artifact: &str, cause: &str) -> String {
-    format!("{AWAITS_ARTIFACT}{artifact} to be cleaned up: {cause}")
-}
-
-/// Returns the name of the RenderArtifact whose old tag a Target with this message waits for.
-pub fn awaited_artifact(message: &str) -> Option<&str> {
-    message.strip_prefix(AWAITS_ARTIFACT)?.split(' ').next()
-}
-
-/// Returns whether a Target with this message waits for `task`, or fails because of its `failure`. It may have other tasks
-/// that are not ready: outdated ones are kept until the next bootstrap chart is ready.
-pub fn concerns_task(message: &str, task: &str, failure: Option<&str>) -> bool {
-    let mut named = message.split("RenderTask ").skip(1).filter_map(|rest| rest.split(' ').next());
-    named.any(|named| named == task) || failure.is_some_and(|failure| message.contains(failure))
+    format!("Waits for RenderArtifact {artifact} to be cleaned up: {cause}")
 }
 
 fn release(chart: &ReleaseChart) -> &crate::object::ObjectName {

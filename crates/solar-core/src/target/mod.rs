@@ -53,7 +53,6 @@ pub use acceptance::{Acceptance, SentAcceptances};
 pub use begun::Begun;
 pub use cached::{CachedTarget, TARGET};
 pub use chart::RETRY_AFTER_REFUSAL;
-pub use conditions::{awaited_artifact, concerns_task};
 pub use confirm::{StillBound, has_dependents, still_bound, unwatched_registry_binding};
 pub use decide::{debounce, decide};
 pub use history::{EarlierCharts, HistoryLookUp};

@@ -1009,22 +1009,6 @@ fn the_wait_of_a_target_begins_when_it_is_resumed_or_gets_its_first_release() {
 }
 
 #[test]
-fn the_current_tasks_of_a_target_are_in_its_message() {
-    use solar_core::target::concerns_task;
-    let failed = Some("the registry answers 503");
-    for (message, task, failure, expected) in [
-        ("Waits for release charts, among them RenderTask web-1 of Release edge/web", "web-1", None, true),
-        ("Waits for RenderTask berlin-12", "berlin-12", None, true),
-        ("Waits for RenderTask berlin-12", "berlin-1", failed, false),
-        ("Release edge/api: no values; Release edge/web: the registry answers 503", "web-1", failed, true),
-        ("Release edge/api: no values", "web-1", failed, false),
-        ("Release edge/api: no values", "web-1", None, false),
-    ] {
-        assert_eq!(concerns_task(message, task, failure), expected, "{message}: {task}");
-    }
-}
-
-#[test]
 fn only_the_text_true_suspends() {
     for (text, suspends) in
         [("true", true), ("false", false), ("True", false), ("yes", false), ("", false), (" true", false)]

@@ -4,9 +4,13 @@ use serde::Serialize;
 use solar_api::conditions::registry_resolved;
 use solar_core::object::ObjectName;
 
-use super::page::{Mark, Value};
-use crate::cli::{CHECK_CONTROLLER, DOCS};
+use crate::cause::{Cause, Explanation, Object};
+use crate::escape::word;
 
+/// The folder of the documentation.
+pub const DOCS: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/");
+/// Shows the pods of the controller, in whatever namespace it is installed.
+pub const CHECK_CONTROLLER: &str = "kubectl get pods -A -l app.kubernetes.io/name=solar-controller";
 /// Asks the API server what is wrong with it.
 const API_SERVER: &str = "kubectl get --raw '/readyz?verbose'";
 
@@ -25,28 +29,51 @@ impl Advice {
     fn new(fix: impl Into<String>, command: impl Into<String>, page: &str) -> Self {
         Self { fix: fix.into(), command: command.into(), docs: format!("{DOCS}{page}") }
     }
+}
 
-    /// Returns the advice as labelled lines of a page.
-    pub fn lines(&self) -> [(&'static str, Value); 3] {
-        [
-            ("do", self.fix.as_str().into()),
-            ("run", Value::from(self.command.as_str()).marked(Mark::Code)),
-            ("read", Value::url(&self.docs)),
-        ]
+/// Returns what to do about the cause of `explanation`.
+pub fn of(explanation: &Explanation) -> Advice {
+    let Object { kind, name } = explanation.object();
+    match &explanation.cause {
+        Cause::InUse => deletion(kind, name),
+        Cause::Registry { name, reason } => registry(reason, name),
+        Cause::NotGranted { to, .. } if *kind == "Target" => {
+            registry(registry_resolved::NOT_GRANTED, &ObjectName::new(to.clone(), ""))
+        }
+        Cause::Secret { name, .. } => secret(name),
+        Cause::Host { .. } if *kind == "RenderArtifact" => cleanup(name),
+        Cause::Host { host: address, is_plain } => host(address, *is_plain),
+        Cause::Quota(quota) => Advice::new(
+            "Raise the quota, or delete objects that count against it. Everything continues by itself.",
+            describe("resourcequota", quota),
+            "debug.md#a-quota",
+        ),
+        Cause::Finalizer(_) => Advice::new(
+            "Find out why its program does not remove the finalizer. If that program is gone, remove it yourself.",
+            get(kind, name, "-o yaml --show-managed-fields"),
+            "debug.md#a-finalizer",
+        ),
+        Cause::StatusNotWritten(_) => Advice::new(
+            "Let the controller write the status: correct its role, or the webhook or policy that the message names.",
+            describe(kind, name),
+            "debug.md#a-status-cannot-be-written",
+        ),
+        _ if *kind == "RenderTask" => task(name),
+        _ => conditions(kind, name),
     }
 }
 
 fn describe(kind: &str, name: &ObjectName) -> String {
-    format!("kubectl describe {} {} -n {}", kind.to_lowercase(), name.name, name.namespace)
+    format!("kubectl describe {} {} -n {}", kind.to_lowercase(), word(&name.name), word(&name.namespace))
 }
 
 fn get(kind: &str, name: &ObjectName, options: &str) -> String {
-    format!("kubectl get {} {} -n {} {options}", kind.to_lowercase(), name.name, name.namespace)
+    format!("kubectl get {} {} -n {} {options}", kind.to_lowercase(), word(&name.name), word(&name.namespace))
 }
 
 /// For a condition `RegistryResolved` with this reason.
-pub fn registry(reason: &str, registry: &ObjectName) -> Advice {
-    let namespace = &registry.namespace;
+fn registry(reason: &str, registry: &ObjectName) -> Advice {
+    let namespace = word(&registry.namespace);
     let show = get("registry", registry, "-o yaml");
     let (fix, command) = match reason {
         registry_resolved::NOT_FOUND => (
@@ -67,7 +94,7 @@ pub fn registry(reason: &str, registry: &ObjectName) -> Advice {
 }
 
 /// For an object whose conditions say what is wrong.
-pub fn conditions(kind: &str, name: &ObjectName) -> Advice {
+fn conditions(kind: &str, name: &ObjectName) -> Advice {
     let page = match kind {
         "ReleaseBinding" | "RegistryBinding" => "bindings.md",
         "PackageRevision" => "packages.md",
@@ -83,13 +110,13 @@ pub fn conditions(kind: &str, name: &ObjectName) -> Advice {
 }
 
 /// For an object that others still use.
-pub fn deletion(kind: &str, name: &ObjectName) -> Advice {
+fn deletion(kind: &str, name: &ObjectName) -> Advice {
     let fix = "Delete the objects that the message names, or let them refer to another one.";
     Advice::new(fix, describe(kind, name), "protection.md")
 }
 
 /// For a RenderArtifact whose tag cannot be deleted.
-pub fn cleanup(name: &ObjectName) -> Advice {
+fn cleanup(name: &ObjectName) -> Advice {
     Advice::new(
         "Allow deletions in the registry. It keeps unused tags until then, but ready Targets are not affected.",
         format!("solar-controller trace renderartifact/{name}"),
@@ -98,7 +125,7 @@ pub fn cleanup(name: &ObjectName) -> Advice {
 }
 
 /// For a RenderTask that failed.
-pub fn task(name: &ObjectName) -> Advice {
+fn task(name: &ObjectName) -> Advice {
     Advice::new(
         "Correct the cause. The task is tried again, unless its input is wrong.",
         describe("rendertask", name),
@@ -106,8 +133,9 @@ pub fn task(name: &ObjectName) -> Advice {
     )
 }
 
-/// For a registry that does not work. `url` is the address of its API.
-pub fn host(url: &str) -> Advice {
+/// For a registry that does not work.
+pub fn host(host: &str, is_plain: bool) -> Advice {
+    let url = word(&format!("{}://{host}/v2/", if is_plain { "http" } else { "https" }));
     Advice::new(
         "Check that the registry works, and that the controller can reach it. Everything continues by itself.",
         format!("curl -sSi --max-time 10 {url}"),
@@ -115,12 +143,11 @@ pub fn host(url: &str) -> Advice {
     )
 }
 
-/// For a Secret with credentials, given as `NAMESPACE/NAME`.
-pub fn secret(secret: &str) -> Advice {
-    let (namespace, name) = secret.split_once('/').unwrap_or_default();
+/// For a Secret with credentials.
+fn secret(secret: &ObjectName) -> Advice {
     Advice::new(
         "Correct the Secret, or the Registry that names it. Everything continues by itself within five minutes.",
-        format!("kubectl describe secret {name} -n {namespace}"),
+        describe("secret", secret),
         "debug.md#a-secret",
     )
 }
@@ -158,7 +185,7 @@ pub fn watch(kind: &str, namespace: Option<&str>, cause: &str) -> Advice {
     let user = cause.split_once("User \"").and_then(|(_, rest)| rest.split_once('"'));
     let (fix, command) = if let Some((user, _)) = user {
         let scope = namespace.map_or_else(|| "-A".to_owned(), |namespace| format!("-n {namespace}"));
-        let command = format!("kubectl auth can-i watch {} {scope} --as {user}", kind.to_lowercase());
+        let command = format!("kubectl auth can-i watch {} {scope} --as {}", kind.to_lowercase(), word(user));
         ("Correct the permissions of the controller.", command)
     } else if cause.contains("404") || cause.contains("not found") {
         ("Install the definitions in crds/.", "kubectl get crds".to_owned())
@@ -239,8 +266,8 @@ mod tests {
             deletion("Registry", &name),
             cleanup(&name),
             task(&name),
-            host("https://r.example.com/v2/"),
-            secret("fleet/push"),
+            host("r.example.com", false),
+            secret(&name),
             render_pool(),
             hang(),
             object("Target", &name),
@@ -250,11 +277,19 @@ mod tests {
             fight("Target", &name),
             idle_wakes("Target", &name),
         ];
-        for advice in of_conditions.chain(others) {
+        let causes =
+            [Cause::Quota(name.clone()), Cause::Finalizer("a".into()), Cause::StatusNotWritten("Target")];
+        let of_causes = causes.map(|cause| {
+            let path =
+                vec![crate::Step { object: Object::new("Target", &name), state: String::new(), since: None }];
+            of(&Explanation { path, cause, message: String::new(), condition: None })
+        });
+        for advice in of_conditions.chain(others).chain(of_causes) {
             let page = advice.docs.strip_prefix(DOCS).unwrap();
             let (file, section) = page.split_once('#').unwrap_or((page, ""));
-            let text = std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("docs").join(file))
-                .unwrap();
+            let text =
+                std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(file))
+                    .unwrap();
             let is_heading = |line: &str| {
                 let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
                 line.starts_with('#')

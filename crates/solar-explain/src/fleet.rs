@@ -1,0 +1,237 @@
+//! The summary of all Targets: how many are ready, and why the others are not.
+
+use std::collections::BTreeMap;
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use serde::Serialize;
+use solar_api::TargetStatus;
+use solar_api::conditions::ready;
+use solar_core::object::ObjectName;
+use solar_core::{condition, target};
+
+use crate::explain::{STATUS_NOT_WRITTEN, Unwritten};
+
+/// How long a running controller may need to notice a change, or to renew its Lease.
+pub const PATIENCE: SignedDuration = SignedDuration::from_mins(1);
+/// Reason of Targets that the controller has not processed since their last change.
+pub const NOT_RECONCILED: &str = "NotReconciled";
+/// Reason of Targets that are being deleted.
+pub const DELETING: &str = "Deleting";
+/// The longest message that is kept of each Target.
+const MAX_MESSAGE: usize = 300;
+
+/// What a Target needs, in the order in which to look at it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub enum Phase {
+    /// It needs the action of a user, or a successful retry.
+    Failed,
+    /// Charts are being rendered.
+    Updating,
+    /// It is suspended, or has no Releases.
+    Idle,
+    /// Nothing.
+    Ready,
+}
+
+/// What is known about a Target.
+#[derive(Clone, Debug, PartialEq)]
+pub struct State {
+    /// What the Targets need.
+    pub phase: Phase,
+    /// The reason of the condition `Ready`, or one of this module.
+    pub reason: String,
+    /// What is wrong, for people.
+    pub message: String,
+    /// Since when.
+    pub since: Option<Timestamp>,
+}
+
+impl State {
+    /// Returns the state of a Target with this metadata and status.
+    pub fn of(metadata: &ObjectMeta, status: Option<&TargetStatus>) -> Self {
+        if let Some(since) = &metadata.deletion_timestamp {
+            let (reason, message) = (DELETING.to_owned(), "it is being deleted".to_owned());
+            return Self { phase: Phase::Updating, reason, message, since: Some(since.0) };
+        }
+        let generation = metadata.generation.unwrap_or_default();
+        let current = status.filter(|status| status.observed_generation >= generation);
+        let conditions = current.map(|status| &*status.conditions).unwrap_or_default();
+        let Some(ready) = condition::find(conditions, ready::TYPE) else {
+            return Self {
+                phase: Phase::Updating,
+                reason: NOT_RECONCILED.to_owned(),
+                message: "the controller has not processed the last change yet".to_owned(),
+                since: last_edit(metadata, status),
+            };
+        };
+        let phase = match &*ready.reason {
+            _ if ready.status == "True" => Phase::Ready,
+            ready::SUSPENDED | solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS => Phase::Idle,
+            reason if ready::HARMLESS.contains(&reason) => Phase::Updating,
+            _ => Phase::Failed,
+        };
+        let message = if phase == Phase::Ready { "" } else { &ready.message };
+        Self {
+            phase,
+            reason: ready.reason.clone(),
+            message: message.chars().take(MAX_MESSAGE).collect(),
+            since: target::since(conditions),
+        }
+    }
+
+    /// Returns the state of a Target whose status cannot be written.
+    pub fn unwritten(unwritten: &Unwritten) -> Self {
+        let message = unwritten.message.chars().take(MAX_MESSAGE).collect();
+        Self { phase: Phase::Failed, reason: STATUS_NOT_WRITTEN.to_owned(), message, since: None }
+    }
+}
+
+/// Returns the time of the last change to a Target, without status writes. Without a status, that is its creation.
+fn last_edit(metadata: &ObjectMeta, status: Option<&TargetStatus>) -> Option<Timestamp> {
+    if status.is_none_or(|status| status.observed_generation < 0) {
+        return metadata.creation_timestamp.as_ref().map(|created| created.0);
+    }
+    let writes = metadata.managed_fields.iter().flatten();
+    let edits = writes.filter(|write| write.subresource.is_none());
+    edits.filter_map(|edit| edit.time.as_ref()).map(|time| time.0).max()
+}
+
+/// The state of each Target.
+pub type Fleet = BTreeMap<ObjectName, State>;
+
+/// The state of the fleet.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Summary {
+    /// The number of Targets.
+    pub targets: usize,
+    /// How many are ready.
+    pub ready: usize,
+    /// How many are being rendered or deleted.
+    pub updating: usize,
+    /// How many need the action of a user, or a successful retry.
+    pub failed: usize,
+    /// The most urgent first.
+    pub namespaces: Vec<Namespace>,
+    /// The causes of the most urgent groups, each only once.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub causes: Vec<SampledCause>,
+    /// Why the numbers may be out of date.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+}
+
+/// The cause of the problem of one Target, which stands for its group.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct SampledCause {
+    /// What has to change.
+    pub subject: String,
+    /// What is wrong with it.
+    pub message: String,
+    /// Namespace and name of the Target.
+    pub example: String,
+}
+
+impl Summary {
+    /// Returns the oldest Target of each group that has failed or takes long, the most urgent first.
+    pub fn examples(&self, now: Timestamp) -> Vec<ObjectName> {
+        let mut groups: Vec<_> = self
+            .namespaces
+            .iter()
+            .flat_map(|it| it.groups.iter().map(move |group| (&it.name, group)))
+            .collect();
+        groups.retain(|(_, group)| group.phase == Phase::Failed || group.is_overdue(now));
+        groups.sort_by_key(|(_, group)| group.urgency());
+        groups.into_iter().map(|(namespace, group)| ObjectName::new(&**namespace, &*group.oldest)).collect()
+    }
+}
+
+/// The Targets of one namespace.
+#[derive(Clone, Debug, Default, PartialEq, Serialize)]
+pub struct Namespace {
+    /// Its name.
+    pub name: String,
+    /// The number of Targets.
+    pub targets: usize,
+    /// How many are ready.
+    pub ready: usize,
+    /// The most urgent first.
+    #[serde(rename = "notReady")]
+    pub groups: Vec<Group>,
+}
+
+/// Targets that are not ready for the same reason.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Group {
+    /// What the Targets need.
+    pub phase: Phase,
+    /// The reason of the condition `Ready`, or one of this module.
+    pub reason: String,
+    /// The number of Targets.
+    pub targets: usize,
+    /// Since when the first of them is not ready.
+    pub since: Option<Timestamp>,
+    /// The Target that is not ready for the longest time.
+    pub oldest: String,
+    /// What is wrong, for people.
+    pub message: String,
+}
+
+impl Group {
+    /// Returns whether a Target of the group has been updating for longer than usual.
+    pub fn is_overdue(&self, now: Timestamp) -> bool {
+        self.phase == Phase::Updating && self.since.is_some_and(|since| now.duration_since(since) > PATIENCE)
+    }
+
+    /// Orders groups: failures first, then by age.
+    fn urgency(&self) -> (Phase, Option<Timestamp>) {
+        (self.phase, self.since)
+    }
+}
+
+/// Groups the Targets by namespace and reason.
+pub fn summary(fleet: &Fleet) -> Summary {
+    let mut groups: BTreeMap<(&str, &str), Group> = BTreeMap::new();
+    let mut namespaces: BTreeMap<&str, Namespace> = BTreeMap::new();
+    let mut summary = Summary { targets: fleet.len(), ..Summary::default() };
+    for (name, state) in fleet {
+        let namespace = namespaces.entry(&name.namespace).or_default();
+        namespace.targets += 1;
+        match state.phase {
+            Phase::Ready => {
+                summary.ready += 1;
+                namespace.ready += 1;
+                continue;
+            }
+            Phase::Updating => summary.updating += 1,
+            Phase::Failed => summary.failed += 1,
+            Phase::Idle => {}
+        }
+        let new = || Group {
+            phase: state.phase,
+            reason: state.reason.clone(),
+            targets: 0,
+            since: state.since,
+            oldest: name.name.to_string(),
+            message: state.message.clone(),
+        };
+        let group = groups.entry((&name.namespace, &state.reason)).or_insert_with(new);
+        if state.since < group.since {
+            *group = Group { targets: group.targets, ..new() };
+        }
+        group.targets += 1;
+    }
+    for ((namespace, _), group) in groups {
+        namespaces.entry(namespace).or_default().groups.push(group);
+    }
+    for (name, mut namespace) in namespaces {
+        namespace.groups.sort_by_key(Group::urgency);
+        summary.namespaces.push(Namespace { name: name.to_owned(), ..namespace });
+    }
+    let urgency =
+        |namespace: &Namespace| namespace.groups.first().map_or((Phase::Ready, None), Group::urgency);
+    summary.namespaces.sort_by_key(urgency);
+    summary
+}

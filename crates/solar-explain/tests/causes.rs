@@ -1,0 +1,203 @@
+//! From objects to causes.
+
+use std::collections::BTreeMap;
+
+use serde_json::{Value, json};
+use solar_api as api;
+use solar_core::cache::Cache;
+use solar_core::object::ObjectName;
+use solar_core::registry::CachedRegistry;
+use solar_core::release::CachedRelease;
+use solar_core::release_binding::CachedReleaseBinding;
+use solar_core::render_artifact::CachedRenderArtifact;
+use solar_core::render_task::CachedRenderTask;
+use solar_core::target::CachedTarget;
+use solar_explain::{Facts, Object, Unwritten, explain};
+
+/// Returns an object of the namespace `fleet`. Each condition is a type, a status, a reason and a message.
+fn object(kind: &str, name: &str, spec: Value, conditions: &[[&str; 4]]) -> Value {
+    let conditions = conditions.iter().map(|[type_, status, reason, message]| {
+        let since = "2026-01-01T12:00:00Z";
+        json!({ "type": type_, "status": status, "reason": reason, "message": message, "lastTransitionTime": since })
+    });
+    json!({
+        "kind": kind,
+        "metadata": { "namespace": "fleet", "name": name, "uid": name, "resourceVersion": "7" },
+        "spec": spec,
+        "status": { "observedGeneration": 0, "conditions": conditions.collect::<Vec<_>>() },
+    })
+}
+
+fn target(reason: &str, message: &str) -> Value {
+    let spec = json!({ "renderRegistryRef": { "name": "charts" } });
+    object(
+        "Target",
+        "edge",
+        spec,
+        &[["Ready", if reason == "Ready" { "True" } else { "False" }, reason, message]],
+    )
+}
+
+fn unresolved(reason: &str) -> Value {
+    let spec = json!({ "renderRegistryRef": { "name": "charts", "namespace": "infra" } });
+    object("Target", "edge", spec, &["RegistryResolved", "Ready"].map(|type_| [type_, "False", reason, ""]))
+}
+
+fn task(name: &str, failure: Option<&str>) -> Value {
+    let spec = json!({
+        "type": "release", "ownerKind": "Target", "ownerNamespace": "fleet", "ownerName": "edge",
+        "baseURL": "r.example.com", "repository": "web", "tag": name, "registryRef": { "name": "charts" },
+    });
+    object(
+        "RenderTask",
+        name,
+        spec,
+        failure.map(|message| ["JobFailed", "True", "JobFailed", message]).as_slice(),
+    )
+}
+
+fn failed(message: &str) -> Vec<Value> {
+    let target = target("ReleaseFailed", &format!("Release fleet/web: {message}"));
+    vec![
+        target,
+        task("a-running", None),
+        task("a-outdated", Some("an old error")),
+        task("failed", Some(message)),
+    ]
+}
+
+fn cleanup(message: &str) -> Vec<Value> {
+    let spec = json!({
+        "baseURL": "r.example.com", "repository": "web", "tag": "v1", "renderTaskRef": "task",
+        "registryRef": { "name": "charts" },
+    });
+    let artifact =
+        object("RenderArtifact", "render-art-1", spec, &[["OCICleanup", "False", "DeleteFailed", message]]);
+    vec![target("Pending", "in other words: render-art-1, for now"), artifact]
+}
+
+fn binding() -> Value {
+    let spec = json!({ "targetRef": { "name": "edge" }, "releaseRef": { "name": "web" } });
+    object("ReleaseBinding", "bound", spec, &[["Ready", "Unknown", "MissingDependencies", ""]])
+}
+
+fn release(reason: &str, namespace: &str) -> Value {
+    let spec = json!({ "componentVersionRef": { "name": "web-1", "namespace": namespace } });
+    object("Release", "web", spec, &[["Ready", "False", reason, ""]])
+}
+
+fn deleted(mut object: Value, finalizer: &str) -> Value {
+    object["metadata"]["deletionTimestamp"] = "2026-01-01T12:00:00Z".into();
+    object["metadata"]["finalizers"] = json!([finalizer]);
+    object
+}
+
+/// Returns the kinds on the path from the first object, and the subject.
+fn explained(objects: &[Value], unwritten: &BTreeMap<Object, Unwritten>) -> String {
+    let mut cache = Cache::default();
+    let registry = json!({ "hostname": "r.example.com", "solarSecretRef": { "name": "charts" } });
+    for object in [object("Registry", "charts", registry, &[])].iter().chain(objects) {
+        macro_rules! insert {
+            ($($kind:ident as $cached:ty),*) => {
+                match object["kind"].as_str().unwrap() {
+                    $(stringify!($kind) => {
+                        cache.insert(<$cached>::from(&serde_json::from_value::<api::$kind>(object.clone()).unwrap()));
+                    })*
+                    kind => panic!("{kind}"),
+                }
+            };
+        }
+        insert!(
+            Target as CachedTarget,
+            Registry as CachedRegistry,
+            Release as CachedRelease,
+            ReleaseBinding as CachedReleaseBinding,
+            RenderTask as CachedRenderTask,
+            RenderArtifact as CachedRenderArtifact
+        );
+    }
+    let kind = ["Target", "Registry", "ReleaseBinding"]
+        .into_iter()
+        .find(|kind| objects[0]["kind"] == *kind)
+        .unwrap();
+    let first =
+        Object::new(kind, &ObjectName::new("fleet", objects[0]["metadata"]["name"].as_str().unwrap()));
+    let Some(found) = explain(Facts { cache: &cache, is_missing: &|_| true, unwritten }, &first) else {
+        return "fine".to_owned();
+    };
+    let path: Vec<_> = found.path.iter().map(|step| step.object.kind).collect();
+    format!("{} {} {}", path.join(" "), if found.is_broken() { "fails:" } else { "waits:" }, found.subject())
+}
+
+#[test]
+fn every_problem_is_followed_to_what_has_to_change() {
+    let refused =
+        "push at r.example.com/web: 401: check Secret fleet/charts, which Registry fleet/charts names";
+    let registry = json!({ "hostname": "r.example.com", "solarSecretRef": { "name": "charts" } });
+    let login = object("Registry", "charts", registry, &[["Ready", "False", "LoginFailed", refused]]);
+    let (hold, own) = ("backup.example.com/hold", "solar.opendefense.cloud/target-finalizer");
+    let missing = || target("MissingDependencies", "");
+    for (objects, expected) in [
+        (vec![target("Ready", ""), task("failed", Some("an old error"))], "fine"),
+        (vec![target("Suspended", "")], "Target waits: Target fleet/edge"),
+        (
+            vec![target("Pending", "for a"), task("a", None), task("b", Some("old"))],
+            "Target RenderTask waits: RenderTask fleet/a",
+        ),
+        (failed("spec.values has no key a"), "Target RenderTask fails: RenderTask fleet/failed"),
+        (failed("Registry fleet/charts was deleted"), "Target RenderTask fails: RenderTask fleet/failed"),
+        (
+            failed("push at r.example.com/web: refused"),
+            "Target RenderTask fails: registry host r.example.com",
+        ),
+        (failed(refused), "Target RenderTask fails: Secret fleet/charts"),
+        (vec![target("Failed", refused)], "Target fails: Secret fleet/charts"),
+        (vec![login], "Registry fails: Secret fleet/charts"),
+        (cleanup("no deletion (405)"), "Target RenderArtifact fails: registry host r.example.com"),
+        (cleanup(refused), "Target RenderArtifact fails: Secret fleet/charts"),
+        (
+            vec![target("Failed", "forbidden: exceeded quota: q, used: 9")],
+            "Target fails: ResourceQuota fleet/q",
+        ),
+        (vec![unresolved("NotFound")], "Target fails: Registry infra/charts"),
+        (vec![unresolved("NotGranted")], "Target fails: ReferenceGrant in namespace infra"),
+        (vec![missing(), binding()], "Target ReleaseBinding fails: Release fleet/web"),
+        (
+            vec![missing(), binding(), release("NotFound", "fleet")],
+            "Target Release fails: ComponentVersion fleet/web-1",
+        ),
+        (
+            vec![binding(), missing(), release("NotFound", "fleet")],
+            "ReleaseBinding Release fails: ComponentVersion fleet/web-1",
+        ),
+        (
+            vec![missing(), binding(), release("NotGranted", "shop")],
+            "Target Release fails: ReferenceGrant in namespace shop",
+        ),
+        (
+            vec![target("HeldBack", "because of fleet/web."), binding()],
+            "Target Release fails: Release fleet/web",
+        ),
+        (
+            vec![target("AllReleaseBindingsFiltered", ""), binding()],
+            "Target ReleaseBinding fails: ReleaseBinding fleet/bound",
+        ),
+        (vec![deleted(target("Ready", ""), own)], "Target waits: Target fleet/edge"),
+        (vec![deleted(target("Ready", ""), hold)], "Target fails: finalizer backup.example.com/hold"),
+        (
+            vec![deleted(target("Ready", ""), own), task("a", None), deleted(task("b", None), hold)],
+            "Target RenderTask fails: finalizer backup.example.com/hold",
+        ),
+    ] {
+        assert_eq!(explained(&objects, &BTreeMap::new()), expected, "{objects:#?}");
+    }
+}
+
+#[test]
+fn a_refused_status_is_the_cause_until_the_object_changes() {
+    for (version, expected) in [("7", "Target fails: status updates of kind Target"), ("6", "fine")] {
+        let refused = Unwritten { resource_version: version.into(), message: "forbidden".to_owned() };
+        let unwritten = BTreeMap::from([(Object::new("Target", &ObjectName::new("fleet", "edge")), refused)]);
+        assert_eq!(explained(&[target("Ready", "")], &unwritten), expected);
+    }
+}

@@ -1,0 +1,153 @@
+//! The summary of fleets without a cluster.
+
+use jiff::Timestamp;
+use k8s_openapi::api::coordination::v1::Lease;
+use solar_core::object::ObjectName;
+use solar_explain::fleet::{Fleet, NOT_RECONCILED, Phase, State, Summary, summary};
+
+use super::Seen;
+use super::lease::expired;
+use super::print;
+use crate::cli::election::LEASE;
+use crate::cli::terminal::Terminal;
+
+fn state_of(target: &Seen) -> State {
+    State::of(&target.metadata, target.status.as_ref())
+}
+
+fn at(second: i64) -> Timestamp {
+    Timestamp::from_second(second).unwrap()
+}
+
+fn target(reason: &str, since: i64) -> Seen {
+    let status = if reason == "Ready" { "True" } else { "False" };
+    let condition = serde_json::json!({
+        "type": "Ready",
+        "status": status,
+        "reason": reason,
+        "message": format!("why {reason}"),
+        "lastTransitionTime": at(since),
+    });
+    let target = serde_json::json!({
+        "metadata": { "generation": 2 },
+        "spec": { "userdata": { "any": [1, 2] } },
+        "status": { "observedGeneration": 2, "conditions": [condition] },
+    });
+    serde_json::from_value(target).unwrap()
+}
+
+fn fleet(targets: &[(&str, &str, &str, i64)]) -> Fleet {
+    let state = |reason, since| state_of(&target(reason, since));
+    let named = |&(namespace, name, reason, since)| (ObjectName::new(namespace, name), state(reason, since));
+    targets.iter().map(named).collect()
+}
+
+#[test]
+fn failures_come_first_and_then_the_oldest_problem() {
+    let fleet = fleet(&[
+        ("calm", "a", "Ready", 1),
+        ("idle", "a", "Suspended", 1),
+        ("new", "a", "ReleaseFailed", 900),
+        ("new", "b", "Pending", 990),
+        ("old", "a", "ReleaseFailed", 800),
+        ("old", "b", "ReleaseFailed", 700),
+        ("old", "c", "Ready", 1),
+    ]);
+    let text = print::text(&summary(&fleet), Terminal::default(), at(1_000), false);
+    let expected = "\
+7 Targets: 3 failed, 1 updating, 1 suspended or without Releases, 2 ready
+[####################----------] 66 %
+
+NAMESPACE  READY  REASON         TARGETS  SINCE  OLDEST  MESSAGE
+old        1/3    ReleaseFailed  2        5m     b       why ReleaseFailed
+new        0/2    ReleaseFailed  1        100s   a       why ReleaseFailed
+                  Pending        1        10s    b       why Pending
+idle       0/1    Suspended      1        16m    a       why Suspended
+calm       1/1
+
+Find the cause:
+  solar-controller trace target/old/b
+";
+    assert_eq!(text, expected);
+}
+
+#[test]
+fn many_ready_namespaces_are_one_line() {
+    let names: Vec<String> = (10..30).map(|number| format!("ns-{number}")).collect();
+    let targets: Vec<_> = names.iter().map(|name| (&**name, "a", "Ready", 1)).collect();
+    let summary = summary(&fleet(&targets));
+    let text = |shows_all| print::text(&summary, Terminal::default(), at(1_000), shows_all);
+    assert_eq!(text(false), "20 Targets: 20 ready\n\nAll Targets of 20 namespaces are ready.\n");
+    assert!(text(true).contains("ns-29      1/1\n"), "{}", text(true));
+}
+
+#[test]
+fn a_target_with_an_unprocessed_change_is_not_ready() {
+    let mut target = target("Ready", 5);
+    assert_eq!(state_of(&target).phase, Phase::Ready);
+    target.metadata.generation = Some(3);
+    let state = state_of(&target);
+    assert_eq!((state.phase, &*state.reason), (Phase::Updating, NOT_RECONCILED));
+}
+
+#[test]
+fn an_expired_lease_is_a_warning() {
+    let lease = |namespace: &str, renewed: Option<i64>| -> Lease {
+        let renewed = renewed.map(|second| format!("{:.6}", at(second)));
+        let metadata = serde_json::json!({ "namespace": namespace, "name": LEASE });
+        serde_json::from_value(serde_json::json!({ "metadata": metadata, "spec": { "renewTime": renewed } }))
+            .unwrap()
+    };
+    for (leases, warns) in [
+        (vec![], false),
+        (vec![lease("a", None)], false),
+        (vec![lease("a", Some(940))], false),
+        (vec![lease("a", Some(700))], true),
+        // An installation in another namespace works.
+        (vec![lease("a", Some(700)), lease("b", Some(999))], false),
+    ] {
+        assert_eq!(expired(&leases, at(1_000)).is_some(), warns, "{leases:?}");
+    }
+    let warning = expired(&[lease("a", Some(700))], at(1_000));
+    let ready = Summary { warning, ..summary(&fleet(&[("fleet", "a", "Ready", 1)])) };
+    let expected = "
+Warning: no controller is working. The Lease a/solar-controller was last renewed 5m ago
+
+Check whether the controller is running:
+  kubectl get pods -A -l app.kubernetes.io/name=solar-controller
+";
+    let text = print::text(&ready, Terminal::default(), at(1_000), false);
+    assert!(text.ends_with(expected), "{text}");
+}
+
+#[test]
+fn an_unprocessed_change_is_as_old_as_the_last_edit() {
+    let mut edited = target("Ready", 5);
+    edited.metadata = serde_json::from_value(serde_json::json!({
+        "generation": 3,
+        "creationTimestamp": at(0),
+        "managedFields": [
+            { "time": at(0) },
+            { "time": at(900) },
+            { "time": at(950), "subresource": "status" },
+        ],
+    }))
+    .unwrap();
+    let new = Seen { status: None, ..edited.clone() };
+    let mut unknown = edited.clone();
+    unknown.metadata.managed_fields = None;
+    let check = "Check whether the controller is running";
+    let trace = "Find the cause";
+    for (target, now, since, advice) in [
+        (&edited, 902, Some(at(900)), trace),
+        (&edited, 961, Some(at(900)), check),
+        (&new, 902, Some(at(0)), check),
+        (&unknown, 902, None, trace),
+    ] {
+        let state = state_of(target);
+        assert_eq!(state.since, since);
+        let fleet = Fleet::from([(ObjectName::new("fleet", "edge-1"), state)]);
+        let text = print::text(&summary(&fleet), Terminal::default(), at(now), false);
+        assert!(text.contains(advice), "{text}");
+    }
+}
