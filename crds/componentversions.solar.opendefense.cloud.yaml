@@ -86,8 +86,8 @@ spec:
                 type: string
               registry:
                 description: >-
-                  Host of the registry with the component descriptor. Defaults to the Component's
-                  registry.
+                  Host of the registry with the component descriptor, with an optional path.
+                  Defaults to the Component's registry.
                 maxLength: 300
                 nullable: true
                 type: string

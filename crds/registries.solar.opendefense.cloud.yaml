@@ -44,13 +44,23 @@ spec:
                 nullable: true
                 type: string
               hostname:
-                description: Host, with a port unless it is the default one.
+                description: >-
+                  Host, with a port unless it is the default one, and optionally a path below
+                  which all repositories are.
                 maxLength: 300
                 type: string
                 x-kubernetes-validations:
-                - message: "spec.hostname must be a host with an optional port, such as registry.example:5000: remove any path, any user, and any scheme except https, http and oci"
+                - message: "spec.hostname must be a host with an optional port and path, such as registry.example:5000/team/charts: remove any user, any tag, and any scheme except https, http and oci"
                   rule: >-
-                    self.matches(r'(?i)^\s*((oci|https?)://\s*)*(index[.]docker[.]io/v[12]|[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*|(\[[0-9a-f:.]+\]|([-_0-9a-z]|[^\x00-\x7F])+([.]([-_0-9a-z]|[^\x00-\x7F])+)*[.]?)(:0*([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?)[/\s]*$')
+                    self.matches(r'(?i)^\s*((oci|https?)://\s*)*(index[.]docker[.]io/v[12]|[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*|(\[[0-9a-f:.]+\]|([-_0-9a-z]|[^\x00-\x7F])+([.]([-_0-9a-z]|[^\x00-\x7F])+)*[.]?)(:0*([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?)(/[0-9a-z]+(([.]|__?|-+)[0-9a-z]+)*)*[/\s]*$')
+              layout:
+                description: |-
+                  How the repositories of charts are named: `nested`, which is the default, or `flat`, for registries that limit the
+                  depth of names.
+                enum:
+                - nested
+                - flat
+                type: string
               plainHTTP:
                 default: false
                 description: Whether the registry uses plain HTTP.

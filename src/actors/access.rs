@@ -12,10 +12,10 @@ use oci_registry::{Credentials, Endpoint, OciError};
 use solar_core::cache::Cache;
 use solar_core::coordinates::Coordinates;
 use solar_core::credential::{self, CredentialError};
+use solar_core::grant;
 use solar_core::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 use solar_core::render_artifact::CachedRenderArtifact;
-use solar_core::{grant, host};
 use thiserror::Error;
 
 use super::app::App;
@@ -111,17 +111,21 @@ pub async fn endpoint(
 ) -> Result<Endpoint, AccessError> {
     let registry = registry.ok_or_else(|| AccessError::NoRegistry { host: base_url.to_owned() })?;
     let cached = granted(app, kind, namespace, registry)?;
-    if *cached.host != *base_url {
-        return Err(AccessError::OtherHost {
-            registry: registry.clone(),
-            has: cached.host.to_string(),
-            wanted: base_url.to_owned(),
-        });
+    let other_host = |wanted| AccessError::OtherHost {
+        registry: registry.clone(),
+        has: cached.hostname.to_string(),
+        wanted,
+    };
+    if *cached.hostname.host != *base_url {
+        return Err(other_host(base_url.to_owned()));
     }
-    host::validate(&cached.host).map_err(|problem| AccessError::InvalidHost {
+    cached.hostname.validate().map_err(|problem| AccessError::InvalidHost {
         registry: registry.clone(),
         problem: problem.to_string(),
     })?;
+    if !cached.serves(namespace, repository) {
+        return Err(other_host(format!("{base_url}/{repository}")));
+    }
     let credentials = match &cached.solar_secret {
         None => Credentials::Anonymous,
         Some(secret) => {
@@ -188,14 +192,17 @@ pub async fn left_endpoints(app: &App, artifact: &CachedRenderArtifact) -> Optio
     let secret = registry.solar_secret.as_ref()?;
     let Coordinates { base_url, repository, .. } = &*artifact.coordinates;
     let is_for_one_host = credential::names_no_host(&found);
-    if host::validate(&registry.host).is_err() || (is_for_one_host && *registry.host != **base_url) {
+    if registry.hostname.validate().is_err()
+        || !registry.serves(&artifact.meta.name.namespace, repository)
+        || (is_for_one_host && *registry.hostname.host != **base_url)
+    {
         return None;
     }
     let endpoint = |host: &str| {
         let credentials = credentials_in(&found, secret, host, repository).ok()?;
         Some(Endpoint::anonymous(host, registry.plain_http).with_credentials(credentials))
     };
-    Some([endpoint(&registry.host)?, endpoint(base_url)?])
+    Some([endpoint(&registry.hostname.host)?, endpoint(base_url)?])
 }
 
 async fn read_secret(app: &App, secret: &ObjectName) -> Result<Secret, AccessError> {
@@ -251,7 +258,7 @@ pub fn fingerprint(cache: &Cache, kind: &str, namespace: &Arc<str>, registry: Op
         None => format!("{registry} absent {granted}"),
         Some(cached) => format!(
             "{registry} {} {} {} {:?} {granted}",
-            cached.meta.uid, cached.host, cached.plain_http, cached.solar_secret
+            cached.meta.uid, cached.hostname, cached.plain_http, cached.solar_secret
         ),
     }
 }

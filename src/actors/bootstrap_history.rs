@@ -6,10 +6,11 @@ use bytes::Bytes;
 use oci_registry::{Endpoint, OciError, Reference, chart_layer};
 use solar_core::backoff::FailedCheck;
 use solar_core::identity::Workload;
-use solar_core::layout;
 use solar_core::object::ObjectName;
+use solar_core::registry::CachedRegistry;
 use solar_core::render_task::InstalledRelease;
 use solar_core::target::{self, CachedTarget, EarlierCharts, HistoryLookUp, Installation};
+use solar_core::{host, layout};
 use solar_render::limits::MAX_CHART;
 
 use super::app::App;
@@ -26,32 +27,34 @@ pub async fn look_up(
     registry: ObjectName,
     up_to: i64,
 ) -> Result<HistoryLookUp, FailedCheck> {
-    let host = app.cache.read().registries.get(&registry).map(|registry| registry.host.clone());
-    let host = host.ok_or_else(|| format!("Registry {registry} does not exist"))?;
-    let own = charts_of(&app, &target.meta.name, &registry, &host).await?;
+    let found = app.cache.read().registries.get(&registry).cloned();
+    let registry = found.ok_or_else(|| format!("Registry {registry} does not exist"))?;
+    let own = charts_of(&app, &target.meta.name, &registry).await?;
     let mut former = Vec::new();
     let has_own = own.installation.as_ref().is_some_and(|own| *own.chart == *target.bootstrap_name());
     for name in target.former_names.iter().filter(|_| !has_own) {
-        former.push(charts_of(&app, name, &registry, &host).await?.installation);
+        former.push(charts_of(&app, name, &registry).await?.installation);
     }
-    Ok(HistoryLookUp::new(&app.cache.read(), &target, host, up_to, own, former))
+    let address = HistoryLookUp::address(&registry, &target.meta.name);
+    Ok(HistoryLookUp::new(&app.cache.read(), &target, address, up_to, own, former))
 }
 
 async fn charts_of(
     app: &App,
     target: &ObjectName,
-    registry: &ObjectName,
-    host: &str,
+    registry: &CachedRegistry,
 ) -> Result<EarlierCharts, FailedCheck> {
-    let repository = layout::bootstrap_repository(target);
-    let known = target::known_version(&app.cache.read(), &target.namespace, &repository);
+    let chart_path = layout::bootstrap_repository(target);
+    let known = target::known_version(&app.cache.read(), &target.namespace, &chart_path);
+    let repository = registry.repository(&chart_path);
+    let (host, registry) = (&registry.hostname.host, &registry.meta.name);
     let endpoint = access::endpoint(app, "Target", &target.namespace, Some(registry), host, &repository);
     let endpoint = endpoint.await.map_err(|error| error.to_string())?;
     let charts = async {
         let versions = bootstrap_tags::versions(app, &endpoint, &repository, known).await?;
         let mut installation = None;
         for version in versions.existing.iter().rev().take(ATTEMPTS) {
-            installation = read(app, &endpoint, target, *version).await?;
+            installation = read(app, &endpoint, target, &repository, *version).await?;
             if installation.is_some() {
                 break;
             }
@@ -69,17 +72,18 @@ async fn read(
     app: &App,
     endpoint: &Endpoint,
     target: &ObjectName,
+    repository: &str,
     version: i64,
 ) -> Result<Option<Installation>, OciError> {
-    let chart =
-        pull(app, endpoint, &layout::bootstrap_repository(target), &layout::bootstrap_tag(version)).await?;
+    let chart = pull(app, endpoint, repository, &layout::bootstrap_tag(version)).await?;
     let Some(chart) = chart.and_then(|tgz| solar_render::read_bootstrap(&tgz)) else { return Ok(None) };
     let mut releases = Vec::new();
     for (name, release) in &chart.releases {
+        let (_, charts) = host::split_repository(&release.repository);
+        let is_own = layout::is_for_targets_in(&target.namespace, &charts);
         let mut release = InstalledRelease::of(name, release);
-        let is_own = release.repository.split('/').next() == Some(&*target.namespace);
         if let Some(tag) = release.incomplete.clone().filter(|_| is_own)
-            && let Some(tgz) = pull(app, endpoint, &release.repository, &tag).await?
+            && let Some(tgz) = pull(app, endpoint, &charts, &tag).await?
             && let Some(content) = solar_render::read_release(&tgz)
             && let Some(workload) =
                 Workload::parse(&format!("{}/{}/", content.component, content.target_namespace))

@@ -73,7 +73,7 @@ impl Reconciler for RegistryStatusKind {
                 RegistryStep::Wait(until) => return Ok(until.map(|until| until.duration_since(now)).into()),
                 RegistryStep::Check(scope, extent) => {
                     ctx.memory().core.running = true;
-                    let host = registry.host.clone();
+                    let host = registry.hostname.host.clone();
                     ctx.run_in_background(&host, check(ctx.app.clone(), registry, scope, extent));
                     return Ok(Action::await_change());
                 }
@@ -170,9 +170,9 @@ async fn check(
     extent: Extent,
 ) -> Result<Found, ApiError> {
     let name = &registry.meta.name;
-    let (namespace, repository) = (&name.namespace, scope.repository());
+    let (namespace, repository) = (&name.namespace, scope.repository(&registry));
     let endpoint =
-        access::endpoint(&app, "Registry", namespace, Some(name), &registry.host, repository).await;
+        access::endpoint(&app, "Registry", namespace, Some(name), &registry.hostname.host, repository).await;
     let (secret, finding) = match endpoint {
         Err(AccessError::Api(error)) => return Err(error),
         Err(AccessError::Secret { error: CredentialError::NoEntry { .. }, .. }) if scope == Scope::Login => {

@@ -265,7 +265,8 @@ async fn perform(
         TargetStep::LookUpBootstrapHistory { registry, up_to, .. } => {
             let now = ctx.app.now();
             if !ctx.is_background_running && ctx.memory().core.may_look_up(now) {
-                let host = ctx.app.cache.read().registries.get(registry).map(|found| found.host.clone());
+                let host =
+                    ctx.app.cache.read().registries.get(registry).map(|found| found.hostname.host.clone());
                 let background_task =
                     bootstrap_history::look_up(ctx.app.clone(), target.clone(), registry.clone(), *up_to);
                 ctx.run_in_background(host.as_deref().unwrap_or_default(), background_task);

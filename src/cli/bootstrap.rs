@@ -57,12 +57,11 @@ fn interval(text: &str) -> Result<String, String> {
     if is_valid { Ok(text.to_owned()) } else { Err("write it like 30s, 5m or 1h".to_owned()) }
 }
 
-/// Returns the address of the bootstrap charts in `registry`, if there is one. After a change of the Registry, the status
-/// has the earlier address until the next chart is pushed.
-fn pushed<'t>(target: &'t Target, registry: &CachedRegistry) -> Option<&'t str> {
-    let (repository, _) = target.status.as_ref()?.chart_url.as_deref()?.rsplit_once(':')?;
-    let host = repository.strip_prefix("oci://")?.split('/').next()?;
-    (*host == *registry.host).then_some(repository)
+/// Returns whether `target` has a bootstrap chart at `url`. After a change of the Registry, the status has the earlier
+/// address until the next chart is pushed.
+fn is_pushed(target: &Target, url: &str) -> bool {
+    let pushed = target.status.as_ref().and_then(|status| status.chart_url.as_deref()?.rsplit_once(':'));
+    pushed.is_some_and(|(repository, _)| repository == url)
 }
 
 /// Returns the hosts for which the cluster needs each pull Secret.
@@ -72,7 +71,7 @@ fn pull_secrets<'r>(
     let mut secrets: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
     for registry in registries {
         if let Some(secret) = registry.pull.as_ref().and_then(|pull| pull.secret.as_deref()) {
-            secrets.entry(secret).or_default().insert(&registry.host);
+            secrets.entry(secret).or_default().insert(&registry.hostname.host);
         }
     }
     secrets
@@ -180,7 +179,7 @@ fn further_objects(registry: &CachedRegistry) -> impl Iterator<Item = String> {
         ]
     });
     objects.filter_map(|(kind, name, content)| {
-        let (host, name) = (quoted(&registry.host), quoted(name.as_deref()?));
+        let (host, name) = (quoted(&registry.hostname.to_string()), quoted(name.as_deref()?));
         Some(format!(
             "#\n# To pull from {host}, create the {kind} {name} beside these objects first, {content}.\n"
         ))
@@ -223,8 +222,9 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
     let registry = ObjectName::referred(&target.spec.render_registry_ref, &name.namespace);
     let registry: Registry = get(connection, &registry).await?;
     let registry = CachedRegistry::from(&registry);
-    let pushed = pushed(&target, &registry);
-    if pushed.is_none() {
+    let repository = registry.repository(&layout::bootstrap_repository(name));
+    let url = format!("oci://{}/{repository}", registry.hostname.host);
+    if !is_pushed(&target, &url) {
         let status = target.status.as_ref();
         let ready = status.and_then(|status| condition::find(&status.conditions, ready::TYPE));
         let unready = ready.filter(|ready| ready.status != "True");
@@ -233,7 +233,7 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
         crate::cli::warn(&solar_explain::escape::line(&format!(
             "warning: Target {name} has no bootstrap chart in {} yet: {why}. Flux tries again until there is one. \
              `{program} trace target/{name}` shows the cause",
-            registry.host
+            registry.hostname
         )));
     }
     let bound = match bound_registries(&connection.client, name).await {
@@ -247,8 +247,7 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
     };
     let secrets = pull_secrets(bound.iter().chain([&registry]));
     let needs = bound.iter().chain([&registry]).flat_map(further_objects).collect();
-    let expected = format!("oci://{}/{}", registry.host, layout::bootstrap_repository(name));
-    Ok(manifests(name, pushed.unwrap_or(&expected), &registry, &secrets, needs, args))
+    Ok(manifests(name, &url, &registry, &secrets, needs, args))
 }
 
 async fn get<K: Namespaced>(connection: &Connection, name: &ObjectName) -> Result<K, String> {

@@ -525,12 +525,7 @@ fn invalid_versions_are_reported_and_checked_at_most_once_per_interval() {
                 "RegistryUnreachable",
                 "contains a scheme",
             ),
-            (
-                "path",
-                json!({ "registry": "descriptors.example/path" }),
-                "RegistryUnreachable",
-                "contains a path",
-            ),
+            ("path", json!({ "registry": "descriptors.example//path" }), "RegistryUnreachable", "the path"),
             ("space", json!({ "registry": "two words" }), "RegistryUnreachable", "white space"),
             ("upper", json!({ "componentName": "acme.org/Web" }), "RegistryUnreachable", "acme.org/Web"),
             ("elsewhere", json!({ "registry": "other.example" }), "RegistryNotConfigured", "other.example"),

@@ -538,7 +538,7 @@ fn an_artifact_with_an_invalid_address_is_deleted_with_a_warning_and_without_a_r
         ("127.0.0.1:5000", "team/app", "v 1", "tag \"v 1\""),
         ("127.0.0.1:5000", "team/äpp", "v1", "repository \"team/äpp\""),
         (" ", "team/app", "v1", "the hostname is empty"),
-        ("charts.example/team", "team/app", "v1", "contains a path"),
+        ("charts.example//team", "team/app", "v1", "contains a path"),
         ("ftp://charts.example", "team/app", "v1", "contains a scheme"),
         ("charts.example:port", "team/app", "v1", "no valid port"),
         ("solar:hunter2@charts.example", "team/app", "v1", "contains a user or password"),

@@ -615,12 +615,12 @@ fn two_bindings_of_one_release_share_a_chart_that_is_deleted_with_the_last_of_th
 
 // ---- hostnames ----
 
-/// Text that is not a host with an optional port, and the expected message.
+/// Text that is not a host with an optional port and path, and the expected message.
 #[test]
 fn an_invalid_hostname_is_reported_and_gets_no_request() {
     let rows = [
-        ("charts.example/team", "contains a path"),
-        ("https://charts.example/team/", "contains a path"),
+        ("charts.example//team", "the path"),
+        ("https://charts.example/team:v1/", "the path"),
         ("ftp://charts.example", "contains a scheme"),
         ("charts.example:0", "no valid port"),
         ("charts.example:65536", "no valid port"),

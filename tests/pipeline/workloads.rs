@@ -13,7 +13,7 @@ use solar_core::layout;
 
 use crate::scene::{HERE, install_platform, install_target, is_ready, kill_and_start, object, pass};
 use crate::stored_charts::StoredCharts;
-use crate::support::{Simulation, on_paused_time, options, test_servers};
+use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
 
 const NOTHING: [&str; 0] = [];
 const UPGRADED: [&str; 1] = ["upgraded bootstrap-web-web"];
@@ -24,6 +24,8 @@ struct Edge {
     cluster: Cluster,
     /// The Target whose charts the cluster installs.
     target: &'static str,
+    /// What the cluster's OCIRepository has before and after the name of the bootstrap chart.
+    around: (&'static str, &'static str),
     seen: BTreeSet<Digest>,
     restarts: u32,
 }
@@ -36,8 +38,14 @@ fn story<F: Future<Output = ()> + 'static>(tell: impl FnOnce(Edge) -> F + Send +
         let sim = Simulation::over(server, store, options);
         install_platform(&sim);
         sim.delete(&format!("{HERE}/releases/web")).await;
-        let mut edge =
-            Edge { sim, cluster: Cluster::default(), target: "one", seen: BTreeSet::new(), restarts: 0 };
+        let mut edge = Edge {
+            sim,
+            cluster: Cluster::default(),
+            target: "one",
+            around: ("fleet/", ""),
+            seen: BTreeSet::new(),
+            restarts: 0,
+        };
         edge.release("web", json!({}));
         install_target(&edge.sim, "one", "charts");
         assert_eq!(edge.follow().await, ["installed bootstrap-web-web"]);
@@ -96,9 +104,20 @@ impl Edge {
         self.restarts += 1;
     }
 
+    fn repository(&self) -> String {
+        format!("{}bootstrap-{}{}", self.around.0, self.target, self.around.1)
+    }
+
+    /// Changes path and layout of the Registry, and points the cluster to the new repository.
+    async fn move_to(&mut self, path: &str, layout: &str, around: (&'static str, &'static str)) {
+        let spec = json!({ "hostname": format!("{REGISTRY}{path}"), "layout": layout });
+        self.sim.patch("registries", "fleet", "charts", json!({ "spec": spec })).await;
+        self.around = around;
+    }
+
     /// Returns the bootstrap charts in the registry, the oldest first.
     fn versions(&self) -> Vec<(i64, Digest)> {
-        let repository = format!("fleet/bootstrap-{}", self.target);
+        let repository = self.repository();
         let tags = self.sim.store.all_tags().into_iter().filter(|((found, _), _)| *found == repository);
         let versions = tags.map(|((_, tag), digest)| (layout::parse_bootstrap_tag(&tag).unwrap(), digest));
         versions.collect::<BTreeSet<_>>().into_iter().collect()
@@ -106,7 +125,7 @@ impl Edge {
 
     fn install(&mut self, digest: &Digest) -> Vec<String> {
         let charts = StoredCharts(vec![&self.sim.store]);
-        let chart = charts.chart(&format!("fleet/bootstrap-{}", self.target), digest).unwrap();
+        let chart = charts.chart(&self.repository(), digest).unwrap();
         self.cluster.install(&chart, &charts).iter().map(ToString::to_string).collect()
     }
 
@@ -512,5 +531,71 @@ fn an_outdated_crd_is_reported_instead_of_dropping_the_identities() {
         assert!(reason == "Failed" && message.contains("unknown field"), "{reason}: {message}");
         edge.sim.server.apply_crd(crd).unwrap();
         assert_eq!([edge.follow().await, edge.follow().await].concat(), UPGRADED);
+    });
+}
+
+const FLAT: (&str, &str) = ("team/fleet_", "_f8150abb");
+
+#[test]
+fn another_path_or_layout_touches_no_workload_and_leaves_no_tags_behind() {
+    story(|mut edge| async move {
+        // From here on, the name of the release chart does not follow from any repository.
+        edge.take_over().await;
+        edge.delete("releasebindings/one-web").await;
+        let moves = [
+            ("/team/charts", "nested", ("team/charts/fleet/", "")),
+            ("/team", "flat", FLAT),
+            ("", "nested", ("fleet/", "")),
+        ];
+        for (round, (path, layout, around)) in (0..).zip(moves) {
+            edge.move_to(path, layout, around).await;
+            assert_eq!(edge.follow().await, NOTHING, "{path} {layout}");
+            assert_eq!(edge.versions().last().map(|(version, _)| *version), Some(3 + 2 * round));
+            // A new unique name would begin another workload if the Release were not recognised.
+            edge.edit("next", json!({ "uniqueName": "renamed", "values": { "round": round } })).await;
+            assert_eq!(edge.follow().await, UPGRADED, "{path} {layout}");
+            pass(Duration::from_hours(2)).await;
+            let tags = edge.sim.tags();
+            assert!(tags.iter().all(|tag| tag.starts_with(around.0)), "{tags:?}");
+        }
+        edge.delete_target().await;
+    });
+}
+
+#[test]
+fn without_its_tasks_a_target_reads_the_identities_from_a_flat_repository_below_a_path() {
+    story(|mut edge| async move {
+        edge.take_over().await;
+        edge.delete("releasebindings/one-web").await;
+        edge.move_to("/team", "flat", FLAT).await;
+        assert_eq!(edge.follow().await, NOTHING);
+        edge.sim.server.fence("controller");
+        for task in edge.sim.server.objects("RenderTask").collect::<Vec<_>>() {
+            edge.delete(&format!("rendertasks/{}", task["metadata"]["name"].as_str().unwrap())).await;
+        }
+        edge.edit("next", json!({ "uniqueName": "renamed", "values": { "more": 1 } })).await;
+        edge.restart();
+        assert_eq!(edge.follow().await, UPGRADED);
+    });
+}
+
+#[test]
+fn the_longest_bound_path_gives_a_chart_its_pull_secret() {
+    story(|mut edge| async move {
+        for (name, hostname) in
+            [("host", "ghcr.io"), ("path", "ghcr.io/charts"), ("part", "ghcr.io/charts/we")]
+        {
+            edge.create("Registry", name, json!({ "hostname": hostname, "targetPullSecretName": name }));
+            edge.create(
+                "RegistryBinding",
+                name,
+                json!({ "targetRef": { "name": "one" }, "registryRef": { "name": name } }),
+            );
+        }
+        assert_eq!(edge.follow().await, NOTHING);
+        let tasks = edge.sim.server.objects("RenderTask");
+        let secrets = tasks
+            .filter_map(|task| task.pointer("/spec/release/input/resources/chart/pullSecretName").cloned());
+        assert_eq!(secrets.collect::<Vec<_>>(), ["path"]);
     });
 }

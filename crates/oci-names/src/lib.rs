@@ -17,21 +17,27 @@ const SHOWN: usize = 128;
 
 /// A name that the distribution specification does not allow.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{what} {text:?} is not valid in an OCI registry")]
+#[error("{what} {text:?} is not valid in an OCI registry{limit}")]
 pub struct InvalidName {
     what: &'static str,
     text: String,
+    /// The limit that the name exceeds, or nothing.
+    limit: &'static str,
 }
 
 impl InvalidName {
     fn new(what: &'static str, text: &str) -> Self {
-        Self { what, text: text.chars().take(SHOWN).collect() }
+        Self { what, text: text.chars().take(SHOWN).collect(), limit: "" }
     }
 }
 
 /// Checks a repository path: lower-case segments joined by `/`, at most 255 bytes.
 pub fn check_repository(repository: &str) -> Result<(), InvalidName> {
-    let valid = repository.len() <= MAX_REPOSITORY && repository.split('/').all(is_repository_segment);
+    if repository.len() > MAX_REPOSITORY {
+        let limit = ": it has more than 255 characters";
+        return Err(InvalidName { limit, ..InvalidName::new("repository", repository) });
+    }
+    let valid = repository.split('/').all(is_repository_segment);
     if valid { Ok(()) } else { Err(InvalidName::new("repository", repository)) }
 }
 

@@ -22,10 +22,10 @@ use serde::{Deserialize, Serialize};
 pub struct ComponentSpec {
     /// Scheme of the registry, such as `oci` or `https`.
     pub scheme: String,
-    /// Host of the registry, with an optional port.
+    /// Host of the registry, with an optional port and path.
     #[schemars(length(min = 1, max = 300))]
     pub registry: String,
-    /// Repository on that host.
+    /// Repository in that registry.
     #[schemars(length(min = 1, max = 1024))]
     pub repository: String,
 }

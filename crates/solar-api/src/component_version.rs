@@ -49,7 +49,7 @@ pub struct ComponentVersionSpec {
     pub resources: BTreeMap<String, ResourceAccess>,
     /// The resource that is installed on a target cluster.
     pub entrypoint: Entrypoint,
-    /// Host of the registry with the component descriptor. Defaults to the Component's registry.
+    /// Host of the registry with the component descriptor, with an optional path. Defaults to the Component's registry.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 300))]
     pub registry: Option<String>,

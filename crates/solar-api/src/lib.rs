@@ -44,7 +44,7 @@ pub use package_revision_resources::{
 };
 pub use profile::{Profile, ProfileSpec, ProfileStatus};
 pub use reference_grant::{GrantFrom, GrantTo, ReferenceGrant, ReferenceGrantSpec};
-pub use registry::{Registry, RegistrySpec, RegistryStatus};
+pub use registry::{Registry, RegistrySpec, RegistryStatus, RepositoryLayout};
 pub use registry_binding::{RegistryBinding, RegistryBindingSpec, RegistryBindingStatus};
 pub use release::{Release, ReleaseSpec, ReleaseStatus};
 pub use release_binding::{ReleaseBinding, ReleaseBindingSpec, ReleaseBindingStatus};

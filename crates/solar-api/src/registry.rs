@@ -2,13 +2,14 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::schema;
 use crate::shared::LocalReference;
 
 /// What the controller accepts as a hostname, in any case: optional schemes and white space, a domain name, an IP address
-/// or the old address of Docker Hub, a port from 1 to 65535, and slashes at the end.
+/// or the old address of Docker Hub, a port from 1 to 65535, a path, and slashes at the end.
 ///
 /// Names outside ASCII and the digits of IP addresses are left to the controller, which reports what it cannot use.
 const HOSTNAME_RULE: &str = concat!(
@@ -16,6 +17,7 @@ const HOSTNAME_RULE: &str = concat!(
     r"(index[.]docker[.]io/v[12]|[0-9a-f]*:[0-9a-f]*:[0-9a-f:.]*|",
     r"(\[[0-9a-f:.]+\]|([-_0-9a-z]|[^\x00-\x7F])+([.]([-_0-9a-z]|[^\x00-\x7F])+)*[.]?)",
     r"(:0*([1-9][0-9]{0,3}|[1-5][0-9]{4}|6[0-4][0-9]{3}|65[0-4][0-9]{2}|655[0-2][0-9]|6553[0-5]))?)",
+    r"(/[0-9a-z]+(([.]|__?|-+)[0-9a-z]+)*)*",
     r"[/\s]*$')",
 );
 
@@ -51,13 +53,17 @@ const HOSTNAME_RULE: &str = concat!(
         .message("spec.flavor is required with spec.webhookPath: set flavor to the kind of registry that sends the webhook, or remove webhookPath")
 )]
 pub struct RegistrySpec {
-    /// Host, with a port unless it is the default one.
+    /// Host, with a port unless it is the default one, and optionally a path below which all repositories are.
     #[schemars(length(max = 300))]
     #[x_kube(
         validation = Rule::new(HOSTNAME_RULE)
-            .message("spec.hostname must be a host with an optional port, such as registry.example:5000: remove any path, any user, and any scheme except https, http and oci")
+            .message("spec.hostname must be a host with an optional port and path, such as registry.example:5000/team/charts: remove any user, any tag, and any scheme except https, http and oci")
     )]
     pub hostname: String,
+    /// How the repositories of charts are named: `nested`, which is the default, or `flat`, for registries that limit the
+    /// depth of names.
+    #[serde(default, skip_serializing_if = "is_nested")]
+    pub layout: RepositoryLayout,
     /// Whether the registry uses plain HTTP.
     #[serde(default, rename = "plainHTTP")]
     pub plain_http: bool,
@@ -101,6 +107,23 @@ pub struct RegistrySpec {
             .message("spec.scanInterval must be longer than zero: use a duration such as 30m, or remove the field")
     )]
     pub scan_interval: Option<String>,
+}
+
+/// How the repositories of charts are named: `nested`, which is the default, or `flat`, for registries that limit the
+/// depth of names.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum RepositoryLayout {
+    /// One segment for each namespace, and one for the chart.
+    #[default]
+    Nested,
+    /// One segment, which ends in a hash.
+    Flat,
+}
+
+#[allow(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_nested(layout: &RepositoryLayout) -> bool {
+    *layout == RepositoryLayout::Nested
 }
 
 /// The observed state of the registry.

@@ -9,7 +9,7 @@ use serde_json::Value;
 use solar_api as api;
 
 use crate::hash::{ContentHash, PayloadHash};
-use crate::host;
+use crate::hostname;
 use crate::layout;
 use crate::pull_access::PullAccess;
 
@@ -34,15 +34,15 @@ pub struct ReleaseContent<'a> {
     pub values: PayloadHash,
     /// Namespace on the target cluster; empty if the Release names none.
     pub target_namespace: &'a str,
-    /// Pull secret by normalised host. Contains only hosts of the resources.
-    pub pull_secrets: &'a BTreeMap<Box<str>, PullAccess>,
+    /// The pull secret for the [address](hostname::address) of each resource.
+    pub pull_secrets: &'a BTreeMap<Box<str>, Option<PullAccess>>,
 }
 
 impl ReleaseContent<'_> {
     /// Returns the content hash. It equals that of [`of_release`] for the configuration made from this input.
     pub fn hash(&self) -> PayloadHash {
-        let secrets = self.pull_secrets.iter().map(|(host, pull)| (host.to_string(), Some(pull.clone())));
-        self.hash_with(secrets)
+        let secrets = self.pull_secrets.iter().map(|(address, pull)| (address.to_string(), pull.clone()));
+        self.hash_with(by_host(secrets.collect()).into_iter())
     }
 
     fn hash_with(&self, secrets: impl Iterator<Item = (String, Option<PullAccess>)>) -> PayloadHash {
@@ -85,20 +85,27 @@ pub fn of_release(config: &api::ReleaseConfig) -> PayloadHash {
     content.hash_with(secrets_of(resources).into_iter())
 }
 
-/// Returns host and pull secret of every resource, sorted. Hosts that are only pulled anonymously are left out, as in
-/// [`ReleaseContent`]. A host with two different secrets appears with both; Targets never create such a task.
-pub(crate) fn secrets_of(
-    resources: &BTreeMap<String, api::ResolvedResourceAccess>,
-) -> BTreeSet<(String, Option<PullAccess>)> {
-    let mut secrets = BTreeSet::new();
-    for resource in resources.values() {
-        let (host, _) = host::split_repository(&resource.repository);
-        secrets.insert((host, PullAccess::of_resource(resource)));
+/// Pull secrets, each with a host or the address of a repository.
+type Secrets = BTreeSet<(String, Option<PullAccess>)>;
+
+/// Returns the pull secrets of the resources, as [`by_host`] does.
+pub(crate) fn secrets_of(resources: &BTreeMap<String, api::ResolvedResourceAccess>) -> Secrets {
+    let secrets =
+        resources.values().map(|it| (hostname::address(&it.repository), PullAccess::of_resource(it)));
+    by_host(secrets.collect())
+}
+
+/// Replaces the addresses of a host by the host, if they all have one pull secret. Leaves them out if they have none.
+fn by_host(by_address: Secrets) -> Secrets {
+    let mut of_host: BTreeMap<&str, BTreeSet<&Option<PullAccess>>> = BTreeMap::new();
+    for (address, pull) in &by_address {
+        of_host.entry(hostname::host_of(address)).or_default().insert(pull);
     }
-    let named: BTreeSet<String> =
-        secrets.iter().filter(|(_, name)| name.is_some()).map(|(host, _)| host.clone()).collect();
-    secrets.retain(|(host, _)| named.contains(host));
-    secrets
+    let secrets = by_address.iter().filter_map(|(address, pull)| match hostname::host_of(address) {
+        host if of_host[host].len() > 1 => Some((address.clone(), pull.clone())),
+        host => pull.is_some().then(|| (host.to_owned(), pull.clone())),
+    });
+    secrets.collect()
 }
 
 /// Returns the content hash of the bootstrap chart with the name `chart`. `releases` are the rendered releases by unique name.

@@ -1,8 +1,10 @@
 //! The address of a chart in a registry.
 
+use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
+use crate::hostname::Hostname;
 use crate::{host, layout};
 
 /// Host, repository and tag of a chart. They are stored separately, so that no joined address has to be parsed.
@@ -17,9 +19,26 @@ pub struct Coordinates {
 }
 
 impl Coordinates {
-    /// Normalises the host in `base_url`. Repository and tag stay unchanged.
+    /// Normalises the host in `base_url`. A path in it becomes the beginning of the repository.
     pub fn new(base_url: &str, repository: &str, tag: &str) -> Self {
-        Self { base_url: host::normalise(base_url).into(), repository: repository.into(), tag: tag.into() }
+        let hostname = Hostname::parse(base_url);
+        if hostname.validate().is_err() {
+            return Self {
+                base_url: host::normalise(base_url).into(),
+                repository: repository.into(),
+                tag: tag.into(),
+            };
+        }
+        Self {
+            repository: hostname.repository(repository).into(),
+            base_url: hostname.host.into(),
+            tag: tag.into(),
+        }
+    }
+
+    /// Returns the [chart path](layout) of the repository.
+    pub fn chart_path(&self) -> Cow<'_, str> {
+        layout::chart_path(&self.repository)
     }
 
     /// Returns the `oci://` address of the chart.

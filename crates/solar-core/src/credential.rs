@@ -11,6 +11,7 @@ use serde_json::{Map, Value};
 
 use crate::cache::Cache;
 use crate::host;
+use crate::hostname::is_within;
 use crate::object::ObjectName;
 use crate::table::IndexKey;
 
@@ -179,11 +180,8 @@ fn rank(key: &str, host: &str, repository: &str) -> Option<(usize, bool)> {
         .filter(|p| p.is_empty() || p.starts_with('/'))
         .unwrap_or(&path);
     let path = path.trim_matches('/');
-    let under = path.is_empty()
-        || repository == path
-        || repository.strip_prefix(path).is_some_and(|p| p.starts_with('/'));
     let exact = key_host == host;
-    (under && (exact || glob(&key_host, host))).then_some((path.len(), exact))
+    (is_within(repository, path) && (exact || glob(&key_host, host))).then_some((path.len(), exact))
 }
 
 /// Returns whether `pattern` matches `host`. A `*` matches any part of one label. Ports must be equal.

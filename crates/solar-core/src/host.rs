@@ -29,6 +29,14 @@ pub enum HostError {
         /// The hostname.
         host: String,
     },
+    /// No repository can begin with the path of the hostname.
+    #[error(
+        "the path {path:?} is not valid: use letters and digits, with slashes, dots, dashes or underscores between them"
+    )]
+    InvalidPath {
+        /// The path.
+        path: String,
+    },
     /// The hostname contains white space or control characters.
     #[error("the hostname {host:?} contains white space")]
     WhiteSpace {

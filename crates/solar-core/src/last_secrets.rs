@@ -11,11 +11,11 @@ use k8s_openapi::api::core::v1::Secret;
 use oci_names::Digest;
 
 use crate::cache::Cache;
-use crate::grant;
 use crate::moment::Moment;
 use crate::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_artifact::CachedRenderArtifact;
+use crate::{grant, hostname, layout};
 
 /// Maximum number of Registries whose Secrets are remembered.
 const MAX_REMEMBERED: usize = 1_000;
@@ -85,9 +85,12 @@ impl LastSecrets {
     pub fn left_access(&self, cache: &Cache, artifact: &CachedRenderArtifact) -> Option<LeftAccess> {
         let (name, namespace) = (artifact.registry.as_ref()?, &artifact.meta.name.namespace);
         let today = cache.registries.get(name);
-        let is_own = name.namespace == *namespace
-            || artifact.coordinates.repository.starts_with(&format!("{namespace}/"));
+        let repository = &artifact.coordinates.repository;
         let last = self.0.get(name).filter(|last| {
+            // A namespace may have the name of the path's first segment.
+            let is_own = name.namespace == *namespace
+                || layout::is_for_targets_in(namespace, repository)
+                || hostname::is_within(repository, &last.registry.hostname.repository(namespace));
             let is_same = today.is_none_or(|today| today.meta.uid == last.registry.meta.uid);
             is_own && is_same && last.users.contains(namespace)
         });

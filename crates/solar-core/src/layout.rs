@@ -1,12 +1,19 @@
 //! Repositories and tags of charts.
 //!
 //! ```text
-//! <host>/<target namespace>/<release namespace>/release-<release name>:v0.0.<generation>-<hash>
-//! <host>/<target namespace>/bootstrap-<target name>:v0.0.<bootstrapVersion>
+//! <hostname>/<target namespace>/<release namespace>/release-<release name>:v0.0.<generation>-<hash>
+//! <hostname>/<target namespace>/bootstrap-<target name>:v0.0.<bootstrapVersion>
 //! ```
+//!
+//! The part between the hostname and the tag is the *chart path*. It says whose charts a repository has, whatever the
+//! path and the layout of the Registry are. So decisions compare chart paths, and only requests use repositories.
+
+use std::borrow::Cow;
+
+use solar_api::RepositoryLayout;
 
 use crate::fit::fit;
-use crate::hash::ContentHash;
+use crate::hash::{ContentHash, hash8, is_hash8};
 use crate::object::ObjectName;
 
 /// The longest repository path.
@@ -16,25 +23,61 @@ const MAX_CHART_NAME: usize = 250;
 /// The highest version of a bootstrap chart. Larger integers lose precision in some JSON parsers. This controller
 /// assigns no larger and no negative version.
 pub const MAX_BOOTSTRAP_VERSION: i64 = (1 << 53) - 1;
+/// Replaces the slashes of a chart path in the flat layout. No name of a Kubernetes object contains it.
+const FLAT_SEPARATOR: &str = "_";
 /// The beginning of every tag.
 const TAG_PREFIX: &str = "v0.0.";
 
-/// Returns the repository of the charts of `release` for Targets in `target_namespace`.
+/// Returns the chart path of `release` for Targets in `target_namespace`.
 pub fn release_repository(target_namespace: &str, release: &ObjectName) -> String {
     under(&format!("{target_namespace}/{}/", release.namespace), &format!("release-{}", release.name))
 }
 
-/// Returns the Release whose charts are in `repository`, or `None` if it is not the repository of a Release. If the
-/// name was shortened, the result is not the name of the Release.
+/// Returns the Release with the chart path `repository`, or `None` if it is not that of a Release. If the name was
+/// shortened, the result is not the name of the Release.
 pub fn parse_release_repository(repository: &str) -> Option<ObjectName> {
     let (path, release) = repository.rsplit_once("/release-")?;
     let (_, namespace) = path.split_once('/')?;
     Some(ObjectName::new(namespace, release))
 }
 
-/// Returns the repository of the bootstrap charts of `target`.
+/// Returns the chart path of the bootstrap charts of `target`.
 pub fn bootstrap_repository(target: &ObjectName) -> String {
     under(&format!("{}/", target.namespace), &format!("bootstrap-{}", target.name))
+}
+
+/// Returns the name below the hostname of a Registry for `chart_path`. [`chart_path`] reverses it.
+pub fn arrange(layout: RepositoryLayout, chart_path: &str) -> String {
+    match layout {
+        RepositoryLayout::Nested => chart_path.to_owned(),
+        RepositoryLayout::Flat => format!("{chart_path}/{}", hash8(chart_path)).replace('/', FLAT_SEPARATOR),
+    }
+}
+
+/// Returns the chart path of a repository below any path and in any layout. A repository that no Target would push to
+/// is returned unchanged.
+pub fn chart_path(repository: &str) -> Cow<'_, str> {
+    parse_chart_path(repository).unwrap_or(Cow::Borrowed(repository))
+}
+
+/// Returns whether Targets in `namespace` push to `repository`, with some path and layout.
+pub fn is_for_targets_in(namespace: &str, repository: &str) -> bool {
+    parse_chart_path(repository).is_some_and(|path| path.split('/').next() == Some(namespace))
+}
+
+fn parse_chart_path(repository: &str) -> Option<Cow<'_, str>> {
+    let last = chart_name(repository);
+    if let Some((flat, hash)) = last.rsplit_once(FLAT_SEPARATOR).filter(|(_, hash)| is_hash8(hash)) {
+        let path = flat.replace(FLAT_SEPARATOR, "/");
+        return (hash8(&path) == hash).then_some(Cow::Owned(path));
+    }
+    let namespaces = match last.split_once('-')?.0 {
+        "release" => 2,
+        "bootstrap" => 1,
+        _ => return None,
+    };
+    let path_ends = repository.rmatch_indices('/').nth(namespaces);
+    Some(Cow::Borrowed(path_ends.map_or(repository, |(at, _)| &repository[at + 1..])))
 }
 
 fn under(prefix: &str, segment: &str) -> String {
@@ -42,7 +85,7 @@ fn under(prefix: &str, segment: &str) -> String {
     format!("{prefix}{}", fit(segment, limit))
 }
 
-/// Returns the last segment of a repository. It is the name of the charts there, unless they replace charts with another name.
+/// Returns the last segment of a chart path. It is the name of the charts, unless they replace charts with another name.
 pub fn chart_name(repository: &str) -> &str {
     repository.rsplit('/').next().unwrap_or(repository)
 }

@@ -17,7 +17,7 @@
 //! | [`triggers`], [`actor`] | the actors that a change affects |
 //! | [`protection`] | finalizers that protect objects while others refer to them |
 //! | [`object`], [`names`], [`hash`], [`fit`] | names and metadata of objects |
-//! | [`coordinates`], [`layout`], [`content`], [`host`], [`oci_name`] | addresses and contents of charts |
+//! | [`coordinates`], [`layout`], [`content`], [`host`], [`hostname`], [`oci_name`] | addresses and contents of charts |
 //! | [`grant`], [`pull_secret`], [`selector`], [`resolver`] | references between namespaces, and the releases of a Target |
 //! | [`condition`], [`summary`], [`binding`], [`event`], [`quota`] | conditions and events |
 //! | [`credential`], [`last_secrets`] | registry credentials in Secrets |
@@ -40,6 +40,7 @@ pub mod fit;
 pub mod grant;
 pub mod hash;
 pub mod host;
+pub mod hostname;
 pub mod identity;
 pub mod interner;
 pub mod last_secrets;

@@ -1,4 +1,4 @@
-//! Finds the pull secret that a target cluster needs for a host. The other settings of [`PullAccess`] follow the same rules.
+//! Finds the pull secret that a target cluster needs for a repository. The other settings of [`PullAccess`] follow the same rules.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -7,6 +7,7 @@ use solar_api as api;
 
 use crate::cache::Cache;
 use crate::grant;
+use crate::hostname::is_within;
 use crate::object::ObjectName;
 use crate::pull_access::PullAccess;
 use crate::table::IndexKey;
@@ -14,21 +15,38 @@ use crate::table::IndexKey;
 /// The pull secrets that a Target's RegistryBindings define.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PullSecrets {
-    /// Pull secret by normalised host; `None` if the host is pulled anonymously. A host in conflict has its first
+    /// Pull secret by hostname, which may have a path; `None` for anonymous pulls. A hostname in conflict has its first
     /// secret here.
     pub by_host: BTreeMap<Box<str>, Option<PullAccess>>,
     /// Conflicts by host. There is one for each binding that disagrees with the first.
     pub conflicts: Vec<Conflict>,
     /// Bindings whose Registry does not exist, by name. Their hosts are unknown.
     pub missing: Vec<MissingRegistry>,
-    /// The bindings without a ReferenceGrant, by normalised host and pull secret.
+    /// The bindings without a ReferenceGrant, by hostname and pull secret.
     pub ungranted: BTreeMap<(Box<str>, Option<PullAccess>), ObjectName>,
 }
 
-/// Two RegistryBindings that define different pull secrets for one host.
+impl PullSecrets {
+    /// Returns the pull secret of the longest hostname that contains the repository at `address`, or `None` if no
+    /// RegistryBinding serves it.
+    pub fn of(&self, address: &str) -> Option<&Option<PullAccess>> {
+        let parents = address.rmatch_indices('/').map(|(at, _)| &address[..at]);
+        std::iter::once(address).chain(parents).find_map(|hostname| self.by_host.get(hostname))
+    }
+
+    /// Returns a RegistryBinding without a ReferenceGrant that would give `pull` to the repository at `address`.
+    pub fn ungranted_for(&self, address: &str, pull: &PullAccess) -> Option<&ObjectName> {
+        let mut bindings = self.ungranted.iter();
+        let found =
+            bindings.find(|((hostname, its), _)| is_within(address, hostname) && its.as_ref() == Some(pull));
+        found.map(|(_, binding)| binding)
+    }
+}
+
+/// Two RegistryBindings that define different pull secrets for one hostname.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Conflict {
-    /// Normalised host.
+    /// Normalised hostname.
     pub host: Box<str>,
     /// The first binding with its pull secret.
     pub first: (ObjectName, Option<PullAccess>),
@@ -74,7 +92,7 @@ pub fn resolve(cache: &Cache, target: &ObjectName) -> PullSecrets {
         let name = &binding.meta.name;
         let registry = cache.registries.get(&binding.registry);
         if !grant::allowed(cache, "RegistryBinding", &name.namespace, "Target", &target.namespace) {
-            let key = registry.map(|registry| (registry.host.clone(), registry.pull.clone()));
+            let key = registry.map(|registry| (registry.hostname.to_string().into(), registry.pull.clone()));
             secrets.ungranted.extend(key.map(|key| (key, name.clone())));
             continue;
         }
@@ -87,15 +105,16 @@ pub fn resolve(cache: &Cache, target: &ObjectName) -> PullSecrets {
             continue;
         };
         let answer = registry.pull.clone();
-        match secrets.by_host.get(&registry.host) {
+        let hostname: Box<str> = registry.hostname.to_string().into();
+        match secrets.by_host.get(&hostname) {
             None => {
-                secrets.by_host.insert(registry.host.clone(), answer);
-                first.insert(registry.host.clone(), name.clone());
+                secrets.by_host.insert(hostname.clone(), answer);
+                first.insert(hostname, name.clone());
             }
             Some(earlier) if *earlier == answer => {}
             Some(earlier) => secrets.conflicts.push(Conflict {
-                host: registry.host.clone(),
-                first: (first[&registry.host].clone(), earlier.clone()),
+                host: hostname.clone(),
+                first: (first[&hostname].clone(), earlier.clone()),
                 second: (name.clone(), answer),
             }),
         }

@@ -56,9 +56,9 @@ pub enum IndexKey {
     Artifact(ObjectName),
     /// Objects that this Target owns, by the Target's name.
     Owner(ObjectName),
-    /// RenderArtifacts in this repository: namespace of the object, and repository.
+    /// RenderArtifacts with this chart path: namespace of the object, and chart path.
     Repository(Box<(Arc<str>, Arc<str>)>),
-    /// RenderArtifacts with this tag: the hash of the object's namespace, the repository and the tag.
+    /// RenderArtifacts with this tag: the hash of the object's namespace, the chart path and the tag.
     Tag(u64),
     /// ReleaseBindings that this Profile created.
     Profile(ObjectName),

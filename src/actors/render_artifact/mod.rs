@@ -189,7 +189,7 @@ async fn protect_registry(ctx: &Context<RenderArtifactKind>) -> Result<(), Recon
         let registry = artifact.registry.as_ref().and_then(|name| cache.registries.get(name));
         let usable = registry.filter(|registry| {
             let (own, theirs) = (&ctx.key.object.namespace, &registry.meta.name.namespace);
-            *registry.host == *artifact.coordinates.base_url
+            *registry.hostname.host == *artifact.coordinates.base_url
                 && grant::allowed(&cache, "RenderArtifact", own, "Registry", theirs)
         });
         usable.map(|registry| registry.meta.clone())

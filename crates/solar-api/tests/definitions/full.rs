@@ -160,6 +160,7 @@ fn catalog() -> Vec<Full> {
                 "plainHTTP": true,
                 "solarSecretRef": { "name": "push" },
                 "targetPullSecretName": "pull",
+                "layout": "flat",
                 "targetCertSecretName": "ca",
                 "targetProxySecretName": "proxy",
                 "targetProvider": "aws",

@@ -32,8 +32,8 @@ fn no_label(text: &str) -> String {
 /// The error for a text that is not a host with an optional port.
 fn no_host(text: &str) -> String {
     format!(
-        "spec.hostname: Invalid value: \"{text}\": spec.hostname must be a host with an optional port, such as \
-         registry.example:5000: remove any path, any user, and any scheme except https, http and oci"
+        "spec.hostname: Invalid value: \"{text}\": spec.hostname must be a host with an optional port and path, such as \
+         registry.example:5000/team/charts: remove any user, any tag, and any scheme except https, http and oci"
     )
 }
 
@@ -252,7 +252,7 @@ fn a_webhook_path_needs_a_flavor() {
 }
 
 #[test]
-fn a_hostname_is_a_host_with_an_optional_port() {
+fn a_hostname_is_a_host_with_an_optional_port_and_path() {
     let accepted = [
         "registry.example",
         "Registry.Example.",
@@ -268,6 +268,8 @@ fn a_hostname_is_a_host_with_an_optional_port() {
         "HTTPS://registry.example:443/",
         " oci://registry.example// ",
         "https://index.docker.io/v1/",
+        "r.example/path",
+        "oci://r.example:5000/My-Team/helm_charts/v1.0/",
     ];
     let refused = [
         "",
@@ -277,7 +279,10 @@ fn a_hostname_is_a_host_with_an_optional_port() {
         "r..example",
         "r<example",
         "r example",
-        "r.example/path",
+        "r.example//path",
+        "r.example/a/../b",
+        "r.example/path:tag",
+        "r.example/-path",
         "ftp://r.example",
         "user:password@r.example",
         "r.example:",

@@ -2,7 +2,7 @@
 
 use solar_api as api;
 
-use crate::host;
+use crate::hostname::Hostname;
 use crate::interner::Interner;
 use crate::object::Meta;
 use crate::table::{CachedObject, IndexKey};
@@ -12,9 +12,9 @@ use crate::table::{CachedObject, IndexKey};
 pub struct CachedComponent {
     /// Metadata.
     pub meta: Meta,
-    /// Host of the component's registry, normalised.
-    pub registry: Box<str>,
-    /// Repository on that host.
+    /// Host and path of the component's registry.
+    pub registry: Hostname,
+    /// Repository below that path.
     pub repository: Box<str>,
 }
 
@@ -22,7 +22,7 @@ impl From<&api::Component> for CachedComponent {
     fn from(component: &api::Component) -> Self {
         Self {
             meta: Meta::of(&component.metadata),
-            registry: host::normalise(&component.spec.registry).into(),
+            registry: Hostname::parse(&component.spec.registry),
             repository: component.spec.repository.as_str().into(),
         }
     }
@@ -33,6 +33,6 @@ impl CachedObject for CachedComponent {
         with.name(&mut self.meta.name);
     }
     fn index(&self) -> Vec<IndexKey> {
-        vec![IndexKey::host(&self.meta.name.namespace, &self.registry)]
+        vec![IndexKey::host(&self.meta.name.namespace, &self.registry.host)]
     }
 }

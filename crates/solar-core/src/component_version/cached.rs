@@ -7,7 +7,7 @@ use solar_api as api;
 
 use crate::actor::ActorKind;
 use crate::hash::PayloadHash;
-use crate::host;
+use crate::hostname::{self, Hostname};
 use crate::identity;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName, annotation};
@@ -28,8 +28,8 @@ pub struct CachedComponentVersion {
     pub tag: Box<str>,
     /// Hash of the resources.
     pub resources: PayloadHash,
-    /// The normalised hosts of all resources, each with its first resource.
-    pub hosts: BTreeMap<Box<str>, Box<str>>,
+    /// The [addresses](hostname::address) of all resources, each with its first resource.
+    pub repositories: BTreeMap<Box<str>, Box<str>>,
     /// The resource that is installed.
     pub entrypoint: api::Entrypoint,
     /// The name of the entrypoint's chart; empty if there is no such resource.
@@ -45,8 +45,8 @@ pub struct CachedComponentVersion {
 /// The address of a component descriptor as the ComponentVersion specifies it. Empty fields count as absent.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct DescriptorLocation {
-    /// Host, normalised.
-    pub registry: Option<Box<str>>,
+    /// Host and path.
+    pub registry: Option<Hostname>,
     /// Repository that precedes the component descriptors, without slashes at the ends.
     pub namespace: Option<Box<str>>,
     /// Name after `component-descriptors/`.
@@ -64,7 +64,7 @@ impl From<&api::ComponentVersionSpec> for DescriptorLocation {
             filled(text).map(|text| text.trim_matches('/')).filter(|text| !text.is_empty())
         }
         Self {
-            registry: filled(spec.registry.as_deref()).map(|host| host::normalise(host).into()),
+            registry: filled(spec.registry.as_deref()).map(Hostname::parse),
             namespace: path(spec.namespace.as_deref()).map(Into::into),
             component_name: path(spec.component_name.as_deref()).map(Into::into),
             digest: filled(spec.digest.as_deref()).map(Into::into),
@@ -76,10 +76,10 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
     fn from(version: &api::ComponentVersion) -> Self {
         let meta = Meta::of(&version.metadata);
         let spec = &version.spec;
-        let mut hosts = BTreeMap::new();
+        let mut repositories = BTreeMap::new();
         for (name, resource) in &spec.resources {
-            let (host, _) = host::split_repository(&resource.repository);
-            hosts.entry(Box::from(host)).or_insert_with(|| Box::from(name.as_str()));
+            let address = hostname::address(&resource.repository);
+            repositories.entry(Box::from(address)).or_insert_with(|| Box::from(name.as_str()));
         }
         let chart = spec.resources.get(&spec.entrypoint.resource_name);
         let chart = chart.map(|chart| identity::chart_name(&chart.repository, chart.helm.as_ref()));
@@ -88,7 +88,7 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             component: meta.name.sibling(spec.component_ref.name.as_str()),
             tag: spec.tag.as_str().into(),
             resources: PayloadHash::of(&spec.resources),
-            hosts,
+            repositories,
             entrypoint: spec.entrypoint.clone(),
             descriptor: DescriptorLocation::from(spec),
             recheck: annotation(&version.metadata, api::names::AVAILABILITY_RECHECK_ANNOTATION),
@@ -114,7 +114,7 @@ impl CachedObject for CachedComponentVersion {
         let mut keys =
             vec![IndexKey::Component(self.component.clone()), IndexKey::Namespace(namespace.clone())];
         // A version without a host of its own is found through its Component.
-        keys.extend(self.descriptor.registry.iter().map(|host| IndexKey::host(namespace, host)));
+        keys.extend(self.descriptor.registry.iter().map(|named| IndexKey::host(namespace, &named.host)));
         keys
     }
 }

@@ -4,8 +4,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use crate::actor::ActorKind;
-use crate::host;
+use crate::coordinates::Coordinates;
+use crate::hostname::{self, Hostname};
 use crate::interner::Interner;
+use crate::layout;
 use crate::object::{Meta, ObjectName};
 use crate::packed::Packed;
 use crate::pull_access::PullAccess;
@@ -19,8 +21,10 @@ pub const REGISTRY: ActorKind = ActorKind("Registry");
 pub struct CachedRegistry {
     /// Metadata.
     pub meta: Meta,
-    /// Normalised host.
-    pub host: Box<str>,
+    /// Host and path.
+    pub hostname: Hostname,
+    /// How the repositories of charts are named.
+    pub layout: api::RepositoryLayout,
     /// Whether the registry uses plain HTTP.
     pub plain_http: bool,
     /// The Secret with push credentials, in the Registry's namespace.
@@ -31,12 +35,42 @@ pub struct CachedRegistry {
     pub conditions: Packed<Vec<Condition>>,
 }
 
+impl CachedRegistry {
+    /// Returns the repository on the host for a [chart path](layout).
+    pub fn repository(&self, chart_path: &str) -> String {
+        self.hostname.repository(&layout::arrange(self.layout, chart_path))
+    }
+
+    /// Returns the address to which a chart is pushed.
+    pub fn coordinates(&self, chart_path: &str, tag: &str) -> Coordinates {
+        Coordinates {
+            base_url: (&*self.hostname.host).into(),
+            repository: self.repository(chart_path).into(),
+            tag: tag.into(),
+        }
+    }
+
+    /// Returns whether the current hostname and layout lead to `coordinates`.
+    pub fn pushes_to(&self, coordinates: &Coordinates) -> bool {
+        *coordinates.base_url == *self.hostname.host
+            && *coordinates.repository == *self.repository(&coordinates.chart_path())
+    }
+
+    /// Returns whether objects in `namespace` may use the credentials for `repository`: it is within the path, or has
+    /// charts of this namespace, which may have been pushed before the path was changed.
+    pub fn serves(&self, namespace: &str, repository: &str) -> bool {
+        hostname::is_within(repository, &self.hostname.path)
+            || layout::is_for_targets_in(namespace, repository)
+    }
+}
+
 impl From<&api::Registry> for CachedRegistry {
     fn from(registry: &api::Registry) -> Self {
         let meta = Meta::of(&registry.metadata);
         let spec = &registry.spec;
         Self {
-            host: host::normalise(&spec.hostname).into(),
+            hostname: Hostname::parse(&spec.hostname),
+            layout: spec.layout,
             plain_http: spec.plain_http,
             solar_secret: spec
                 .solar_secret_ref
@@ -63,7 +97,7 @@ impl CachedObject for CachedRegistry {
     }
     fn index(&self) -> Vec<IndexKey> {
         vec![
-            IndexKey::host(&self.meta.name.namespace, &self.host),
+            IndexKey::host(&self.meta.name.namespace, &self.hostname.host),
             IndexKey::Namespace(self.meta.name.namespace.clone()),
         ]
     }

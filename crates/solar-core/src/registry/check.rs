@@ -11,7 +11,6 @@ use crate::backoff::{self, FailedCheck};
 use crate::cache::Cache;
 use crate::condition::Wanted;
 use crate::grant;
-use crate::host;
 use crate::layout;
 use crate::moment::Moment;
 use crate::summary::Summary;
@@ -51,13 +50,15 @@ impl Scope {
         let mut targets = cache.targets.by(&IndexKey::Registry(name.clone())).map(|target| &target.meta.name);
         let allowed = |namespace| grant::allowed(cache, "Target", namespace, "Registry", &name.namespace);
         let target = targets.find(|target| allowed(&target.namespace));
-        target.map_or(Self::Login, |target| Self::Charts(layout::bootstrap_repository(target)))
+        target.map_or(Self::Login, |target| {
+            Self::Charts(registry.repository(&layout::bootstrap_repository(target)))
+        })
     }
 
-    /// Returns the repository; empty if only the login is checked.
-    pub fn repository(&self) -> &str {
+    /// Returns the repository whose credentials are checked. For the login it is the path of `registry`.
+    pub fn repository<'a>(&'a self, registry: &'a CachedRegistry) -> &'a str {
         match self {
-            Self::Login => "",
+            Self::Login => &registry.hostname.path,
             Self::Charts(repository) => repository,
         }
     }
@@ -86,7 +87,7 @@ impl Finding {
     /// Returns the condition `Ready`.
     pub fn condition(&self, registry: &CachedRegistry, scope: &Scope) -> Wanted {
         let no = |reason, message| Wanted::no(summary::READY, reason, message);
-        let host = &registry.host;
+        let host = &registry.hostname;
         match (self, scope) {
             (Self::Works, Scope::Charts(_)) => {
                 Wanted::yes(summary::READY, reason::READY, "Login, push and deletion work")
@@ -341,7 +342,7 @@ pub fn next(
 
 /// Returns the condition `Ready` if the spec or the options determine it without a check.
 fn without_a_check(registry: &CachedRegistry, scope: &Scope, interval: Option<Duration>) -> Option<Wanted> {
-    if let Err(problem) = host::validate(&registry.host) {
+    if let Err(problem) = registry.hostname.validate() {
         let message = format!("spec.hostname is not valid: {problem}");
         return Some(Wanted::no(summary::READY, registry_resolved::INVALID_HOSTNAME, message));
     }

@@ -28,8 +28,8 @@ impl Triggers for CachedRegistry {
         add(to, REGISTRY, &name);
         for registry in old.iter().chain(&new) {
             let namespace = &registry.meta.name.namespace;
-            versions_on_host(cache, namespace, &registry.host, to);
-            let key = IndexKey::host(namespace, &registry.host);
+            versions_on_host(cache, namespace, &registry.hostname.host, to);
+            let key = IndexKey::host(namespace, &registry.hostname.host);
             for task in cache.render_tasks.by(&key) {
                 add(to, RENDER_TASK, &task.meta.name);
             }

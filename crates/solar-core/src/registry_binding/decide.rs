@@ -32,7 +32,7 @@ pub fn conditions(
             } else {
                 format!("with {} of the target cluster", means.join(" and "))
             };
-            let message = format!("Charts and images of {} are pulled {how}", registry.host);
+            let message = format!("Charts and images of {} are pulled {how}", registry.hostname);
             Wanted::yes(registry_resolved::TYPE, registry_resolved::RESOLVED, message)
         }
         None => Wanted::no(

@@ -150,8 +150,12 @@ impl CachedObject for CachedRenderArtifact {
     fn index(&self) -> Vec<IndexKey> {
         let namespace = &self.meta.name.namespace;
         let Coordinates { repository, tag, .. } = &*self.coordinates;
-        let lies = (namespace.clone(), repository.clone());
-        let mut keys = vec![IndexKey::Repository(Box::new(lies)), IndexKey::tag(namespace, repository, tag)];
+        let path = self.coordinates.chart_path();
+        let shared = if *path == **repository { repository.clone() } else { (&*path).into() };
+        let mut keys = vec![
+            IndexKey::Repository(Box::new((namespace.clone(), shared))),
+            IndexKey::tag(namespace, &path, tag),
+        ];
         keys.extend(self.registry.clone().map(IndexKey::Registry));
         keys.extend(IndexKey::into_another(&self.meta.name, self.registry.as_ref()));
         if self.meta.terminating {

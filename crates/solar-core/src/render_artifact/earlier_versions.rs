@@ -22,7 +22,7 @@ pub(super) fn versions<'a>(
     if version(artifact).is_none() {
         return Vec::new();
     }
-    let key = IndexKey::repository(&artifact.meta.name.namespace, &artifact.coordinates.repository);
+    let key = IndexKey::repository(&artifact.meta.name.namespace, &artifact.coordinates.chart_path());
     cache.render_artifacts.by(&key).filter_map(|other| Some((version(other)?, other))).collect()
 }
 
@@ -33,7 +33,10 @@ pub(super) fn earlier_version<'a>(
 ) -> Option<&'a CachedRenderArtifact> {
     let own = version(artifact)?;
     let versions = versions(cache, artifact);
-    let is_here = |other: &CachedRenderArtifact| other.coordinates.base_url == artifact.coordinates.base_url;
+    let is_here = |other: &CachedRenderArtifact| {
+        let (theirs, own) = (&other.coordinates, &artifact.coordinates);
+        (&theirs.base_url, &theirs.repository) == (&own.base_url, &own.repository)
+    };
     let is_newer = |(version, other): &(i64, &Arc<CachedRenderArtifact>)| {
         *version > own && is_here(other) && other.status.get().digest.is_some()
     };

@@ -10,20 +10,23 @@ use crate::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::table::IndexKey;
 
-/// Returns the other artifacts of the namespace with the same repository and tag, on any host.
+/// Returns the other artifacts of the namespace with the same chart path and tag, on any host and below any path.
 pub fn others<'w>(
     cache: &'w Cache,
     artifact: &CachedRenderArtifact,
 ) -> impl Iterator<Item = &'w Arc<CachedRenderArtifact>> {
     let (name, coordinates) = (artifact.meta.name.clone(), artifact.coordinates.clone());
-    let found =
-        cache.render_artifacts.by(&IndexKey::tag(&name.namespace, &coordinates.repository, &coordinates.tag));
+    let found = cache.render_artifacts.by(&IndexKey::tag(
+        &name.namespace,
+        &coordinates.chart_path(),
+        &coordinates.tag,
+    ));
     // The key is a hash, which may collide.
     found.filter(move |other| {
         let theirs = &other.coordinates;
         other.meta.name != name
             && other.meta.name.namespace == name.namespace
-            && (&theirs.repository, &theirs.tag) == (&coordinates.repository, &coordinates.tag)
+            && (theirs.chart_path(), &theirs.tag) == (coordinates.chart_path(), &coordinates.tag)
     })
 }
 
@@ -43,7 +46,9 @@ pub fn duplicate(cache: &Cache, artifact: &CachedRenderArtifact) -> Option<Objec
 /// Returns the artifacts that keep the same repository and tag on other hosts, one for each host.
 pub fn on_other_hosts(cache: &Cache, artifact: &CachedRenderArtifact) -> Vec<Arc<CachedRenderArtifact>> {
     let mut found: Vec<Arc<CachedRenderArtifact>> = Vec::new();
-    for other in others(cache, artifact).filter(|other| keeps_its_tag(cache, other)) {
+    let same =
+        others(cache, artifact).filter(|it| it.coordinates.repository == artifact.coordinates.repository);
+    for other in same.filter(|other| keeps_its_tag(cache, other)) {
         let host = &other.coordinates.base_url;
         let is_known = *host == artifact.coordinates.base_url
             || found.iter().any(|known| known.coordinates.base_url == *host);
@@ -54,8 +59,8 @@ pub fn on_other_hosts(cache: &Cache, artifact: &CachedRenderArtifact) -> Vec<Arc
     found
 }
 
-/// Returns whether another artifact with the same repository and tag is terminating. If both hosts belong to one
-/// registry, its cleanup may delete this tag.
+/// Returns whether another artifact with the same chart path and tag is terminating. If both addresses lead to one
+/// repository, its cleanup may delete this tag.
 pub fn is_deleted_elsewhere(cache: &Cache, artifact: &CachedRenderArtifact) -> bool {
     others(cache, artifact).any(|other| other.meta.terminating)
 }

@@ -24,7 +24,7 @@ pub const RENDER_TASK: ActorKind = ActorKind("RenderTask");
 pub struct InstalledRelease {
     /// Its unique name.
     pub name: Arc<str>,
-    /// The repository of its charts, without the host.
+    /// Its [chart path](layout).
     pub repository: Arc<str>,
     /// Its [`Identity`] as text.
     pub identity: Arc<str>,
@@ -38,6 +38,7 @@ impl InstalledRelease {
     /// Returns the release with the unique name `name` in a bootstrap chart.
     pub fn of(name: &str, release: &api::BootstrapRelease) -> Self {
         let repository = release.repository.split_once('/').map_or("", |(_, repository)| repository);
+        let repository = &*layout::chart_path(repository);
         let recorded = release.identity.as_deref().and_then(Identity::parse);
         let identity = recorded.unwrap_or_else(|| Identity::of_earlier_template(name, repository, None));
         Self {
@@ -82,7 +83,7 @@ pub struct CachedRenderTask {
     pub workload: Option<Arc<str>>,
     /// The releases in a bootstrap chart, by unique name.
     pub installs: Box<[InstalledRelease]>,
-    /// The hosts from which a release chart pulls with a Secret of the target cluster, and the names of these Secrets.
+    /// The hosts or repositories from which a release chart pulls with a Secret of the target cluster, and these Secrets.
     pub pull_secrets: SharedList<(Box<str>, PullAccess)>,
     /// The Registry whose credentials are used to push.
     pub registry: Option<ObjectName>,

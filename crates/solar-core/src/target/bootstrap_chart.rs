@@ -17,7 +17,6 @@ use super::releases::Releases;
 use super::version::{self, Version};
 use super::view::View;
 use crate::content;
-use crate::coordinates::Coordinates;
 use crate::hash::PayloadHash;
 use crate::layout;
 use crate::names;
@@ -233,14 +232,16 @@ fn with_userdata(
     let repository = layout::bootstrap_repository(view.name());
     let unknown = |up_to| BootstrapState::VersionUnknown {
         registry: registry.meta.name.clone(),
-        repository: repository.as_str().into(),
+        repository: registry.repository(&repository).into(),
         up_to,
         cause: view.memory.history_failure.clone(),
     };
     let version = match version::of_input(view, owned, registry, &repository, input) {
         Version::Is(version) => version,
         Version::Unknown => return unknown(0),
-        Version::NoneLeft => return BootstrapState::NoVersionLeft { repository: repository.into() },
+        Version::NoneLeft => {
+            return BootstrapState::NoVersionLeft { repository: registry.repository(&repository).into() };
+        }
     };
     let mut skipped = Vec::new();
     let (version, state) = free_version(view, owned, registry, &repository, input, version, &mut skipped);
@@ -283,11 +284,7 @@ fn free_version(
     skipped: &mut Vec<String>,
 ) -> (i64, ChartState) {
     loop {
-        let coordinates = Coordinates {
-            base_url: (&*registry.host).into(),
-            repository: repository.into(),
-            tag: layout::bootstrap_tag(version).into(),
-        };
+        let coordinates = registry.coordinates(repository, &layout::bootstrap_tag(version));
         let task: Arc<str> = names::bootstrap_task(&view.name().name, version).into();
         let chart = Chart { coordinates, registry: registry.meta.name.clone(), task, content: input };
         let state = chart::examine(view, owned, chart);

@@ -55,7 +55,7 @@ pub fn still_bound(
     let artifacts = bindings
         .filter(|binding| binding.replaced.is_none())
         .filter_map(|binding| cache.render_artifacts.get(&binding.artifact));
-    let charts: BTreeSet<&str> = artifacts.map(|artifact| &*artifact.coordinates.repository).collect();
+    let charts: BTreeSet<_> = artifacts.map(|artifact| artifact.coordinates.chart_path()).collect();
     let uses_chart_of =
         |release: &ObjectName| charts.contains(&*layout::release_repository(&target.namespace, release));
     let is_watched = |name: &ObjectName| watched.is_none_or(|watched| watched.contains(&name.namespace));

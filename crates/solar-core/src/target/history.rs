@@ -6,7 +6,9 @@ use super::cached::CachedTarget;
 use super::installation::{Installation, Known};
 use super::predecessors;
 use crate::cache::Cache;
+use crate::layout;
 use crate::object::ObjectName;
+use crate::registry::CachedRegistry;
 use crate::table::IndexKey;
 
 /// The bootstrap charts of one Target name in a registry.
@@ -21,8 +23,8 @@ pub struct EarlierCharts {
 /// The result of a look-up of earlier bootstrap charts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HistoryLookUp {
-    /// Host of the registry that was asked. The version does not count for another one.
-    pub host: Box<str>,
+    /// The repository that was read, as [`Self::address`] returns it. The version does not count for another one.
+    pub address: Box<str>,
     /// The former names of the Target. The result does not count for other ones.
     pub former_names: Box<[ObjectName]>,
     /// The highest version, as in [`TargetMemory::history`](super::TargetMemory::history).
@@ -32,12 +34,18 @@ pub struct HistoryLookUp {
 }
 
 impl HistoryLookUp {
-    /// Returns the result for `target`. `own` are its charts at `host`, and `former` is the record there for each of its
+    /// Returns host and repository of the bootstrap charts of `target` in `registry`.
+    pub fn address(registry: &CachedRegistry, target: &ObjectName) -> Box<str> {
+        format!("{}/{}", registry.hostname.host, registry.repository(&layout::bootstrap_repository(target)))
+            .into()
+    }
+
+    /// Returns the result for `target`. `own` are its charts at `address`, and `former` is the record there for each of its
     /// former names. `up_to` is that of the step.
     pub fn new(
         cache: &Cache,
         target: &CachedTarget,
-        host: Box<str>,
+        address: Box<str>,
         up_to: i64,
         own: EarlierCharts,
         former: Vec<Option<Installation>>,
@@ -56,7 +64,7 @@ impl HistoryLookUp {
         let up_to = if up_to == 0 { highest } else { up_to };
         let up_to = up_to.max(installation.as_ref().map_or(0, |installation| installation.version));
         let known = Known { up_to, installation: installation.map(Arc::new) };
-        Self { host, former_names: target.former_names.clone(), highest, known }
+        Self { address, former_names: target.former_names.clone(), highest, known }
     }
 }
 

@@ -21,7 +21,7 @@ pub struct Claim<'a> {
     pub release: &'a ObjectName,
     /// Its unique name.
     pub unique_name: &'a str,
-    /// The repository of its charts.
+    /// Its [chart path](layout).
     pub repository: &'a str,
     /// The workload that its spec describes.
     pub workload: Workload<'a>,

@@ -90,12 +90,12 @@ impl Installation {
     fn complete_from(&mut self, tasks: &[&CachedRenderTask]) {
         let workloads = tasks.iter().filter_map(|task| {
             let workload = Workload::parse(task.workload.as_deref()?)?;
-            Some(((&*task.coordinates.repository, &*task.coordinates.tag), workload))
+            Some((format!("{}:{}", task.coordinates.chart_path(), task.coordinates.tag), workload))
         });
-        let workloads: BTreeMap<(&str, &str), Workload<'_>> = workloads.collect();
+        let workloads: BTreeMap<String, Workload<'_>> = workloads.collect();
         for release in &mut self.releases {
             let tag = release.incomplete.as_deref().unwrap_or_default();
-            if let Some(workload) = workloads.get(&(&*release.repository, tag)).copied() {
+            if let Some(workload) = workloads.get(&format!("{}:{tag}", release.repository)).copied() {
                 release.complete(workload);
             }
         }

@@ -57,15 +57,14 @@ pub(super) fn plan(
         wanted.tasks.insert(state.chart.task.clone());
         wanted.artifacts.insert(state.artifact.clone());
     }
-    let host = registry.map(|registry| &*registry.host);
     let old = OldChart::all(view, owned, &wanted);
-    let oldest = oldest_kept(view, host, &old);
+    let oldest = oldest_kept(view, registry, &old);
     let mut stale = Outdated::default();
     let (mut bindings, mut bootstrap_bindings) = (Vec::new(), Vec::new());
     for chart in &old {
         let is_kept =
-            oldest.is_some_and(|oldest| chart.replaced.last_version >= oldest) && chart.lies_in(host);
-        let left = chart.grace.filter(|_| !chart.is_unusable(host));
+            oldest.is_some_and(|oldest| chart.replaced.last_version >= oldest) && chart.lies_in(registry);
+        let left = chart.grace.filter(|_| !chart.is_unusable(registry));
         // The end of the grace period also counts for charts that are kept: then they take the place of older ones.
         stale.due_in = stale.due_in.into_iter().chain(left).min();
         let steps = if chart.version.is_some() { &mut bootstrap_bindings } else { &mut bindings };
@@ -168,7 +167,7 @@ impl<'a> OldChart<'a> {
                 let artifact = view.cache.render_artifacts.get(&binding.artifact);
                 let lies_at = artifact.map(|artifact| &artifact.coordinates);
                 let version = lies_at
-                    .filter(|lies_at| *lies_at.repository == *bootstraps)
+                    .filter(|lies_at| lies_at.chart_path() == bootstraps)
                     .and_then(|lies_at| layout::parse_bootstrap_tag(&lies_at.tag));
                 let replaced = binding
                     .replaced
@@ -195,16 +194,18 @@ impl<'a> OldChart<'a> {
             || self.artifact.is_some_and(|artifact| artifact.status.get().digest.is_some())
     }
 
-    /// Returns whether the chart is on `host`. True if the render registry is unknown.
-    fn lies_in(&self, host: Option<&str>) -> bool {
-        let lies_at = self.artifact.map(|artifact| &*artifact.coordinates.base_url);
-        host.is_none() || lies_at == host
+    /// Returns whether the chart is where `registry` would push it. True if the render registry is unknown.
+    fn lies_in(&self, registry: Option<&CachedRegistry>) -> bool {
+        registry.is_none_or(|registry| self.artifact.is_some_and(|it| registry.pushes_to(&it.coordinates)))
     }
 
-    /// Returns whether no cluster can have used the chart: it was never pushed, and now `host` is used instead of its own,
-    /// which may have been a typo.
-    fn is_unusable(&self, host: Option<&str>) -> bool {
-        self.artifact.is_some() && self.binding.replaced.is_none() && !self.is_pushed() && !self.lies_in(host)
+    /// Returns whether no cluster can have used the chart: it was never pushed, and `registry` now has another address.
+    /// The earlier one may have been a typo.
+    fn is_unusable(&self, registry: Option<&CachedRegistry>) -> bool {
+        self.artifact.is_some()
+            && self.binding.replaced.is_none()
+            && !self.is_pushed()
+            && !self.lies_in(registry)
     }
 
     /// Returns the step that marks the binding with the replacement, and restores its owner reference.
@@ -220,8 +221,8 @@ impl<'a> OldChart<'a> {
 ///
 /// Versions in their grace period do not take the places of earlier ones: a cluster that was rolled back needs its old
 /// version until it has installed the new one.
-fn oldest_kept(view: &View<'_>, host: Option<&str>, old: &[OldChart<'_>]) -> Option<i64> {
-    let used = old.iter().filter(|chart| chart.lies_in(host) && chart.replaced.last_version > 0);
+fn oldest_kept(view: &View<'_>, registry: Option<&CachedRegistry>, old: &[OldChart<'_>]) -> Option<i64> {
+    let used = old.iter().filter(|chart| chart.lies_in(registry) && chart.replaced.last_version > 0);
     let versions = used.filter_map(|chart| Some((chart.version?, chart.grace)));
     let (recent, mut earlier): (Vec<_>, Vec<_>) = versions.partition(|(_, grace)| grace.is_some());
     earlier.sort_unstable_by_key(|(version, _)| Reverse(*version));

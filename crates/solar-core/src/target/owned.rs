@@ -2,6 +2,7 @@
 //!
 //! The uid in the owner reference counts. Objects of an earlier Target of the same name do not belong to this one.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -82,11 +83,11 @@ impl Owned {
         self.held.get(artifact)
     }
 
-    /// Returns the repositories of the charts that the Target uses.
-    pub(super) fn repositories_in_use<'w>(&self, view: &View<'w>) -> BTreeSet<&'w str> {
+    /// Returns the chart paths that the Target uses.
+    pub(super) fn repositories_in_use<'w>(&self, view: &View<'w>) -> BTreeSet<Cow<'w, str>> {
         let current = self.bindings.iter().filter(|binding| binding.replaced.is_none());
         let artifacts = current.filter_map(|binding| view.cache.render_artifacts.get(&binding.artifact));
-        artifacts.map(|artifact| &*artifact.coordinates.repository).collect()
+        artifacts.map(|artifact| artifact.coordinates.chart_path()).collect()
     }
 
     /// Returns the tasks of bootstrap charts.

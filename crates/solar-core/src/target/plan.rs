@@ -252,8 +252,8 @@ pub struct NewReleaseTask {
     pub component_version_revision: Revision,
     /// The component in the name of the workload's HelmRelease.
     pub component: String,
-    /// Pull secret by normalised host. Other hosts are pulled anonymously.
-    pub pull_secrets: BTreeMap<Box<str>, PullAccess>,
+    /// The pull secret for the address of each resource.
+    pub pull_secrets: BTreeMap<Box<str>, Option<PullAccess>>,
     /// Whether the last chart pulls from a host with a Secret that no RegistryBinding defines any more.
     pub drops_secret: bool,
     /// The content of Chart.yaml.

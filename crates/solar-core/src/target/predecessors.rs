@@ -82,6 +82,6 @@ pub(super) fn is_of_its_owner(task: &CachedRenderTask) -> bool {
 fn pushed(task: &CachedRenderTask) -> Option<Installation> {
     let (installation, is_pushed) = Installation::of_task(task)?;
     let is_own =
-        is_of_its_owner(task) && *task.coordinates.repository == *layout::bootstrap_repository(&task.owner);
+        is_of_its_owner(task) && task.coordinates.chart_path() == layout::bootstrap_repository(&task.owner);
     (is_pushed && is_own).then_some(installation)
 }

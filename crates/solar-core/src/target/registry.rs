@@ -8,7 +8,6 @@ use solar_api::names::REGISTRY_REF_FINALIZER;
 use super::view::View;
 use crate::condition::Wanted;
 use crate::grant;
-use crate::host;
 use crate::object::ObjectName;
 use crate::registry::CachedRegistry;
 
@@ -65,7 +64,7 @@ pub(super) fn resolve(view: &View<'_>) -> RenderRegistry {
 fn existing(view: &View<'_>, registry: &Arc<CachedRegistry>) -> RenderRegistry {
     let name = &registry.meta.name;
     let protect = (!registry.meta.has_finalizer(REGISTRY_REF_FINALIZER)).then(|| name.clone());
-    if let Err(problem) = host::validate(&registry.host) {
+    if let Err(problem) = registry.hostname.validate() {
         let message = format!("The hostname of Registry {name} is not valid: {problem}");
         return RenderRegistry { protect, ..RenderRegistry::unusable(reason::INVALID_HOSTNAME, message) };
     }
@@ -78,7 +77,7 @@ fn existing(view: &View<'_>, registry: &Arc<CachedRegistry>) -> RenderRegistry {
             ..RenderRegistry::unusable(reason::MISSING_SOLAR_SECRET_REF, message)
         };
     }
-    let mut message = format!("Charts are pushed to Registry {name} ({})", registry.host);
+    let mut message = format!("Charts are pushed to Registry {name} ({})", registry.hostname);
     let own = &view.name().namespace;
     if !grant::allowed(view.cache, "RenderArtifact", own, "Registry", &name.namespace) {
         message = format!(

@@ -1,5 +1,6 @@
 //! The release charts.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,6 +18,7 @@ use super::workloads::Workloads;
 use crate::content::ReleaseContent;
 use crate::coordinates::Coordinates;
 use crate::hash::{ContentHash, PayloadHash};
+use crate::hostname::{host_of, is_within};
 use crate::layout;
 use crate::names;
 use crate::object::{Meta, ObjectName};
@@ -30,7 +32,7 @@ pub(super) struct ReleaseChart {
     pub(super) bound: BoundRelease,
     pub(super) assigned: Assigned,
     pub(super) state: ChartState,
-    secrets: BTreeMap<Box<str>, PullAccess>,
+    secrets: BTreeMap<Box<str>, Option<PullAccess>>,
     drops_secret: bool,
     is_superseded: bool,
 }
@@ -38,6 +40,7 @@ pub(super) struct ReleaseChart {
 /// A host without a RegistryBinding, for which a chart has to wait.
 pub(super) struct Unmatched {
     pub(super) release: ObjectName,
+    /// The host; with the repository, if a RegistryBinding serves another path of it.
     pub(super) host: Box<str>,
     pub(super) resource: Box<str>,
     /// The RegistryBinding that has lost its ReferenceGrant.
@@ -175,12 +178,12 @@ pub(super) fn plan(
     };
     let mut tasks = TasksByRepository::new();
     for task in &owned.tasks {
-        tasks.entry(&task.coordinates.repository).or_default().push(task);
+        tasks.entry(task.coordinates.chart_path()).or_default().push(task);
     }
     let secrets = &releases.secrets;
     for (bound, assigned) in &workloads.assigned {
-        let hosts = bound.version.hosts.iter();
-        let mut unmatched = hosts.filter(|(host, _)| !secrets.by_host.contains_key(*host)).peekable();
+        let repositories = bound.version.repositories.iter();
+        let mut unmatched = repositories.filter(|(address, _)| secrets.of(address).is_none()).peekable();
         // The missing Registry may be the one for this host. A chart without its pull secret would be wrong.
         if unmatched.peek().is_some() && !secrets.missing.is_empty() {
             continue;
@@ -190,15 +193,17 @@ pub(super) fn plan(
         let last = tasks.get(&*repository).map(Vec::as_slice).unwrap_or_default();
         let mut drops_secret = false;
         // All hosts are examined, so that their delays begin together.
-        let awaited = unmatched.filter_map(|(host, resource)| {
-            let used = last.iter().flat_map(|task| task.pull_secrets.iter()).find(|(it, _)| **it == **host);
+        let awaited = unmatched.filter_map(|(address, resource)| {
+            let host = host_of(address);
+            let mut used = last.iter().flat_map(|task| task.pull_secrets.iter());
+            let used = used.find(|(it, _)| is_within(address, it));
             drops_secret |= used.is_some();
-            let ungranted =
-                used.and_then(|(_, secret)| secrets.ungranted.get(&(host.clone(), Some(secret.clone()))));
+            let ungranted = used.and_then(|(_, secret)| secrets.ungranted_for(address, secret));
             let waits = stage.waits_for_binding(view, host, used.is_some(), ungranted.is_some());
+            let has_other_path = secrets.by_host.keys().any(|hostname| host_of(hostname) == host);
             waits.then(|| Unmatched {
                 release: release.clone(),
-                host: host.clone(),
+                host: if has_other_path { address.clone() } else { host.into() },
                 resource: resource.clone(),
                 ungranted: ungranted.cloned(),
             })
@@ -213,8 +218,8 @@ pub(super) fn plan(
     stage
 }
 
-/// The Target's tasks by the repository of their charts.
-type TasksByRepository<'a> = BTreeMap<&'a str, Vec<&'a CachedRenderTask>>;
+/// The Target's tasks by their chart paths.
+type TasksByRepository<'a> = BTreeMap<Cow<'a, str>, Vec<&'a CachedRenderTask>>;
 
 fn release_chart(
     view: &View<'_>,
@@ -225,8 +230,8 @@ fn release_chart(
     assigned: &Assigned,
     releases: &Releases,
 ) -> ReleaseChart {
-    let secrets: BTreeMap<Box<str>, PullAccess> = (bound.version.hosts.keys())
-        .filter_map(|host| Some((host.clone(), releases.secrets.by_host.get(host)?.clone()?)))
+    let secrets: BTreeMap<Box<str>, Option<PullAccess>> = (bound.version.repositories.keys())
+        .map(|address| (address.clone(), releases.secrets.of(address).cloned().flatten()))
         .collect();
     let content = ReleaseContent {
         chart: &assigned.release_chart,
@@ -266,11 +271,8 @@ fn chart_state(
     let generation = existing_generation(view, owned, tasks, &repository, content);
     let generation = generation.unwrap_or(release.generation);
     let state_at = |generation| {
-        let coordinates = Coordinates {
-            base_url: (&*registry.host).into(),
-            repository: (&*repository).into(),
-            tag: layout::release_tag(generation, &ContentHash::of(content)).into(),
-        };
+        let coordinates =
+            registry.coordinates(&repository, &layout::release_tag(generation, &ContentHash::of(content)));
         let task = task_name(view, owned, &release.name, &coordinates);
         let chart = Chart { coordinates, registry: registry.meta.name.clone(), task, content };
         chart::examine(view, owned, chart)

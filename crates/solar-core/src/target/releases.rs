@@ -1,5 +1,6 @@
 //! Collects the bound releases, and selects those that the Target installs.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -210,10 +211,10 @@ struct Installed<'a> {
 }
 
 impl<'a> Installed<'a> {
-    /// Returns the repositories of the installed releases. If those are unknown, every chart in use counts.
-    fn repositories(self, view: &View<'a>) -> BTreeSet<&'a str> {
+    /// Returns the chart paths of the installed releases. If those are unknown, every chart in use counts.
+    fn repositories(self, view: &View<'a>) -> BTreeSet<Cow<'a, str>> {
         match self.releases {
-            Some(releases) => releases.iter().map(|release| &*release.repository).collect(),
+            Some(releases) => releases.iter().map(|release| Cow::Borrowed(&*release.repository)).collect(),
             None => self.owned.repositories_in_use(view),
         }
     }
@@ -382,7 +383,7 @@ fn lost_grants(
     lost.map(sentence).collect()
 }
 
-/// Returns the repository of the charts of `release`.
+/// Returns the [chart path](layout) of `release`.
 pub(super) fn repository(view: &View<'_>, release: &ObjectName) -> String {
     layout::release_repository(&view.name().namespace, release)
 }

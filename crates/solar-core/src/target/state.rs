@@ -80,7 +80,7 @@ fn repeat_after(backlog: usize) -> Duration {
 /// The highest bootstrap version that a look-up has found, and the circumstances under which it counts.
 #[derive(Clone, Debug)]
 struct History {
-    host: Box<str>,
+    address: Box<str>,
     former_names: Box<[ObjectName]>,
     highest: i64,
 }
@@ -194,7 +194,7 @@ impl TargetState {
         self.known.take_if(|(_, superseded_by)| {
             let repository = layout::bootstrap_repository(&target.meta.name);
             let own = tasks.values().filter(|task| {
-                *task.coordinates.repository == *repository
+                task.coordinates.chart_path() == repository
                     && predecessors::is_of_its_owner(task)
                     && task.controller.as_ref().is_none_or(|controller| controller.uid == target.meta.uid)
             });
@@ -230,8 +230,12 @@ impl TargetState {
         let refused = self.refused.iter().map(|(task, refused)| {
             (task.clone(), RefusedTask { until: at(refused.retry_at), cause: refused.cause.clone() })
         });
-        let host = cache.registries.get(&target.registry).map(|registry| &registry.host);
-        let history = self.history.as_ref().filter(|history| Some(&history.host) == host);
+        let registry = cache.registries.get(&target.registry);
+        let history = self.history.as_ref().filter(|history| {
+            registry.is_some_and(|registry| {
+                history.address == HistoryLookUp::address(registry, &target.meta.name)
+            })
+        });
         TargetMemory {
             answers: self.answers.iter().map(|(name, (answer, _))| (name.clone(), answer.clone())).collect(),
             ask_again: ask_again.collect(),
@@ -353,8 +357,8 @@ impl TargetState {
     ) {
         let failures = self.failed_lookup.as_ref().map_or(0, |failed| failed.failures);
         match result {
-            Some(Ok(HistoryLookUp { host, former_names, highest, known })) => {
-                self.history = Some(History { host, former_names, highest });
+            Some(Ok(HistoryLookUp { address, former_names, highest, known })) => {
+                self.history = Some(History { address, former_names, highest });
                 let superseded_by = known.up_to.saturating_add(1);
                 self.known = Some((known, superseded_by));
                 self.failed_lookup = None;

@@ -7,7 +7,7 @@ use super::cached::CachedTarget;
 use super::plan::{NewBootstrapTask, NewReleaseTask};
 use crate::coordinates::Coordinates;
 use crate::object::ObjectName;
-use crate::{content, host};
+use crate::{content, hostname};
 
 /// The deepest nesting of maps and lists in a task's spec. JSON parsers refuse deeper ones, so the API server's
 /// response could not be read.
@@ -33,8 +33,7 @@ pub fn release_task(
     plain_http: bool,
 ) -> Result<api::RenderTaskSpec, SpecError> {
     let resources = version.spec.resources.iter().map(|(name, access)| {
-        let (host, _) = host::split_repository(&access.repository);
-        let pull = order.pull_secrets.get(host.as_str());
+        let pull = order.pull_secrets.get(&*hostname::address(&access.repository)).and_then(Option::as_ref);
         let resource = api::ResolvedResourceAccess {
             pull_options: pull.and_then(|pull| pull.options.clone()),
             ..api::ResolvedResourceAccess::new(access.clone(), pull.and_then(|pull| pull.secret.clone()))

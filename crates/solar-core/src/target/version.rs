@@ -36,7 +36,7 @@ pub(super) fn stored(view: &View<'_>) -> i64 {
     if (0..MAX_BOOTSTRAP_VERSION).contains(&stored) { stored } else { 0 }
 }
 
-/// Returns the highest bootstrap version among the RenderArtifacts of `repository`; 0 if there is none.
+/// Returns the highest bootstrap version among the RenderArtifacts with the chart path `repository`; 0 if there is none.
 pub fn known_version(cache: &Cache, namespace: &Arc<str>, repository: &str) -> i64 {
     let artifacts = cache.render_artifacts.by(&IndexKey::repository(namespace, repository));
     let versions = artifacts.filter_map(|artifact| layout::parse_bootstrap_tag(&artifact.coordinates.tag));
@@ -45,7 +45,7 @@ pub fn known_version(cache: &Cache, namespace: &Arc<str>, repository: &str) -> i
 
 /// Returns the Target whose latest known bootstrap chart `artifact` represents, and the version of that chart.
 pub fn latest_bootstrap(cache: &Cache, artifact: &CachedRenderArtifact) -> Option<(Arc<CachedTarget>, i64)> {
-    let repository = &artifact.coordinates.repository;
+    let repository = &artifact.coordinates.chart_path();
     let version = layout::parse_bootstrap_tag(&artifact.coordinates.tag)?;
     let name = &artifact.meta.name;
     if known_version(cache, &name.namespace, repository) > version {
@@ -100,8 +100,8 @@ pub(super) fn newest_task(owned: &Owned) -> Option<i64> {
 fn current(owned: &Owned, registry: &CachedRegistry, repository: &str) -> Option<AssignedVersion> {
     let tasks = owned.bootstraps().filter(|task| {
         !task.meta.terminating
-            && *task.coordinates.base_url == *registry.host
-            && task.coordinates.repository.as_ref() == repository
+            && registry.pushes_to(&task.coordinates)
+            && task.coordinates.chart_path() == repository
     });
     let versions = tasks.filter_map(|task| {
         Some(AssignedVersion {
@@ -116,7 +116,7 @@ fn current(owned: &Owned, registry: &CachedRegistry, repository: &str) -> Option
 fn task_versions(view: &View<'_>, repository: &str) -> impl Iterator<Item = i64> {
     let tasks = view.cache.render_tasks.by(&IndexKey::Owner(view.name().clone()));
     let tasks = tasks.filter(move |task| {
-        task.type_ == RenderTaskType::Bootstrap && task.coordinates.repository.as_ref() == repository
+        task.type_ == RenderTaskType::Bootstrap && task.coordinates.chart_path() == repository
     });
     tasks.filter_map(|task| layout::parse_bootstrap_tag(&task.coordinates.tag))
 }
@@ -136,7 +136,7 @@ fn next(
     let key = IndexKey::repository(&view.name().namespace, repository);
     let is_prepared = |artifact: &CachedRenderArtifact, version: i64| {
         version > used
-            && *artifact.coordinates.base_url == *registry.host
+            && registry.pushes_to(&artifact.coordinates)
             && artifact.status.get().digest.is_none()
             && holds(view, owned, &artifact.meta.name)
     };

@@ -60,7 +60,7 @@ fn has_uninstalled(view: &View<'_>, owned: &Owned, record: &Record) -> bool {
     let charts = artifacts
         .map(|artifact| &artifact.coordinates)
         .filter(|it| layout::parse_release_tag(&it.tag).is_some());
-    let mut gone: BTreeSet<&str> = charts.map(|chart| &*chart.repository).collect();
+    let mut gone: BTreeSet<_> = charts.map(|chart| chart.chart_path()).collect();
     for release in record.installation.iter().flat_map(|installation| &installation.releases) {
         gone.remove(&*release.repository);
     }

@@ -1045,7 +1045,11 @@ fn an_unbound_artifact_with_impossible_coordinates_loses_its_finalizer_without_a
         ("no tag", |it| it.spec.tag = String::new(), "tag \"\""),
         ("a tag with a slash", |it| it.spec.tag = "../x".into(), "tag \"../x\""),
         ("no host", |it| it.spec.base_url = String::new(), "the hostname is empty"),
-        ("a host with a path", |it| it.spec.base_url = "charts.example/team".into(), "contains a path"),
+        (
+            "a host with an invalid path",
+            |it| it.spec.base_url = "charts.example//team".into(),
+            "contains a path",
+        ),
     ];
     for (row, change, said) in rows {
         let mut artifact = terminating();

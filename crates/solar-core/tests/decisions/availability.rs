@@ -13,6 +13,7 @@ use solar_core::component_version::CachedComponentVersion;
 use solar_core::component_version::availability::{
     AvailabilityOptions, Checked, Finding, Judged, Lane, Memory, Now, Step, Turns, judge, next, subject,
 };
+use solar_core::hostname::Hostname;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 use solar_core::packed::Packed;
@@ -352,6 +353,29 @@ fn the_prefix_of_the_component_applies_to_its_own_name_unless_the_version_has_a_
 }
 
 #[test]
+fn the_registry_with_the_longest_path_around_the_descriptor_has_its_credentials() {
+    let mut cache = cache(None);
+    for (name, hostname) in
+        [("a", "r.example/acme"), ("b", "r.example/acme/prod"), ("c", "r.example/acme/pro")]
+    {
+        cache.insert(CachedRegistry::from(&registry("edge", name, hostname)));
+    }
+    for (named, namespace, expected) in [
+        ("r.example/acme/prod", "", Some("b acme/prod/component-descriptors/acme.org/web")),
+        ("r.example", "acme/prod/eu", Some("b acme/prod/eu/component-descriptors/acme.org/web")),
+        ("r.example/acme", "production", Some("a acme/production/component-descriptors/acme.org/web")),
+        ("r.example", "other", None),
+    ] {
+        let version = version(|version| {
+            version.spec.registry = Some(named.into());
+            version.spec.namespace = Some(namespace.into());
+        });
+        let found = subject(&cache, &version).map(|it| format!("{} {}", it.registry.name, it.repository));
+        assert_eq!(found.as_deref().ok(), expected, "{named} {namespace}");
+    }
+}
+
+#[test]
 fn a_registry_of_another_namespace_does_not_count() {
     let mut cache = cache(None);
     cache.insert(CachedRegistry::from(&registry("other", "r", "descriptors.example")));
@@ -388,7 +412,7 @@ fn invalid_input_is_a_finding_that_names_the_fault() {
         (|v| v.spec.digest = Some(" ".into()), "no_digest", "spec.digest is not set"),
         (|v| v.spec.digest = Some("latest".into()), "no_digest", "\"latest\" is not a digest"),
         (|v| v.spec.digest = Some(DIGEST.to_uppercase()), "no_digest", "is not a digest"),
-        (|v| v.spec.registry = Some("descriptors.example/path".into()), "unreachable", "contains a path"),
+        (|v| v.spec.registry = Some("descriptors.example//path".into()), "unreachable", "the path"),
         (|v| v.spec.registry = Some("two words".into()), "unreachable", "white space"),
         (|v| v.spec.registry = Some("ftp://descriptors.example".into()), "unreachable", "contains a scheme"),
         (|v| v.spec.registry = Some("other.example".into()), "not_configured", "other.example"),
@@ -761,7 +785,7 @@ fn an_edited_version_asks_again_only_for_another_host() {
     play.version.meta.generation = 2;
     assert!(matches!(play.settle(), Step::Wait(_)), "it keeps its place");
     play.cache.insert(CachedRegistry::from(&registry("edge", "c", "other.example")));
-    play.version.descriptor.registry = Some("other.example".into());
+    play.version.descriptor.registry = Some(Hostname::parse("other.example"));
     assert!(matches!(play.settle(), Step::Ask { host, .. } if *host == *"other.example"));
 }
 
@@ -1001,8 +1025,8 @@ proptest! {
                 }
                 Event::Host(longer) => {
                     let host = if longer { "my.descriptors.example" } else { "descriptors.example" };
-                    if play.version.descriptor.registry.as_deref() != Some(host) {
-                        play.version.descriptor.registry = Some(host.into());
+                    if play.version.descriptor.registry != Some(Hostname::parse(host)) {
+                        play.version.descriptor.registry = Some(Hostname::parse(host));
                         play.version.meta.generation += 1;
                     }
                 }

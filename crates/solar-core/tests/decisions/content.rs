@@ -34,8 +34,10 @@ fn cached_objects_and_configuration_have_the_same_hash() {
     let config = config();
     let expected = "669ba54cdb0734cd0de18b6d751403b8f85dc04499de0f1a4424955abac79765";
     assert_eq!(content::of_release(&config).to_hex(), expected);
-    let secrets =
-        BTreeMap::from([("ghcr.io".into(), PullAccess { secret: Some("ghcr-pull".into()), options: None })]);
+    let secrets = BTreeMap::from([(
+        "ghcr.io/charts/web".into(),
+        Some(PullAccess { secret: Some("ghcr-pull".into()), options: None }),
+    )]);
     let from_records = ReleaseContent {
         chart: "release-web",
         component: "web",
@@ -160,4 +162,18 @@ fn a_release_tag_with_a_content_hash_must_fit_its_content() {
         assert_eq!(content::tag_matches_content(&task), fits, "{tag}");
     }
     assert!(content::tag_matches_content(&support::bootstrap_task_spec()));
+}
+
+#[test]
+fn swapping_the_pull_secrets_of_two_paths_changes_the_hash() {
+    let with = |first: &str, second: &str| {
+        let mut config = config();
+        let mut other = config.input.resources["chart"].clone();
+        other.repository = "ghcr.io/other/image".into();
+        other.pull_secret_name = Some(second.into());
+        config.input.resources.get_mut("chart").unwrap().pull_secret_name = Some(first.into());
+        config.input.resources.insert("other".into(), other);
+        content::of_release(&config)
+    };
+    assert_ne!(with("a", "b"), with("b", "a"));
 }

@@ -14,6 +14,7 @@ mod credentials;
 mod dependencies;
 mod former_hosts;
 mod grants;
+mod hostnames;
 mod hosts;
 mod identities;
 mod installations;

@@ -121,3 +121,29 @@ fn bindings_that_differ_in_another_setting_are_a_conflict_that_names_it() {
     let conflict = resolve(&cache, &berlin()).conflicts[0].to_string();
     assert!(conflict.ends_with("(pull and pull with certSecretName ca)"), "{conflict}");
 }
+
+#[test]
+fn the_longest_match_of_whole_segments_wins() {
+    let mut cache = Cache::default();
+    for (name, hostname) in
+        [("host", "ghcr.io"), ("team", "ghcr.io/team"), ("web", "ghcr.io/team/web"), ("q", "quay.io/a")]
+    {
+        registry(&mut cache, "edge", name, hostname, name);
+        bind(&mut cache, "edge", name, name);
+    }
+    let secrets = resolve(&cache, &berlin());
+    assert!(secrets.conflicts.is_empty());
+    for (address, expected) in [
+        ("ghcr.io/team/web", Some("web")),
+        ("ghcr.io/team/web/chart", Some("web")),
+        ("ghcr.io/team/website", Some("team")),
+        ("ghcr.io/teams/web", Some("host")),
+        ("quay.io/ab/web", None),
+    ] {
+        assert_eq!(
+            secrets.of(address).and_then(|pull| pull.as_ref()?.secret.as_deref()),
+            expected,
+            "{address}"
+        );
+    }
+}

@@ -25,7 +25,12 @@ const BERLIN: &str = "edge/berlin";
 /// The result of a look-up that could read no chart.
 fn found(host: &str, highest: i64) -> HistoryLookUp {
     let known = Known { up_to: highest, installation: None };
-    HistoryLookUp { host: host.into(), former_names: [].into(), highest, known }
+    HistoryLookUp {
+        address: format!("{host}/edge/bootstrap-berlin").into(),
+        former_names: [].into(),
+        highest,
+        known,
+    }
 }
 
 /// A cache in which everything of the Target is ready.

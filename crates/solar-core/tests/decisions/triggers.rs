@@ -500,7 +500,7 @@ fn a_registry_affects_versions_with_descriptors_on_its_old_and_new_host() {
     let old = CachedRegistry::from(&registry("edge", "r", "old.example"));
     let moved = with(&old, |registry| {
         registry.meta.generation = 2;
-        registry.host = "new.example".into();
+        registry.hostname.host = "new.example".into();
     });
     let here = ["edge/by-component", "edge/named-old"];
     assert_eq!(versions(&affected(&cache, None, Some(&old))), here, "it appears");

@@ -1,5 +1,6 @@
 //! Finds the address of a component descriptor.
 
+use std::cmp::Reverse;
 use std::str::FromStr as _;
 
 use oci_names::Digest;
@@ -7,7 +8,7 @@ use oci_names::Digest;
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::hash::PayloadHash;
-use crate::host;
+use crate::hostname::is_within;
 use crate::object::ObjectName;
 use crate::table::IndexKey;
 
@@ -57,22 +58,26 @@ pub fn subject(cache: &Cache, version: &CachedComponentVersion) -> Result<Subjec
         )));
     }
     let component = cache.components.get(&version.component);
-    let named = descriptor.registry.as_deref().or(component.map(|component| &*component.registry));
+    let named = descriptor.registry.as_ref().or(component.map(|component| &component.registry));
     let Some(named) = named else {
         return Err(Finding::NoRegistry(format!(
             "spec.registry is not set, and Component {} does not exist: set the field or create the Component",
             version.component
         )));
     };
-    if let Err(problem) = host::validate(named) {
+    if let Err(problem) = named.validate() {
         return Err(Finding::Failed(format!("the registry of the descriptor is invalid: {problem}")));
     }
     let namespace = &version.meta.name.namespace;
-    let Some(registry) = cache.registries.by(&IndexKey::host(namespace, named)).next() else {
-        return Err(Finding::NoRegistry(format!(
+    let no_registry = || {
+        Finding::NoRegistry(format!(
             "no Registry in namespace {namespace} has the hostname {named}: create one"
-        )));
+        ))
     };
+    let on_host: Vec<_> = cache.registries.by(&IndexKey::host(namespace, &named.host)).collect();
+    if on_host.is_empty() {
+        return Err(no_registry());
+    }
     let name = match (descriptor.component_name.as_deref(), component) {
         (Some(name), _) => name,
         (None, None) => {
@@ -91,16 +96,21 @@ pub fn subject(cache: &Cache, version: &CachedComponentVersion) -> Result<Subjec
     };
     // The prefix of the Component says nothing about other hosts and other components.
     let inherited = component
-        .filter(|component| *component.registry == *named)
+        .filter(|component| component.registry == *named)
         .and_then(|component| split(&component.repository))
         .and_then(|(prefix, its_name)| prefix.filter(|_| its_name == name));
     let repository = match descriptor.namespace.as_deref().or(inherited) {
         Some(namespace) => format!("{namespace}/{DESCRIPTORS}/{name}"),
         None => format!("{DESCRIPTORS}/{name}"),
     };
+    let repository = named.repository(&repository);
+    // The longest path wins, and the first Registry among equals.
+    let serving = on_host.into_iter().filter(|registry| is_within(&repository, &registry.hostname.path));
+    let registry =
+        serving.min_by_key(|registry| Reverse(registry.hostname.path.len())).ok_or_else(no_registry)?;
     let mark = format!("{named} {repository} {digest} {} {}", registry.meta.uid, registry.meta.generation);
     Ok(Subject {
-        host: named.into(),
+        host: named.host.clone(),
         repository: repository.into(),
         digest: digest.into(),
         registry: registry.meta.name.clone(),

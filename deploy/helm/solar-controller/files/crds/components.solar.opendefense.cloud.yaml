@@ -33,12 +33,12 @@ spec:
             description: A software component in a registry. Its versions are ComponentVersions.
             properties:
               registry:
-                description: Host of the registry, with an optional port.
+                description: Host of the registry, with an optional port and path.
                 maxLength: 300
                 minLength: 1
                 type: string
               repository:
-                description: Repository on that host.
+                description: Repository in that registry.
                 maxLength: 1024
                 minLength: 1
                 type: string
