@@ -84,15 +84,25 @@ pub(crate) enum Challenge {
 }
 
 impl Challenge {
-    /// Adds the action `push` to each scope that only asks to pull from `repository`.
-    pub(crate) fn with_push(mut self, repository: &str) -> Self {
-        if let Self::Bearer { scope: Some(scopes), .. } = &mut self {
-            let (pull, both) =
-                (format!("repository:{repository}:pull"), format!("repository:{repository}:pull,push"));
-            let widened: Vec<&str> =
-                scopes.split(' ').map(|scope| if scope == pull { &both } else { scope }).collect();
-            *scopes = widened.join(" ");
-        }
+    /// Completes the scopes as `oras` does. A challenge without a scope gets the one that `access` needs, and a token
+    /// for pushing gets both `pull` and `push`.
+    pub(crate) fn for_access(mut self, repository: &str, access: Access) -> Self {
+        let Self::Bearer { scope: scopes, .. } = &mut self else { return self };
+        let own = |actions: &str| format!("repository:{repository}:{actions}");
+        let needed = own(match access {
+            Access::Pull => "pull",
+            Access::Push => "pull,push",
+            Access::Delete => "delete",
+        });
+        *scopes = match scopes.take().filter(|scopes| !scopes.is_empty()) {
+            None => Some(needed).filter(|_| !repository.is_empty()),
+            Some(scopes) if access == Access::Push => {
+                let halves = [own("pull"), own("push")];
+                let widen = |scope| if halves.iter().any(|half| half == scope) { &*needed } else { scope };
+                Some(scopes.split(' ').map(widen).collect::<Vec<&str>>().join(" "))
+            }
+            stated => stated,
+        };
         self
     }
 
@@ -151,19 +161,22 @@ pub(crate) fn token_request(
     scope: Option<&str>,
     credentials: &Credentials,
 ) -> Option<http::Request<bytes::Bytes>> {
-    let named = [("service", service), ("scope", scope)];
-    let asked = named.iter().filter_map(|(name, value)| value.map(|value| (*name, value)));
+    let service = service.map(|service| ("service", service));
     if let Credentials::IdentityToken { token } = credentials {
         let mut form = url::form_urlencoded::Serializer::new(String::new());
         form.append_pair("grant_type", "refresh_token").append_pair("client_id", "solar-controller");
-        form.extend_pairs(asked).append_pair("refresh_token", token);
+        form.extend_pairs(service)
+            .extend_pairs(scope.map(|scope| ("scope", scope)))
+            .append_pair("refresh_token", token);
         return http::Request::post(realm.as_str())
             .header(http::header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(form.finish().into())
             .ok();
     }
     let mut realm = realm.clone();
-    realm.query_pairs_mut().extend_pairs(asked);
+    // A query has one parameter for each scope, unlike a form.
+    let scopes = scope.into_iter().flat_map(str::split_whitespace).map(|scope| ("scope", scope));
+    realm.query_pairs_mut().extend_pairs(service).extend_pairs(scopes);
     let mut request = http::Request::get(realm.as_str()).body(bytes::Bytes::new()).ok()?;
     if let Credentials::Basic { username, password } = credentials {
         let header = Authorization::Basic(username.clone(), password.clone()).header()?;

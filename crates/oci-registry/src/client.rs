@@ -67,7 +67,7 @@ impl RegistryClient {
         Self { jitter: None, ..self.clone() }
     }
 
-    /// Returns a client for the reads that precede a push. Like `helm push`, it requests their tokens with the action
+    /// Returns a client for the reads that precede a push. Like `oras push`, it requests their tokens with the action
     /// `push`, and the push uses the same token.
     ///
     /// Quay creates a repository when such a token is requested. With any other token it answers 401 for a repository

@@ -1,4 +1,4 @@
-//! Uploads, with the same requests in the same order as `helm push`.
+//! Uploads. `tests/client/like_helm_and_oras.rs` compares their requests with those of other clients.
 
 use http::{Method, header};
 use url::Url;
@@ -88,7 +88,9 @@ impl RegistryClient {
     /// Begins an upload, and returns the URL for its content.
     async fn begin_upload(&self, call: &Call<'_>) -> Result<Url, OciError> {
         let start = call.url("blobs/uploads/")?;
-        let response = self.attempt(call, &Message::new(Method::POST, start.clone())).await?;
+        // The HTTP client would leave out the length of an empty body. Some load balancers answer that with 411.
+        let message = Message::new(Method::POST, start.clone()).header(header::CONTENT_LENGTH, "0");
+        let response = self.attempt(call, &message).await?;
         if !response.status().is_success() {
             return Err(call.status_error(&response));
         }

@@ -118,7 +118,7 @@ impl RegistryClient {
         let is_registry = first.url.origin() == call.api_url("")?.origin();
         let challenge =
             auth::challenge(first.response.headers()).filter(|_| is_registry).ok_or_else(refused)?;
-        let challenge = if access == Access::Push { challenge.with_push(repository) } else { challenge };
+        let challenge = challenge.for_access(repository, access);
         let (authorization, lifetime) =
             self.answer_challenge(call, &challenge).await.ok_or_else(refused)??;
         let second = self.follow(call, message, Some(&authorization)).await?;

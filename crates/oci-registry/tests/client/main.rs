@@ -3,9 +3,11 @@
 mod auth;
 mod distribution;
 mod faults;
+mod like_helm_and_oras;
 mod new_repository;
 mod port;
 mod proxied;
 mod same_registry;
 mod support;
 mod untag;
+mod wire;
