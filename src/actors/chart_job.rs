@@ -8,7 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use object_actors::Undelivered;
-use oci_registry::{Artifact, Digest, Endpoint, Reference, chart_layer, is_placeholder_manifest};
+use oci_registry::{
+    Artifact, Digest, Endpoint, OciErrorKind, Reference, chart_layer, is_placeholder_manifest,
+};
 use solar_api::conditions::{render_task as reason, summary};
 use solar_api::names::RENDER_REQUEST_ANNOTATION;
 use solar_api::{RenderTask, RenderTaskType};
@@ -296,7 +298,9 @@ impl Push {
         self.job.begins("pushes the chart", true);
         let began = Instant::now();
         let pushed = self.push(&endpoint).await;
-        self.tell_registry(&pushed);
+        if matches!(pushed, Ok(_) | Err(JobEnd::Unauthorized(_))) {
+            self.tell_registry(pushed.is_ok());
+        }
         let digest = pushed.map_err(|end| self.with_advice(end))?;
         metrics::histogram!("solar_push_duration_seconds").record(began.elapsed());
         self.done(digest.as_str()).await
@@ -310,24 +314,17 @@ impl Push {
         }
     }
 
-    /// Tells the Registry whether its credentials work, if its condition `Ready` says otherwise.
-    fn tell_registry(&self, pushed: &Result<Digest, JobEnd>) {
-        let work = match pushed {
-            Ok(_) => true,
-            Err(JobEnd::Unauthorized(_)) => false,
-            Err(_) => return,
-        };
+    /// Tells the Registry whether pushes `work`, unless its condition `Ready` says so.
+    fn tell_registry(&self, work: bool) {
         let app = &self.job.app;
         let Some(registry) = self.task.registry.as_ref().filter(|_| self.task.push_secret.is_none()) else {
             return;
         };
-        let is_ready = app
-            .cache
-            .read()
-            .registries
-            .get(registry)
-            .map(|registry| condition::is_true(&registry.conditions.get(), summary::READY));
-        if is_ready == Some(!work) {
+        let Some(conditions) = app.cache.read().registries.get(registry).map(|it| it.conditions.get()) else {
+            return;
+        };
+        let is_checked = condition::find(&conditions, summary::READY).is_some();
+        if !is_checked || condition::is_true(&conditions, summary::READY) != work {
             let to = ActorKey::new(REGISTRY, registry.clone());
             // The next regular check comes to the same result.
             let _ = app.actors.send(&to, self.job.submitter.clone(), CredentialsUsed { work });
@@ -491,6 +488,10 @@ impl Push {
                 let is_answered = !error.may_still_take_effect();
                 let now = self.job.app.clock.now();
                 self.mark(if is_answered { Written::Answered } else { Written::Unanswered(now) });
+                // A rate limit says nothing about the next push. The caller reports refused credentials.
+                if !error.is_unauthorized() && !matches!(error.kind, OciErrorKind::Throttled { .. }) {
+                    self.tell_registry(false);
+                }
                 Err(error.into())
             }
         }

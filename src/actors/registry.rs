@@ -186,8 +186,11 @@ async fn check(
             if extent == Extent::IfNewSecret(secret) {
                 return Ok(Found::SameSecret);
             }
-            let pushes = extent != Extent::WithoutPush(secret);
-            let finding = match tokio::time::timeout(TIMEOUT, try_out(&app, &endpoint, &scope, pushes)).await
+            let extent = match extent {
+                Extent::WithoutPush(earlier) if earlier != secret => Extent::Full,
+                extent => extent,
+            };
+            let finding = match tokio::time::timeout(TIMEOUT, try_out(&app, &endpoint, &scope, extent)).await
             {
                 Ok(Ok(())) => Finding::Works,
                 Ok(Err(failure)) => failed(&app, &registry, &failure),
@@ -196,16 +199,24 @@ async fn check(
             (secret, finding)
         }
     };
-    Ok(Found::Registry(Checked::new(&registry, &scope, &finding, secret)))
+    Ok(Found::Registry(Checked::new(&registry, &scope, extent, &finding, secret)))
 }
 
-/// Logs in. If the scope includes charts, also tries to delete and, if `pushes` is set, to push.
-async fn try_out(app: &App, endpoint: &Endpoint, scope: &Scope, pushes: bool) -> Result<(), RegistryFailure> {
+/// Logs in. If the scope includes charts, also tries to push, as far as `extent` says, and to delete.
+async fn try_out(
+    app: &App,
+    endpoint: &Endpoint,
+    scope: &Scope,
+    extent: Extent,
+) -> Result<(), RegistryFailure> {
     app.registry.check_login(endpoint).await.map_err(RegistryFailure::Login)?;
     let Scope::Charts(repository) = scope else { return Ok(()) };
-    if pushes {
-        app.registry.check_push(endpoint, repository).await.map_err(RegistryFailure::Push)?;
-    }
+    let pushed = match extent {
+        Extent::WithoutPush(_) => Ok(()),
+        Extent::Full | Extent::IfNewSecret(_) => app.registry.check_push(endpoint, repository).await,
+        Extent::WithManifest => app.registry.check_whole_push(endpoint, repository).await,
+    };
+    pushed.map_err(RegistryFailure::Push)?;
     check_deletion(&app.registry, endpoint, repository).await.map_err(RegistryFailure::Deletion)
 }
 

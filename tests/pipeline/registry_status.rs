@@ -187,3 +187,31 @@ fn the_reads_before_a_push_use_the_token_of_the_push() {
         sim.shut_down().await;
     });
 }
+
+#[test]
+fn a_registry_that_refuses_only_the_last_requests_of_a_push_is_not_ready_until_it_accepts_them() {
+    for (refused, status, expected) in [
+        (Op::PutManifest, 415, "False PushFailed"),
+        (Op::PutManifest, 403, "False PushFailed"),
+        (Op::FinishUpload, 400, "False PushFailed"),
+        (Op::PutManifest, 500, "False Unreachable"),
+    ] {
+        on_paused_time(move || async move {
+            let sim = checking();
+            sim.store.set_faults(move |info| {
+                if info.operation == refused { Fault::status(status, "NO") } else { Fault::None }
+            });
+            install_target(&sim, "one", "charts");
+            pass(Duration::from_secs(20)).await;
+            for _ in 0..200 {
+                assert_eq!(ready(&sim), expected, "{refused}: {status}");
+                pass(Duration::from_secs(3)).await;
+            }
+            sim.store.clear_faults();
+            pass(Duration::from_mins(11)).await;
+            assert_eq!(ready(&sim), "True Ready");
+            assert_eq!(sim.tags().len(), 2, "the check leaves no tag");
+            sim.shut_down().await;
+        });
+    }
+}

@@ -25,8 +25,18 @@ impl RegistryClient {
         tag: &str,
         artifact: &Artifact,
     ) -> Result<Digest, OciError> {
+        self.push_to(endpoint, repository, &Reference::tag(tag), artifact).await
+    }
+
+    async fn push_to(
+        &self,
+        endpoint: &Endpoint,
+        repository: &str,
+        reference: &Reference,
+        artifact: &Artifact,
+    ) -> Result<Digest, OciError> {
         let call = Call::new(Operation::PushManifest, Access::Push, (endpoint, repository), SMALL_BODY);
-        let url = call.manifest_url(&Reference::tag(tag))?;
+        let url = call.manifest_url(reference)?;
         for blob in artifact.blobs() {
             // A retry starts the upload from the beginning: the registry may have dropped the session.
             self.with_retry(|| self.push_blob(endpoint, repository, blob)).await?;
@@ -39,14 +49,19 @@ impl RegistryClient {
             return Err(call.status_error(&response));
         }
         if stated_digest(response.headers()).as_ref() != Some(artifact.digest()) {
-            self.verify_push(&call, tag, artifact.digest()).await?;
+            self.verify_push(&call, reference, artifact.digest()).await?;
         }
         Ok(artifact.digest().clone())
     }
 
     /// Checks a pushed manifest. A proxy can return 2xx, but only a registry knows the digest.
-    async fn verify_push(&self, call: &Call<'_>, tag: &str, digest: &Digest) -> Result<(), OciError> {
-        let found = self.head(call.endpoint, call.repository, &Reference::tag(tag)).await;
+    async fn verify_push(
+        &self,
+        call: &Call<'_>,
+        reference: &Reference,
+        digest: &Digest,
+    ) -> Result<(), OciError> {
+        let found = self.head(call.endpoint, call.repository, reference).await;
         let what = match found {
             Ok(Some(found)) if found == *digest => return Ok(()),
             Ok(Some(found)) => format!("the push was accepted, but the tag resolves to {found}"),
@@ -82,6 +97,20 @@ impl RegistryClient {
         let location = self.with_retry(|| self.begin_upload(&call)).await?;
         // A registry that cannot cancel an upload drops it after a while.
         let _ = self.attempt(&call, &Message::new(Method::DELETE, location)).await;
+        Ok(())
+    }
+
+    /// Checks whether `repository` accepts the blobs and the manifest of a chart: pushes a placeholder without a tag, and
+    /// deletes it.
+    ///
+    /// A blob of two bytes remains, and the placeholder if the registry does not delete it. Both are always the same.
+    pub async fn check_whole_push(&self, endpoint: &Endpoint, repository: &str) -> Result<(), OciError> {
+        self.for_push().head(endpoint, repository, &Reference::tag(CHECKED_TAG)).await?;
+        let placeholder = Artifact::marker(repository, CHECKED_TAG);
+        let digest = Reference::Digest(placeholder.digest().clone());
+        self.push_to(endpoint, repository, &digest, &placeholder).await?;
+        // Deletion has its own check.
+        let _ = self.delete(endpoint, repository, &digest).await;
         Ok(())
     }
 

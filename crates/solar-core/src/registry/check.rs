@@ -170,17 +170,25 @@ pub struct Checked {
     failed: Option<FailedCheck>,
     /// A hash of the credentials.
     secret: u64,
+    extent: Extent,
 }
 
 impl Checked {
     /// Returns the result of a check. `secret` is a hash of the credentials.
-    pub fn new(registry: &CachedRegistry, scope: &Scope, finding: &Finding, secret: u64) -> Self {
+    pub fn new(
+        registry: &CachedRegistry,
+        scope: &Scope,
+        extent: Extent,
+        finding: &Finding,
+        secret: u64,
+    ) -> Self {
         Self {
             subject: Subject::new(registry, scope),
             ready: finding.condition(registry, scope),
             can_push: finding.can_push(),
             failed: finding.failed(),
             secret,
+            extent,
         }
     }
 
@@ -200,6 +208,8 @@ pub struct Memory {
     failures: u32,
     /// The number of checks that pushes have caused since the result last changed.
     rechecks: u32,
+    /// Whether a push has failed, and neither a push nor a check with a manifest has worked since.
+    has_push_failed: bool,
     /// No check starts before this time.
     not_before: Moment,
 }
@@ -229,6 +239,7 @@ impl Memory {
             Some(last) if last.checked.is_like(&checked) => self.rechecks + u32::from(last.is_doubted),
             _ => 0,
         };
+        self.has_push_failed &= !(checked.can_push && checked.extent == Extent::WithManifest);
         self.last = Some(Last {
             checked,
             ended: now,
@@ -236,6 +247,10 @@ impl Memory {
             due: now + delay,
             read_secret_at: now + SECRET_INTERVAL,
         });
+        // The push may have failed during the check.
+        if self.has_push_failed {
+            self.used(false, now);
+        }
     }
 
     /// Records that a check ended without a result. `jitter` is in 0..1.
@@ -244,14 +259,13 @@ impl Memory {
         self.failures += 1;
     }
 
-    /// Records whether the credentials `work` for a push. If the last check said otherwise, the next check is due at
-    /// once, unless the last one is too recent.
+    /// Records whether pushes `work`. If the last check said otherwise, the next check is due at once, or as soon as the
+    /// last one is old enough.
     pub fn used(&mut self, work: bool, now: Moment) {
-        if let Some(last) = &mut self.last
-            && work != last.checked.can_push
-            && now >= last.ended + backoff::delay(self.rechecks, RECHECK_AFTER, RECHECK_CAP, 0.0)
-        {
-            last.due = now;
+        self.has_push_failed = !work;
+        if let Some(last) = self.last.as_mut().filter(|last| work != last.checked.can_push) {
+            let earliest = last.ended + backoff::delay(self.rechecks, RECHECK_AFTER, RECHECK_CAP, 0.0);
+            last.due = last.due.min(earliest.max(now));
             last.is_doubted = true;
         }
     }
@@ -267,8 +281,11 @@ impl Memory {
 /// How much of the scope is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extent {
-    /// Everything.
+    /// Everything, with the first requests of a push.
     Full,
+    /// Everything, with all requests of a push. This leaves a blob in the registry, so it is only done after a real push
+    /// has failed.
+    WithManifest,
     /// Everything but pushing, which worked before with credentials of this hash. distribution keeps a small file for
     /// each cancelled upload.
     WithoutPush(u64),
@@ -310,15 +327,12 @@ pub fn next(
         return written(&ready).unwrap_or(RegistryStep::Wait(None));
     }
     let subject = Subject::new(registry, &scope);
+    let full = if memory.has_push_failed { Extent::WithManifest } else { Extent::Full };
     if now < memory.not_before {
         return RegistryStep::Wait(Some(memory.not_before));
     }
     let Some(last) = memory.last.as_ref().filter(|last| last.checked.subject == subject) else {
-        return if memory.running {
-            RegistryStep::Wait(None)
-        } else {
-            RegistryStep::Check(scope, Extent::Full)
-        };
+        return if memory.running { RegistryStep::Wait(None) } else { RegistryStep::Check(scope, full) };
     };
     if let Some(step) = written(&last.checked.ready) {
         return step;
@@ -330,7 +344,7 @@ pub fn next(
         let extent = if last.checked.can_push && !last.is_doubted {
             Extent::WithoutPush(last.checked.secret)
         } else {
-            Extent::Full
+            full
         };
         RegistryStep::Check(scope, extent)
     } else if now >= last.read_secret_at {

@@ -66,8 +66,8 @@ impl Play {
 
     /// Performs the check that is due `now`.
     fn check(&mut self, now: u64, finding: &Finding) {
-        let RegistryStep::Check(scope, _) = self.step(now) else { panic!("no check is due") };
-        let checked = Checked::new(&self.cached(), &scope, finding, SECRET);
+        let RegistryStep::Check(scope, extent) = self.step(now) else { panic!("no check is due") };
+        let checked = Checked::new(&self.cached(), &scope, extent, finding, SECRET);
         self.memory.checked(checked, seconds(now), INTERVAL, 0.0);
     }
 
@@ -157,8 +157,7 @@ fn refused_pushes_cause_fewer_and_fewer_checks_as_long_as_these_succeed() {
         play.memory.used(false, seconds(now + wait - 1));
         assert!(matches!(play.step(now + wait - 1), RegistryStep::Wait(_)), "{wait}");
         now += wait;
-        play.memory.used(false, seconds(now));
-        assert_eq!(play.step(now), RegistryStep::Check(in_berlin(), Extent::Full));
+        assert_eq!(play.step(now), RegistryStep::Check(in_berlin(), Extent::WithManifest));
         play.check(now, &Finding::Works);
     }
     play.memory.used(false, seconds(now + 160));
@@ -166,7 +165,7 @@ fn refused_pushes_cause_fewer_and_fewer_checks_as_long_as_these_succeed() {
     play.memory.used(false, seconds(now + 170));
     assert_eq!(
         play.step(now + 170),
-        RegistryStep::Check(in_berlin(), Extent::Full),
+        RegistryStep::Check(in_berlin(), Extent::WithManifest),
         "the result has changed"
     );
 }
