@@ -179,6 +179,9 @@ pub fn consequence(error: Failed<'_>) -> Consequence {
         Failed::Cleanup(error) => {
             let (reason, wait) = match error {
                 CleanupFailure::Access(_) => (oci_cleanup::AUTH_FAILED, None),
+                CleanupFailure::Untag(UntagError::DeletionPending { .. }) => {
+                    (oci_cleanup::DELETION_PENDING, None)
+                }
                 CleanupFailure::Untag(error) => {
                     (oci_cleanup::DELETE_FAILED, error.oci_error().and_then(OciError::retry_after))
                 }

@@ -492,20 +492,22 @@ fn a_registry_that_deletes_asynchronously_gets_one_delete_request() {
         add_sibling(&sim);
         delete_target(&sim, "one").await;
         let (reason, message) = until_cleanup_fails(&sim).await;
-        assert_eq!(reason, "DeleteFailed");
+        assert_eq!(reason, "DeletionPending");
         assert!(message.contains("accepted the deletion, but the tag is still there"), "{message}");
         install_target(&sim, "two", "charts");
-        pass(Duration::from_secs(3_600)).await;
+        pass(Duration::from_secs(10)).await;
+        assert!(is_ready(&sim, "two"), "the Target uses another tag");
+        let pushes = sim.store.count(RegistryOperation::PutManifest);
+        pass(Duration::from_secs(3_500)).await;
         assert_eq!(
             sim.store.count(RegistryOperation::DeleteTag),
             2,
             "one for the release chart, one for the bootstrap chart"
         );
-        assert!(!is_ready(&sim, "two"), "the Target waits for the deletion");
         sim.store.settle();
-        sim.until("the second Target is ready", |sim| is_ready(sim, "two")).await;
-        sim.store.settle();
+        sim.until("the old artifacts are gone", |sim| sim.server.count("RenderArtifact") == 2).await;
         assert_chart_stays(&sim, "two").await;
+        assert_eq!(sim.store.count(RegistryOperation::PutManifest), pushes, "it keeps that tag");
         assert_sibling_lives(&sim, "deletes later");
         sim.shut_down().await;
     });

@@ -63,10 +63,10 @@ pub struct DeleteOutcome {
 }
 
 impl DeleteOutcome {
-    /// Returns whether the registry accepted the deletion, which may happen later. The specification requires 202;
-    /// other 2xx may come from a proxy.
+    /// Returns whether the registry accepted the deletion, which may happen later. The specification requires 202,
+    /// but some registries answer 200 or 204.
     pub fn accepted(&self) -> bool {
-        self.status == 202
+        (200..300).contains(&self.status)
     }
 }
 

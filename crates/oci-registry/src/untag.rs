@@ -262,6 +262,10 @@ impl Attempt<'_> {
         match self.check().await? {
             TagState::Absent => Ok(UntagOutcome::Deleted),
             TagState::Overwritten { found, expected } => Ok(UntagOutcome::Overwritten { found, expected }),
+            TagState::Ours(found) if answer.accepted() && found == *self.marker.digest() => {
+                progress.delete_accepted = Some(Instant::now());
+                Err(UntagError::DeletionPending { found })
+            }
             TagState::Ours(found) => {
                 Err(UntagError::StillPresent { found, status: answer.status, detail: answer.detail })
             }

@@ -287,15 +287,38 @@ async fn marker_manifests_of_other_versions_are_recognised() {
 async fn a_tag_that_still_exists_after_the_last_step_is_an_error() {
     for front in BOTH {
         let scene = Scene::new(front, Behaviour::distribution_2()).await;
-        // The registry accepts the deletion of the marker, but ignores it.
+        // The registry denies that it has the marker.
         scene.rig.store.set_faults(|info| {
             let real =
                 info.operation == RegistryOperation::DeleteDigest && !info.reference.ends_with("00000000");
-            if real { Fault::status(202, "IGNORED") } else { Fault::None }
+            if real { Fault::status(404, "IGNORED") } else { Fault::None }
         });
         let error = scene.untag(&mut UntagProgress::default()).await.expect_err("still there");
         let found = Artifact::marker(REPOSITORY, TAG).digest().clone();
-        assert_eq!(error, UntagError::StillPresent { found, status: 202, detail: Some("ignored".into()) });
+        assert_eq!(error, UntagError::StillPresent { found, status: 404, detail: Some("ignored".into()) });
+    }
+}
+
+#[tokio::test]
+async fn every_success_status_counts_as_an_accepted_deletion_of_the_tag_or_the_marker() {
+    let cases = [
+        (Behaviour::default(), RegistryOperation::DeleteTag),
+        (Behaviour::distribution_2(), RegistryOperation::DeleteDigest),
+    ];
+    for (behaviour, late) in cases {
+        for status in [200, 202, 204] {
+            let scene = Scene::new(Front::Memory, behaviour.clone()).await;
+            scene.rig.store.set_faults(move |info| {
+                let is_late = info.operation == late && !info.reference.ends_with("00000000");
+                if is_late { Fault::status(status, "") } else { Fault::None }
+            });
+            let mut progress = UntagProgress::default();
+            for _ in 0..2 {
+                let waiting = scene.untag(&mut progress).await;
+                assert!(matches!(waiting, Err(UntagError::DeletionPending { .. })), "{status}: {waiting:?}");
+            }
+            assert_eq!(scene.rig.store.count(RegistryOperation::DeleteTag), 1, "{late}: {status}");
+        }
     }
 }
 

@@ -38,6 +38,14 @@ pub struct CachedRenderArtifact {
 }
 
 impl CachedRenderArtifact {
+    /// Returns whether the registry has accepted the deletion of the tag, and may carry it out at any time.
+    pub fn is_deletion_pending(&self) -> bool {
+        let cleanup = api::conditions::oci_cleanup::TYPE;
+        self.meta.terminating
+            && condition::find(&self.status.get().conditions, cleanup)
+                .is_some_and(|it| it.reason == api::conditions::oci_cleanup::DELETION_PENDING)
+    }
+
     /// Returns the chart's address for the status.
     pub fn address(&self) -> String {
         self.coordinates.chart_url()

@@ -58,10 +58,10 @@ pub(super) fn unreported_failure(
 ) -> Option<Wanted> {
     let (own, theirs) = (artifact.status.get().conditions, earlier.status.get().conditions);
     let failure = condition::find(&theirs, oci_cleanup::TYPE)?;
-    let reason = if failure.reason == oci_cleanup::AUTH_FAILED {
-        oci_cleanup::AUTH_FAILED
-    } else {
-        oci_cleanup::DELETE_FAILED
+    let reason = match &*failure.reason {
+        oci_cleanup::AUTH_FAILED => oci_cleanup::AUTH_FAILED,
+        oci_cleanup::DELETION_PENDING => oci_cleanup::DELETION_PENDING,
+        _ => oci_cleanup::DELETE_FAILED,
     };
     let waits =
         format!("An earlier version has to be deleted first, RenderArtifact {}: ", earlier.meta.name.name);

@@ -277,9 +277,15 @@ fn chart_state(
         let chart = Chart { coordinates, registry: registry.meta.name.clone(), task, content };
         chart::examine(view, owned, chart)
     };
-    // Another artifact may have the needed name, which contains a short hash. Another tag leads to another name.
+    // Another artifact may have the needed name, which contains a short hash. Another tag leads to another name. It also
+    // has another digest, so a deletion that the registry carries out later cannot affect it.
+    let is_leaving = |artifact: &ObjectName| {
+        !owned.holds(artifact)
+            && view.cache.render_artifacts.get(artifact).is_some_and(|it| it.is_deletion_pending())
+    };
     let mut states = (generation..=i64::MAX).map(state_at);
-    let free = states.find(|state| !matches!(state.stage, Stage::Collision { .. }));
+    let free =
+        states.find(|state| !matches!(state.stage, Stage::Collision { .. }) && !is_leaving(&state.artifact));
     free.unwrap_or_else(|| state_at(generation))
 }
 
