@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use clap::Args;
 use kube::api::ListParams;
 use kube::{Api, Client};
+use oci_registry::Address;
 use solar_api::conditions::{ready, target_resolved};
 use solar_api::{Registry, RegistryBinding, Target};
 use solar_core::object::ObjectName;
@@ -60,8 +61,8 @@ fn interval(text: &str) -> Result<String, String> {
 /// Returns whether `target` has a bootstrap chart at `url`. After a change of the Registry, the status has the earlier
 /// address until the next chart is pushed.
 fn is_pushed(target: &Target, url: &str) -> bool {
-    let pushed = target.status.as_ref().and_then(|status| status.chart_url.as_deref()?.rsplit_once(':'));
-    pushed.is_some_and(|(repository, _)| repository == url)
+    let pushed = target.status.as_ref().and_then(|status| Address::parse(status.chart_url.as_deref()?));
+    pushed.is_some_and(|pushed| format!("oci://{}/{}", pushed.host, pushed.repository) == url)
 }
 
 /// Returns the hosts for which the cluster needs each pull Secret.

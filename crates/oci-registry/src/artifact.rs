@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::Digest;
+use super::contents::{Contents, Parts};
 
 /// Media type of all pushed manifests.
 pub const MANIFEST_MEDIA_TYPE: &str = "application/vnd.oci.image.manifest.v1+json";
@@ -148,33 +149,16 @@ fn to_json(manifest: &ImageManifest<'_>) -> Vec<u8> {
 
 /// Returns whether a manifest has the marker annotation. A tag with such a manifest counts as absent.
 pub fn is_placeholder_manifest(manifest: &[u8]) -> bool {
-    #[derive(Deserialize)]
-    struct Annotated {
-        #[serde(default)]
-        annotations: BTreeMap<String, serde_json::Value>,
-    }
-    serde_json::from_slice::<Annotated>(manifest)
-        .is_ok_and(|manifest| manifest.annotations.contains_key(MARKER_ANNOTATION))
+    Contents::parse(manifest).is_some_and(|contents| contents.annotations.contains_key(MARKER_ANNOTATION))
 }
 
 /// Returns the digest and the stated size in bytes of the chart layer.
 ///
 /// `None` if this is not the manifest of a chart. Layers may come in any order, so the media type decides.
 pub fn chart_layer(manifest: &[u8]) -> Option<(Digest, u64)> {
-    #[derive(Deserialize)]
-    #[serde(rename_all = "camelCase")]
-    struct Layer {
-        media_type: String,
-        digest: String,
-        size: u64,
-    }
-    #[derive(Deserialize)]
-    struct Layered {
-        layers: Vec<Layer>,
-    }
-    let manifest: Layered = serde_json::from_slice(manifest).ok()?;
-    let layer = manifest.layers.into_iter().find(|layer| layer.media_type == CHART_LAYER_MEDIA_TYPE)?;
-    Some((layer.digest.parse().ok()?, layer.size))
+    let Parts::Image { layers, .. } = Contents::parse(manifest)?.parts else { return None };
+    let layer = layers.into_iter().find(|layer| layer.media_type == CHART_LAYER_MEDIA_TYPE)?;
+    Some((layer.digest, layer.size))
 }
 
 #[cfg(test)]
@@ -232,13 +216,15 @@ mod tests {
         let chart = Artifact::chart(&b"{}"[..], &b"tgz"[..], &BTreeMap::new());
         assert_eq!(chart_layer(chart.manifest()), Some((Digest::of(b"tgz"), 3)));
         let digest = Digest::of(b"tgz");
+        let head = format!(r#""schemaVersion":2,"config":{{"mediaType":"c","digest":"{digest}","size":3}}"#);
         let provenance_first = format!(
-            r#"{{"layers":[{{"mediaType":"application/vnd.cncf.helm.chart.provenance.v1.prov","digest":"{digest}","size":1}},
+            r#"{{{head},"layers":[{{"mediaType":"application/vnd.cncf.helm.chart.provenance.v1.prov","digest":"{digest}","size":1}},
                 {{"mediaType":"{CHART_LAYER_MEDIA_TYPE}","digest":"{digest}","size":3}}]}}"#
         );
         assert_eq!(chart_layer(provenance_first.as_bytes()), Some((digest, 3)));
-        let bad_digest =
-            format!(r#"{{"layers":[{{"mediaType":"{CHART_LAYER_MEDIA_TYPE}","digest":"x","size":3}}]}}"#);
+        let bad_digest = format!(
+            r#"{{{head},"layers":[{{"mediaType":"{CHART_LAYER_MEDIA_TYPE}","digest":"x","size":3}}]}}"#
+        );
         for other in ["", "null", "{}", r#"{"layers":[]}"#, &bad_digest] {
             assert_eq!(chart_layer(other.as_bytes()), None, "{other}");
         }

@@ -35,7 +35,7 @@ pub(crate) enum Access {
 }
 
 /// Credentials in the form of the `Authorization` header.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(crate) enum Authorization {
     /// Basic, with user name and password.
     Basic(String, String),

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
 use http::{HeaderMap, Method, header};
 
 use super::auth::{Access, AuthorizationCache};
 use super::call::{Call, Message, SMALL_BODY};
+use super::download::{Downloads, InMemory};
 use super::error::{OciError, Operation};
 use super::redact::redact;
 use super::response::ErrorBody;
@@ -32,6 +32,7 @@ const MANIFEST_ACCEPT: &str = "application/vnd.oci.image.manifest.v1+json, \
 #[derive(Clone)]
 pub struct RegistryClient {
     pub(super) transport: Arc<dyn Transport>,
+    pub(super) downloads: Arc<dyn Downloads>,
     pub(super) timeouts: Timeouts,
     pub(super) authorizations: Arc<AuthorizationCache>,
     pub(super) jitter: Option<Arc<Jitter>>,
@@ -45,6 +46,7 @@ impl RegistryClient {
     pub fn new(transport: Arc<dyn Transport>, timeouts: Timeouts) -> Self {
         Self {
             transport,
+            downloads: Arc::new(InMemory),
             timeouts,
             authorizations: Arc::new(AuthorizationCache::new()),
             jitter: None,
@@ -76,7 +78,7 @@ impl RegistryClient {
         Self { read_access: Access::Push, ..self.clone() }
     }
 
-    /// Wraps the transport of this client.
+    /// Wraps the transport of this client. With [`Self::over_http`], the content of downloaded blobs does not pass through it.
     pub fn wrap_transport(mut self, wrap: impl FnOnce(Arc<dyn Transport>) -> Arc<dyn Transport>) -> Self {
         self.transport = wrap(self.transport);
         self
@@ -160,25 +162,6 @@ impl RegistryClient {
         match response.status().as_u16() {
             404 => Ok(false),
             200..=299 | 400 | 405 | 406 | 501 => Ok(true),
-            _ => Err(call.status_error(&response)),
-        }
-    }
-
-    /// Returns a blob of at most `limit` bytes and verifies its digest. `None` if it does not exist.
-    pub async fn blob(
-        &self,
-        endpoint: &Endpoint,
-        repository: &str,
-        digest: &Digest,
-        limit: usize,
-    ) -> Result<Option<Bytes>, OciError> {
-        let call = Call::new(Operation::GetBlob, Access::Pull, (endpoint, repository), limit);
-        let url = call.url(&format!("blobs/{digest}"))?;
-        let response = self.call(&call, &Message::new(Method::GET, url)).await?;
-        match response.status().as_u16() {
-            404 => Ok(None),
-            200..=299 if digest.is_of(response.body()) => Ok(Some(response.into_body())),
-            200..=299 => Err(call.protocol_error("the blob does not match its digest")),
             _ => Err(call.status_error(&response)),
         }
     }

@@ -8,12 +8,13 @@ use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
 
 use super::client::RegistryClient;
+use super::http_download::HttpDownloads;
 use super::proxy::ProxyRules;
 use super::session::Timeouts;
 use super::transport::{Transport, TransportError};
 
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
-const USER_AGENT: &str = concat!("solar-controller/", env!("CARGO_PKG_VERSION"));
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+pub(super) const USER_AGENT: &str = concat!("solar-controller/", env!("CARGO_PKG_VERSION"));
 
 /// Options for [`RegistryClient::over_http`].
 #[derive(Clone, Debug, Default)]
@@ -56,15 +57,16 @@ impl RegistryClient {
     /// Call it inside the tokio runtime that will use the client, after installing a rustls crypto provider.
     pub fn over_http(options: &HttpOptions) -> Result<Self, HttpOptionsError> {
         let current = RwLock::new(TrustedClient::read(options.ca_file.as_deref())?);
-        let transport = HttpTransport { ca_file: options.ca_file.clone(), current };
-        Ok(Self::new(Arc::new(transport), options.timeouts))
+        let transport = Arc::new(HttpTransport { ca_file: options.ca_file.clone(), current });
+        let downloads = Arc::new(HttpDownloads::new(transport.clone()));
+        Ok(Self { downloads, ..Self::new(transport, options.timeouts) })
     }
 }
 
 /// An HTTP client, and the content of the CA file that it trusts.
 struct TrustedClient {
     client: reqwest::Client,
-    pem: Vec<u8>,
+    pem: Bytes,
 }
 
 impl TrustedClient {
@@ -78,7 +80,7 @@ impl TrustedClient {
             .tls_certs_merge(authorities)
             .build()
             .map_err(|error| HttpOptionsError::Client { cause: cause_of(error) })?;
-        Ok(Self { client, pem })
+        Ok(Self { client, pem: pem.into() })
     }
 }
 
@@ -91,12 +93,17 @@ fn read_ca(path: &Path) -> Result<(Vec<u8>, Vec<reqwest::Certificate>), HttpOpti
     }
 }
 
-struct HttpTransport {
+pub(super) struct HttpTransport {
     ca_file: Option<PathBuf>,
     current: RwLock<TrustedClient>,
 }
 
 impl HttpTransport {
+    /// Returns the content of the CA file that is trusted now; empty if there is none.
+    pub(super) fn ca(&self) -> Bytes {
+        self.current.read().unwrap_or_else(PoisonError::into_inner).pem.clone()
+    }
+
     fn client(&self) -> reqwest::Client {
         self.current.read().unwrap_or_else(PoisonError::into_inner).client.clone()
     }
@@ -156,14 +163,14 @@ async fn exchange(
     Ok(answer)
 }
 
-fn failure(error: reqwest::Error) -> TransportError {
+pub(super) fn failure(error: reqwest::Error) -> TransportError {
     let never_sent = error.is_connect() || error.is_builder();
     let cause = cause_of(error);
     if never_sent { TransportError::Unreachable(cause) } else { TransportError::Disconnected(cause) }
 }
 
 /// Returns the innermost causes of an error, without its URL.
-fn cause_of(error: reqwest::Error) -> String {
+pub(super) fn cause_of(error: reqwest::Error) -> String {
     let error = error.without_url();
     let mut chain = vec![error.to_string()];
     let mut source = std::error::Error::source(&error);

@@ -4,8 +4,8 @@
 //! the size of every response. Errors contain no secrets. [`untag()`] deletes one tag without affecting others, even on
 //! registries that can only delete by digest.
 //!
-//! All requests go through a [`Transport`]. [`RegistryClient::over_http`] uses real connections. Tests and wrappers
-//! provide their own transport.
+//! Requests go through a [`Transport`]. Tests and wrappers provide their own. [`RegistryClient::over_http`] uses real
+//! connections, and downloads the content of blobs with the crate `oci-client`.
 //!
 //! ```no_run
 //! use oci_registry::{Artifact, Endpoint, HttpOptions, OciError, Reference, RegistryClient};
@@ -20,11 +20,15 @@
 //! # }
 //! ```
 
+mod address;
 mod artifact;
 mod auth;
 mod call;
 mod client;
+mod contents;
+mod download;
 mod error;
+mod http_download;
 mod http_transport;
 mod proxy;
 mod push;
@@ -39,11 +43,14 @@ mod transport;
 mod types;
 mod untag;
 
+pub use address::Address;
 pub use artifact::{
     Artifact, Blob, CHART_CONFIG_MEDIA_TYPE, CHART_LAYER_MEDIA_TYPE, MANIFEST_MEDIA_TYPE, MARKER_ANNOTATION,
     chart_layer, is_placeholder_manifest, manifest_bytes,
 };
 pub use client::{MANIFEST_LIMIT, RegistryClient};
+pub use contents::{Contents, Descriptor, Parts};
+pub use download::BlobStream;
 pub use error::{OciError, OciErrorKind, Operation};
 pub use http_transport::{HttpOptions, HttpOptionsError};
 pub use oci_names::{Credentials, Digest, InvalidName, Reference, check_repository, check_tag};

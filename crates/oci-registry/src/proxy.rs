@@ -3,7 +3,11 @@
 use std::fmt;
 use std::net::IpAddr;
 
+use oci_client::client::ClientConfig;
 use url::{Host, Url};
+
+/// What separates the entries of `NO_PROXY`.
+const SEPARATORS: [char; 4] = [',', ' ', '\t', '\n'];
 
 /// The variables `HTTPS_PROXY`, `HTTP_PROXY`, `ALL_PROXY` and `NO_PROXY`, in upper or lower case.
 ///
@@ -47,10 +51,26 @@ impl ProxyRules {
 
     /// Returns the proxy for `target`, or `None` for a direct connection.
     pub fn proxy_for(&self, target: &Url) -> Result<Option<Url>, InvalidProxy> {
-        let own = if target.scheme() == "https" { &self.https } else { &self.http };
-        let Some(proxy) = own.as_deref().or(self.all.as_deref()).filter(|_| !self.is_direct(target)) else {
-            return Ok(None);
-        };
+        if self.is_direct(target) { Ok(None) } else { self.proxy_of(target.scheme()) }
+    }
+
+    /// Sets the proxies of a client for `registry`. It only takes lists, so an exception with a port applies to the
+    /// registry, but not to the hosts that it redirects to.
+    pub(super) fn configure(&self, config: &mut ClientConfig, registry: &Url) {
+        let proxy = |scheme| self.proxy_of(scheme).ok().flatten().map(String::from);
+        (config.https_proxy, config.http_proxy) = (proxy("https"), proxy("http"));
+        let own = registry
+            .host_str()
+            .filter(|_| self.is_direct(registry))
+            .map(|host| host.trim_matches(['[', ']']));
+        let stated = self.exceptions.split(SEPARATORS).map(|entry| entry.trim_start_matches("*."));
+        let direct = ["localhost", "127.0.0.0/8", "::1"].into_iter().chain(own).chain(stated);
+        config.no_proxy = Some(direct.filter(|entry| !entry.is_empty()).collect::<Vec<_>>().join(","));
+    }
+
+    fn proxy_of(&self, scheme: &str) -> Result<Option<Url>, InvalidProxy> {
+        let own = if scheme == "https" { &self.https } else { &self.http };
+        let Some(proxy) = own.as_deref().or(self.all.as_deref()) else { return Ok(None) };
         let scheme = if proxy.contains("://") { "" } else { "http://" };
         Url::parse(&format!("{scheme}{}", proxy.trim())).map(Some).map_err(|_| InvalidProxy)
     }
@@ -71,7 +91,7 @@ impl ProxyRules {
         if is_within(name, "localhost") || address.is_some_and(|it| it.is_loopback() || it.is_unspecified()) {
             return true;
         }
-        self.exceptions.split([',', ' ', '\t', '\n']).any(|entry| {
+        self.exceptions.split(SEPARATORS).any(|entry| {
             let (host, port) = split_port(entry);
             let has_host = match address {
                 _ if host == "*" => true,
@@ -158,6 +178,26 @@ mod tests {
             );
             let expected = (!is_direct).then(|| "http://p.example:3128/".to_owned());
             assert_eq!(found, Ok(expected), "{host} with {no_proxy:?}");
+        }
+    }
+
+    #[test]
+    fn downloads_get_the_same_proxies_and_exceptions() {
+        let rules = ProxyRules::from_variables(|name| match name {
+            "HTTPS_PROXY" => Some("s.example:3128".into()),
+            "ALL_PROXY" => Some("socks5://all.example:1080".into()),
+            "NO_PROXY" => Some("*.a.example, b.example:5000".into()),
+            _ => None,
+        });
+        for (registry, own) in [("https://b.example:5000", "b.example,"), ("https://b.example", "")] {
+            let mut config = ClientConfig::default();
+            rules.configure(&mut config, &Url::parse(registry).expect("a URL"));
+            assert_eq!(config.https_proxy.as_deref(), Some("http://s.example:3128/"));
+            assert_eq!(config.http_proxy.as_deref(), Some("socks5://all.example:1080"));
+            assert_eq!(
+                config.no_proxy,
+                Some(format!("localhost,127.0.0.0/8,::1,{own}a.example,b.example:5000"))
+            );
         }
     }
 

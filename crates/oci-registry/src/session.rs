@@ -90,7 +90,7 @@ impl RegistryClient {
         Err(call.error(kind))
     }
 
-    async fn with_timeout<R>(
+    pub(super) async fn with_timeout<R>(
         &self,
         call: &Call<'_>,
         work: impl Future<Output = Result<R, OciError>>,
@@ -183,7 +183,7 @@ impl RegistryClient {
     }
 
     /// Returns a cached authorization, or a new token if the registry's challenge is known.
-    async fn authorize_early(&self, call: &Call<'_>) -> Option<Authorization> {
+    pub(super) async fn authorize_early(&self, call: &Call<'_>) -> Option<Authorization> {
         let Call { access, endpoint, repository, .. } = *call;
         if let Some(cached) = self.authorizations.get(endpoint, repository, access) {
             return Some(cached);
@@ -248,7 +248,7 @@ impl RegistryClient {
     }
 }
 
-fn transport_failure(error: TransportError, limit: usize) -> OciErrorKind {
+pub(super) fn transport_failure(error: TransportError, limit: usize) -> OciErrorKind {
     match error {
         TransportError::Unreachable(cause) => OciErrorKind::Unreachable { cause },
         TransportError::Disconnected(cause) => OciErrorKind::Disconnected { cause },
@@ -258,7 +258,7 @@ fn transport_failure(error: TransportError, limit: usize) -> OciErrorKind {
 }
 
 /// Counts the request in `solar_oci_requests_total`.
-fn count(operation: Operation, result: Result<StatusCode, &OciError>) {
+pub(super) fn count(operation: Operation, result: Result<StatusCode, &OciError>) {
     let code = match result {
         Ok(status) => status.as_str().to_owned(),
         Err(error) => error.label().to_owned(),

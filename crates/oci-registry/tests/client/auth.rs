@@ -231,7 +231,8 @@ async fn credentials_are_not_sent_after_a_redirect_to_another_host() {
         assert!(matches!(registry.blob(&endpoint, REPOSITORY, layer, 1024).await, Ok(Some(_))));
 
         let presented: Vec<_> = rig.store.log().into_iter().map(|entry| entry.presented).collect();
-        assert_eq!(presented, [Presented::Nothing, Presented::Nothing]);
+        // A download is a HEAD and a GET.
+        assert_eq!(presented, [Presented::Nothing, Presented::Nothing, Presented::Nothing]);
     }
 }
 

@@ -2,6 +2,7 @@
 
 mod auth;
 mod distribution;
+mod downloads;
 mod faults;
 mod like_helm_and_oras;
 mod new_repository;
