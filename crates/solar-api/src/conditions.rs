@@ -282,6 +282,8 @@ pub mod oci_cleanup {
     pub const AUTH_FAILED: &str = "AuthFailed";
     /// The registry could not delete the tag.
     pub const DELETE_FAILED: &str = "DeleteFailed";
+    /// The registry has accepted the deletion, and carries it out later.
+    pub const DELETION_PENDING: &str = "DeletionPending";
 }
 
 /// `ComponentVersionResolved` of a Release.

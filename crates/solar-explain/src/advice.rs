@@ -1,7 +1,7 @@
 //! What to do about a problem: a sentence, a command and a page of the documentation.
 
 use serde::Serialize;
-use solar_api::conditions::registry_resolved;
+use solar_api::conditions::{oci_cleanup, registry_resolved};
 use solar_core::object::ObjectName;
 
 use crate::cause::{Cause, Explanation, Object};
@@ -41,6 +41,15 @@ pub fn of(explanation: &Explanation) -> Advice {
             registry(registry_resolved::NOT_GRANTED, &ObjectName::new(to.clone(), ""))
         }
         Cause::Secret { name, .. } => secret(name),
+        Cause::Host { .. }
+            if explanation
+                .condition
+                .as_ref()
+                .is_some_and(|it| it.reason == oci_cleanup::DELETION_PENDING) =>
+        {
+            let fix = "Wait: the registry has accepted the deletion, and carries it out later. Targets are not affected.";
+            Advice { fix: fix.to_owned(), ..cleanup(name) }
+        }
         Cause::Host { .. } if *kind == "RenderArtifact" => cleanup(name),
         Cause::Host { host: address, is_plain } => host(address, *is_plain),
         Cause::Quota(quota) => Advice::new(

@@ -293,8 +293,8 @@ impl<'a> Facts<'a> {
     ) -> Option<Cause> {
         let secret = self.secret(registry, task.and_then(CachedRenderTask::pushes_by_secret), message);
         let registry = registry.and_then(|name| self.cache.registries.get(name));
-        let address = task.map(|task| &*task.coordinates.base_url).or(registry.map(|it| &*it.host));
-        let host = address?.split('/').next()?;
+        let address = task.map(|task| &*task.coordinates.base_url).or(registry.map(|it| &*it.hostname.host));
+        let host = address?;
         let is_named = words(message).any(|word| word.split('/').next() == Some(host));
         let is_plain =
             registry.map_or(task.is_some_and(|task| task.plain_http), |registry| registry.plain_http);

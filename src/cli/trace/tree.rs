@@ -8,6 +8,7 @@ use serde::Serialize;
 use solar_api::conditions::releases_rendered;
 use solar_api::{RenderTask, RenderTaskSpec, RenderTaskType, Target};
 use solar_core::cache::Cache;
+use solar_core::coordinates::Coordinates;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::source;
 use solar_core::release_binding::CachedReleaseBinding;
@@ -208,7 +209,7 @@ enum Relevance {
 pub(super) struct Trace<'o> {
     objects: &'o Objects,
     cache: Cache,
-    tasks: BTreeMap<(ObjectName, &'o str), (Relevance, &'o ObjectName)>,
+    tasks: BTreeMap<(ObjectName, String), (Relevance, &'o ObjectName)>,
     /// The objects on the way to the causes of Targets, which are always shown.
     blamed: Vec<Object>,
     shows_all: bool,
@@ -235,7 +236,9 @@ impl<'o> Trace<'o> {
                 },
                 name,
             );
-            let current = tasks.entry((target, &*task.spec.repository)).or_insert(found);
+            let current = tasks
+                .entry((target, layout::chart_path(&task.spec.repository).into_owned()))
+                .or_insert(found);
             let age = |name| age_of(&objects.render_tasks.objects[name]);
             if (found.0, age(found.1)) > (current.0, age(current.1)) {
                 *current = found;
@@ -406,9 +409,9 @@ impl<'o> Trace<'o> {
         node.with([component]).with(releases)
     }
 
-    /// Returns the current task of a Target for a repository.
+    /// Returns the current task of a Target for a chart path.
     fn task(&self, target: &ObjectName, repository: &str) -> Option<Node> {
-        let (relevance, task) = self.tasks.get(&(target.clone(), repository))?;
+        let (relevance, task) = self.tasks.get(&(target.clone(), repository.to_owned()))?;
         let node = self.chart(task);
         Some(if *relevance == Relevance::Outdated { node.limited(Ord::min, State::Notice) } else { node })
     }
@@ -418,7 +421,8 @@ impl<'o> Trace<'o> {
         let node = self.objects.render_tasks.node(name);
         let Some(task) = self.objects.render_tasks.objects.get(name) else { return node };
         let RenderTaskSpec { base_url, repository, tag, .. } = &task.spec;
-        let artifact = name.sibling(names::artifact(&name.namespace, base_url, repository, tag));
+        let artifact =
+            name.sibling(names::artifact_at(&name.namespace, &Coordinates::new(base_url, repository, tag)));
         // It does not exist before the task starts, or if the task has no Target.
         let artifact = Some(self.objects.render_artifacts.node(&artifact)).filter(|node| !node.has(MISSING));
         node.with(artifact)

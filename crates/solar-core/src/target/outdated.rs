@@ -101,11 +101,10 @@ fn make_room(view: &View<'_>, owned: &Owned, releases: &Releases, charts: &Relea
     // Only its task says which pull secrets the last chart of a Release has, so each bound Release keeps one.
     let bound = releases.still_bound(view);
     let begun = charts.charts.iter().map(|chart| &chart.state).filter(|state| state.stage.is_begun());
-    let begun: BTreeMap<&str, _> =
-        begun.map(|it| (&*it.chart.coordinates.repository, &it.chart.task)).collect();
-    let is_replaced = |task: &&Arc<CachedRenderTask>| match begun.get(&*task.coordinates.repository) {
+    let begun: BTreeMap<_, _> = begun.map(|it| (it.chart.coordinates.chart_path(), &it.chart.task)).collect();
+    let is_replaced = |task: &&Arc<CachedRenderTask>| match begun.get(&task.coordinates.chart_path()) {
         Some(successor) => **successor != task.meta.name.name,
-        None => task.type_ == RenderTaskType::Release && !bound.contains(&*task.coordinates.repository),
+        None => task.type_ == RenderTaskType::Release && !bound.contains(&*task.coordinates.chart_path()),
     };
     owned.tasks.iter().filter(is_replaced).filter_map(owned::delete_task).collect()
 }
