@@ -14,7 +14,7 @@ test: ## Run all tests; without `make tools`, those that need real servers are s
 
 test-fast: ## Run the tests that need no real servers: core, rendering, embedded API server, simulation
 	@CARGO=$(CARGO) TEST_BED=off tests/tools/cargo-test.sh --workspace --all-features --no-fail-fast --lib --bins \
-		--test decisions --test definitions --test errors --test golden --test properties \
+		--test decisions --test definitions --test errors --test golden --test properties --test packages --test causes \
 		--test behaviour --test crds --test disk --test faults --test limits --test reads --test writes --test simulation
 
 tools: ## Build the real servers and tools for the tests, once (needs Go); KUBE_VERSION=1.35.4 selects another Kubernetes

@@ -29,8 +29,8 @@ use solar_controller::actors::root::{self, Running, State};
 use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::cpu::Cpu;
 use solar_controller::adapters::kubernetes::{Api, SharedCache, bounded};
-use solar_controller::cli::runtime;
-use solar_controller::telemetry::debug::{Debug, serve_debug};
+use solar_controller::http::debug::{Debug, serve_debug};
+use solar_controller::runtime::threads;
 use solar_core::actor::ActorKey;
 use solar_core::component::CachedComponent;
 use solar_core::object::ObjectName;
@@ -210,7 +210,7 @@ async fn measure(wake: impl Fn(usize), before: f64) -> Figures {
 
 /// The object actors that protect Components: their reconciles only read the cache.
 fn actors() -> Figures {
-    let run = runtime::run(0, |arbiters| async move {
+    let run = threads::run(0, |arbiters| async move {
         let server = Server::builder().build();
         for crd in solar_api::crds() {
             server.apply_crd(crd).expect("the definitions are accepted");
@@ -311,7 +311,7 @@ fn add_unready_targets(cache: &SharedCache) {
 /// A task and a channel per object, and a concurrency limit. Each reconcile is a task of its own, as with the
 /// actors.
 fn plain() -> Figures {
-    let run = runtime::run(0, |_| async move {
+    let run = threads::run(0, |_| async move {
         let cache = Arc::new(SharedCache::default());
         fill(&cache);
         let limit = Arc::new(Semaphore::new(50));

@@ -19,7 +19,7 @@ use kube_embedded::Server;
 use solar_api as api;
 use solar_controller::actors::root;
 use solar_controller::adapters::kubernetes::{Namespaced, SharedCache, kind_name};
-use solar_controller::cli::runtime;
+use solar_controller::runtime::threads;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_binding::CachedRenderBinding;
@@ -108,7 +108,7 @@ where
 
 /// An API server on which the controller has made `targets` Targets ready.
 fn ready(targets: usize) -> Server {
-    runtime::run(0, |arbiters| async move {
+    threads::run(0, |arbiters| async move {
         let server = scene::server(targets);
         let running = root::start(scene::options(), scene::ports(&server), arbiters, "bench");
         for number in 0..targets {

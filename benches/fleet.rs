@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use mimalloc::MiMalloc;
 use serde_json::Value;
 use solar_controller::actors::root;
-use solar_controller::cli::runtime;
+use solar_controller::runtime::threads;
 
 // The allocator that the program uses.
 #[global_allocator]
@@ -65,7 +65,7 @@ fn resident() -> f64 {
 }
 
 fn run(targets: usize) {
-    let done = runtime::run(0, |arbiters| async move {
+    let done = threads::run(0, |arbiters| async move {
         let server = scene::server(targets);
         let ports = scene::ports(&server);
         let (began, cpu_before) = (Instant::now(), cpu());

@@ -26,7 +26,7 @@ use solar_controller::actors::root::{self, State};
 use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::cpu::Cpu;
 use solar_controller::adapters::kubernetes::{Api, bounded};
-use solar_controller::cli::runtime;
+use solar_controller::runtime::threads;
 use solar_core::actor::ActorKey;
 use solar_core::component::CachedComponent;
 use solar_core::object::ObjectName;
@@ -50,7 +50,7 @@ static ENDED: Mutex<Option<Instant>> = Mutex::new(None);
 static HAS_ENDED: Notify = Notify::const_new();
 
 fn main() {
-    runtime::run(0, |arbiters| async move {
+    threads::run(0, |arbiters| async move {
         metrics::set_global_recorder(ReconcileCounter).expect("nothing else records metrics in this process");
         let server = server();
         let options = Options {

@@ -2,6 +2,8 @@
 //! pushes the charts to an OCI registry. It is built as an actor system: actors hold the state, and exchange
 //! messages. Plain functions in `solar-core` decide, and actors carry out the decisions.
 //!
+//! This library is the inside of the program, public only for its tests and benchmarks. It may change in any release.
+//!
 //! # The actors
 //!
 //! | actor | how many | its inbox ([`messages`]) | it sends to |
@@ -31,5 +33,8 @@
 pub mod actors;
 pub mod adapters;
 pub mod cli;
+pub mod http;
 pub mod messages;
+pub mod runtime;
 pub mod telemetry;
+pub mod terminal;

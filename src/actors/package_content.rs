@@ -1,8 +1,9 @@
 //! The condition `Rendered` of PackageRevisionResources.
 
+use package_core::outcome;
 use solar_api::{PackageRevisionResources, RenderStatus};
 use solar_core::object::{Meta, ObjectName};
-use solar_core::package_revision::{CachedPackageContent, outcome};
+use solar_core::package_revision::CachedPackageContent;
 
 use super::app::App;
 use super::error::ReconcileError;

@@ -6,14 +6,15 @@
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use kube::api::Patch;
+use package_core::outcome;
 use solar_api::{PackageRevision, PackageRevisionResources, RenderStatus};
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::object::ObjectName;
-use solar_core::package_revision::source::{self, Files};
+use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, NUMBERED_BEFORE, PACKAGE_REVISION,
     RenderedContent, Started, content_hash, content_patch, content_patch_beside_porch, is_numbered_before,
-    is_rendered_already, outcome,
+    is_rendered_already,
 };
 use solar_core::pending::PendingWrite;
 use solar_core::render_task::Origin;
@@ -233,7 +234,7 @@ impl PackageJob {
             results: outcome::render_status(conflicts, &[], Some(&cause)),
             cause: Some(cause),
         };
-        let package = match source::package(files) {
+        let package = match package_core::files::package(files) {
             Ok(package) => package,
             Err(error) => return Ok(refused(error.to_string())),
         };
@@ -266,7 +267,7 @@ impl PackageJob {
             None => None,
         };
         let results = outcome::render_status(conflicts, &rendering.steps, cause.as_deref());
-        Ok(Ran { files: source::files(&rendering.package), results, cause })
+        Ok(Ran { files: package_core::files::files(&rendering.package), results, cause })
     }
 }
 

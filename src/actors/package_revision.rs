@@ -7,6 +7,8 @@ use std::time::Duration;
 
 use kube::api::Patch;
 use object_actors::{Action, Context, Reconciler};
+use package_core::files::Published;
+use package_core::outcome::{self, KptfileFields};
 use serde_json::{Value, json};
 use solar_api::conditions::package_revision as condition_type;
 use solar_api::names::{
@@ -20,8 +22,7 @@ use solar_core::condition::{self, Status};
 use solar_core::event::NewEvent;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
-use solar_core::package_revision::outcome::{self, KptfileFields};
-use solar_core::package_revision::source::{self, Published, SourceError};
+use solar_core::package_revision::source::{self, SourceError};
 use solar_core::package_revision::status::Progress;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, PACKAGE_REVISION, RenderedContent,
@@ -472,7 +473,7 @@ async fn make_content(
             .iter()
             .map(|(source, content)| Published { revision: &source.object, files: &content.spec.resources })
             .collect();
-        source::make(&wanted.object, &sources)
+        package_core::files::make(&wanted.object, &sources)
     };
     let made = app.cpu.run(make).await.unwrap_or_else(|error| Err(SourceError::Refused(error.to_string())));
     let created = match made {

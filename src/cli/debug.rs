@@ -16,8 +16,8 @@ use url::Url;
 use crate::adapters::kubernetes::{Cluster, Problem};
 use crate::cli::connect::{self, ConnectArgs};
 use crate::cli::flags::more_than_zero;
-use crate::cli::terminal::{self, Output, Terminal};
-use crate::telemetry::pages::VERSION_HEADER;
+use crate::http::pages::VERSION_HEADER;
+use crate::terminal::{self, Output, Terminal};
 
 /// Time limit for a page, besides the time that `--window` takes.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -244,8 +244,8 @@ mod tests {
     use tokio::net::{TcpListener, TcpStream};
 
     use super::until_connected;
-    use crate::cli::terminal::Terminal;
     use crate::cli::{Cli, Command};
+    use crate::terminal::Terminal;
 
     #[tokio::test]
     async fn a_refused_connection_is_tried_again_until_somebody_listens() {

@@ -1,23 +1,22 @@
 //! The flags that `run` and `dev` share, and the parsers of their values.
 
 use std::collections::BTreeSet;
-use std::fmt;
-use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _};
 use std::path::PathBuf;
-use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use solar_core::object::is_domain_name;
-use tokio::net::TcpListener;
 
 use super::function_runner::FunctionRunnerArgs;
 use crate::actors::app::Options;
 use crate::actors::kinds::{ALL, CONTROLLERS, Controller};
+use crate::http::address::ListenAddress;
+use crate::http::endpoints::{Port, Settings};
+use crate::http::tls::CertificateFiles;
 use crate::telemetry::LogFormat;
-use crate::telemetry::tls::CertificateFiles;
+use crate::terminal::duration;
 
 /// The controllers that produce charts: none of them works without the other two.
 const CHARTS: [&str; 3] = ["Target", "RenderTask", "RenderArtifact"];
@@ -189,7 +188,7 @@ impl ControllerArgs {
     }
 
     /// Returns the addresses for health, metrics and the debug pages, with their flags.
-    pub fn addresses(&self) -> [(&'static str, ListenAddress); 3] {
+    fn addresses(&self) -> [(&'static str, ListenAddress); 3] {
         let [health, metrics] = [(&self.health_bind_address, 8081), (&self.metrics_bind_address, 8080)]
             .map(|(address, port)| address.clone().unwrap_or_else(|| ListenAddress::all_interfaces(port)));
         [
@@ -199,14 +198,20 @@ impl ControllerArgs {
         ]
     }
 
-    /// Returns, in the order of [`Self::addresses`], where each server listens if its port is taken. An address that
-    /// the user chose has no substitute.
-    pub fn substitutes(&self) -> [Option<ListenAddress>; 3] {
-        [
-            self.health_bind_address.is_none().then(|| ListenAddress::all_interfaces(0)),
-            self.metrics_bind_address.is_none().then(|| ListenAddress::all_interfaces(0)),
-            self.debug_bind_address.is_none().then(|| ListenAddress::loopback(0)),
-        ]
+    /// Returns the settings of the HTTP ports. An address that the user chose has no substitute.
+    pub fn endpoints(&self) -> Settings {
+        let [health, metrics, debug] = self.addresses();
+        let port = |(flag, address), chosen: &Option<ListenAddress>, free| Port {
+            flag,
+            address,
+            substitute: chosen.is_none().then_some(free),
+        };
+        Settings {
+            health: port(health, &self.health_bind_address, ListenAddress::all_interfaces(0)),
+            metrics: port(metrics, &self.metrics_bind_address, ListenAddress::all_interfaces(0)),
+            debug: port(debug, &self.debug_bind_address, ListenAddress::loopback(0)),
+            certificate: self.metrics_certificate(),
+        }
     }
 
     fn debug_address(&self) -> ListenAddress {
@@ -214,7 +219,7 @@ impl ControllerArgs {
     }
 
     /// The files of the certificate for the metrics, if they are protected.
-    pub fn metrics_certificate(&self) -> Option<CertificateFiles> {
+    fn metrics_certificate(&self) -> Option<CertificateFiles> {
         let files = (self.metrics_cert_file.clone(), self.metrics_key_file.clone());
         let (Some(certificate), Some(key)) = files else { return None };
         self.metrics_secure.then_some(CertificateFiles { certificate, key })
@@ -262,97 +267,9 @@ impl ControllerArgs {
     }
 }
 
-/// An address to listen on, or none.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ListenAddress {
-    /// As the user wrote it.
-    text: String,
-    /// What it stands for; the first address that can be listened on is used. Empty if the server is off.
-    resolved: Vec<SocketAddr>,
-}
-
-impl ListenAddress {
-    /// The server does not run.
-    fn off() -> Self {
-        Self { text: "off".to_owned(), resolved: Vec::new() }
-    }
-
-    /// A port of the loopback interface; 0 picks a free one.
-    pub fn loopback(port: u16) -> Self {
-        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
-        Self { text: address.to_string(), resolved: vec![address] }
-    }
-
-    /// A port of all interfaces. The IPv6 socket accepts IPv4 connections as well, where the machine has IPv6.
-    fn all_interfaces(port: u16) -> Self {
-        let resolved = vec![(Ipv6Addr::UNSPECIFIED, port).into(), (Ipv4Addr::UNSPECIFIED, port).into()];
-        Self { text: format!(":{port}"), resolved }
-    }
-
-    /// Whether the server does not run.
-    pub fn is_off(&self) -> bool {
-        self.resolved.is_empty()
-    }
-
-    /// Whether only this machine can connect.
-    fn is_loopback(&self) -> bool {
-        self.resolved.iter().all(|address| address.ip().is_loopback())
-    }
-
-    /// Whether two servers cannot listen on both addresses.
-    fn overlaps(&self, other: &Self) -> bool {
-        let overlap = |one: &SocketAddr, two: &SocketAddr| {
-            let shares_ip = one.ip() == two.ip() || one.ip().is_unspecified() || two.ip().is_unspecified();
-            one.port() != 0 && one.port() == two.port() && shares_ip
-        };
-        self.resolved.iter().any(|one| other.resolved.iter().any(|two| overlap(one, two)))
-    }
-}
-
-impl fmt::Display for ListenAddress {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.text)
-    }
-}
-
-impl FromStr for ListenAddress {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let form =
-            "write it like 127.0.0.1:8080, localhost:8080, [::1]:8080 or :8080; port 0 picks a free one";
-        let (host, port) = text.rsplit_once(':').ok_or(form)?;
-        let port = port.parse().map_err(|_| "the port must be a number from 0 to 65535")?;
-        if host.is_empty() {
-            return Ok(Self::all_interfaces(port));
-        }
-        let resolved = text.to_socket_addrs().map_err(|error| format!("{error}: {form}"))?;
-        let mut resolved: Vec<_> = resolved.collect();
-        resolved.sort_by_key(SocketAddr::is_ipv6);
-        Ok(Self { text: text.to_owned(), resolved })
-    }
-}
-
 /// Parses the address of a server that can be turned off.
 fn address_or_off(text: &str) -> Result<ListenAddress, String> {
     if ["off", "0"].contains(&text) { Ok(ListenAddress::off()) } else { text.parse() }
-}
-
-/// Listens on the address that `flag` has set.
-pub async fn listen(flag: &str, address: &ListenAddress) -> Result<TcpListener, String> {
-    let listening = TcpListener::bind(address.resolved.as_slice()).await;
-    listening.map_err(|error| {
-        format!(
-            "cannot listen on {address} ({flag}): {error}; free that port, or choose another one with {flag}"
-        )
-    })
-}
-
-/// Parses a duration such as `90s`, `5m` or `1h30m`.
-pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let span: jiff::SignedDuration =
-        text.parse().map_err(|_| format!("{text:?} is not a duration: write it like 90s, 5m or 1h30m"))?;
-    Duration::try_from(span).map_err(|_| format!("{text:?} is less than zero"))
 }
 
 pub(crate) fn more_than_zero(text: &str) -> Result<Duration, String> {
@@ -409,22 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_may_be_a_port_a_host_and_port_or_off() {
-        for (text, expected) in [
-            (":8081", &["[::]:8081", "0.0.0.0:8081"][..]),
-            ("127.0.0.2:0", &["127.0.0.2:0"]),
-            ("[::1]:80", &["[::1]:80"]),
-        ] {
-            let address: ListenAddress = text.parse().unwrap();
-            let resolved: Vec<String> = address.resolved.iter().map(ToString::to_string).collect();
-            assert_eq!(
-                (resolved, address.to_string()),
-                (expected.iter().map(ToString::to_string).collect(), text.into())
-            );
-        }
-        // Some clients try IPv4 only.
-        let localhost: ListenAddress = "localhost:80".parse().unwrap();
-        assert_eq!(localhost.resolved.first(), Some(&"127.0.0.1:80".parse().unwrap()));
+    fn an_address_is_off_or_says_what_is_wrong_with_it() {
         assert_eq!(["off", "0"].map(address_or_off), [Ok(ListenAddress::off()), Ok(ListenAddress::off())]);
         for (text, expected) in [
             ("8081", "write it like"),

@@ -14,14 +14,10 @@ pub mod package_sync;
 pub mod reference;
 pub mod render;
 pub mod run;
-pub mod runtime;
-pub mod signals;
 pub mod status;
-pub mod terminal;
 pub mod trace;
 mod unwritten;
 
-use std::error::Error;
 use std::fmt::Display;
 use std::path::Path;
 use std::process::ExitCode;
@@ -38,16 +34,13 @@ use self::reference::ReferenceArgs;
 use self::render::RenderArgs;
 use self::run::RunArgs;
 use self::status::StatusArgs;
-use self::terminal::Terminal;
 use self::trace::TraceArgs;
+use crate::terminal::Terminal;
 
 /// Name of the program.
 const PROGRAM: &str = "solar-controller";
 /// File name with which the program is a plugin of kubectl.
 const PLUGIN: &str = "kubectl-solar";
-
-/// Why a command failed. It is only printed.
-pub type Failure = Box<dyn Error + Send + Sync>;
 
 /// Renders bound releases into Helm charts in an OCI registry.
 #[derive(Debug, Parser)]

@@ -12,7 +12,7 @@ use krm::package::KPTFILE;
 use krm::{
     Event, FunctionError, FunctionOutput, FunctionRunner, Options, Package, PackageInfo, Rendering, Strategy,
 };
-use solar_core::package_revision::outcome;
+use package_core::outcome;
 use tempfile::TempDir;
 use tokio::runtime::{self, Runtime};
 use tokio::time::Instant;
@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::cli::function_runner::FunctionRunnerArgs;
 use crate::cli::package_sync::{self, PullArgs, PushArgs};
 use crate::cli::say;
-use crate::cli::signals::Signals;
+use crate::runtime::signals::Signals;
 
 /// What to do with packages.
 #[derive(Debug, Subcommand)]

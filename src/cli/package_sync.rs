@@ -19,7 +19,7 @@ use solar_api::conditions::package_revision::{READY, RENDERED};
 use solar_api::{Lifecycle, PackageRevision, PackageRevisionResources};
 use solar_core::condition::{self, Status};
 use solar_core::hash::sha256_hex;
-use solar_core::package_revision::source::{self, Files};
+use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{
     ContentMeta, content_hash, content_size, files_patch, new_content, workspace,
 };
@@ -242,7 +242,7 @@ pub fn pull(args: &PullArgs) -> Result<(), String> {
     };
     let files = &content.spec.resources;
     let shown = args.folder.display();
-    let mut package = source::package(files).map_err(|error| error.to_string())?;
+    let mut package = package_core::files::package(files).map_err(|error| error.to_string())?;
     ignore_files_of_editors(&mut package);
     if let Some((path, _)) = package.files().find(|(path, _)| is_private(path)) {
         return Err(format!("`{path}` of PackageRevision `{}` is not a package file: remove it", args.name));

@@ -13,11 +13,12 @@ use crate::adapters::kubernetes::{Api, Cluster, Elector, LeaseName};
 use crate::adapters::leader_only::Writes;
 use crate::adapters::leadership::Leadership;
 use crate::adapters::rng;
-use crate::cli::election::{Election, ElectionArgs};
+use crate::cli::election::ElectionArgs;
 use crate::cli::flags::ControllerArgs;
-use crate::cli::signals::Signals;
-use crate::cli::{Failure, runtime};
-use crate::telemetry::endpoints::{Endpoints, Serving};
+use crate::http::endpoints::{Endpoints, Serving};
+use crate::runtime::election::Election;
+use crate::runtime::signals::Signals;
+use crate::runtime::{Failure, threads};
 use object_actors::Spawner;
 
 /// The log levels if `SOLAR_LOG` is not set.
@@ -45,13 +46,13 @@ pub struct RunArgs {
 /// Runs the controller until it stops. A signal is not a failure.
 pub fn run(args: RunArgs) -> Result<(), Failure> {
     let ControllerArgs { log_format, actor_threads, .. } = args.controller;
-    runtime::run_controller(LOGGED, log_format, actor_threads, |arbiters| controller(args, arbiters))
+    threads::run_controller(LOGGED, log_format, actor_threads, |arbiters| controller(args, arbiters))
 }
 
 async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), Failure> {
     let mut signals = Signals::listen()?;
     let spawner = Spawner::default();
-    let endpoints = Endpoints::open(&args.controller, &args).await?;
+    let endpoints = Endpoints::open(args.controller.endpoints(), &args).await?;
     // A kubeconfig may name a login program, which can take any time.
     let cluster = tokio::select! {
         biased;

@@ -7,8 +7,6 @@ use metrics_exporter_prometheus::{
     BuildError, Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder,
 };
 
-use crate::cli::Failure;
-
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Measure {
@@ -210,7 +208,7 @@ fn recorder() -> Result<PrometheusRecorder, BuildError> {
 ///
 /// # Errors
 /// If the process has a recorder already.
-pub fn record() -> Result<PrometheusHandle, Failure> {
+pub fn record() -> Result<PrometheusHandle, Box<dyn std::error::Error + Send + Sync>> {
     let recorder = recorder()?;
     let handle = recorder.handle();
     metrics::set_global_recorder(recorder).map_err(|_| "this process has a metrics recorder already")?;

@@ -1,15 +1,9 @@
-//! Logs, metrics, traces, health checks and debug pages.
+//! Logs, metrics and traces.
 
-pub mod access;
-pub mod debug;
-pub mod endpoints;
-pub mod health;
 pub mod metrics;
 #[cfg(feature = "otlp")]
 mod otlp;
-pub(crate) mod pages;
-mod recent;
-pub mod tls;
+pub(crate) mod recent;
 pub mod traces;
 
 use std::fmt;

@@ -385,7 +385,7 @@ fn a_push_can_wait_for_the_functions() {
     let expected = "PackageRevision `web-v1` is not rendered after 1 s: look at its conditions, and whether";
     assert!(refused.starts_with(expected), "{refused}");
 
-    // As the controller reports it, see `solar_core::package_revision::outcome`.
+    // As the controller reports it, see `package_core::outcome`.
     let report = |status: &str, generation: i64| {
         let condition = json!({
             "type": "Rendered", "status": status, "reason": "Any", "message": "no way",

@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use solar_controller::actors::app::{Options, Ports};
 use solar_controller::actors::root::{self, Running, State};
 use solar_controller::adapters::kubernetes::Api;
-use solar_controller::telemetry::debug::Debug;
+use solar_controller::http::debug::Debug;
 use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
 
 use crate::support::{PATIENCE, Simulation, on_paused_time, options, ports, test_servers};

@@ -10,7 +10,7 @@ use oci_embedded::{Access, Behaviour, Fault};
 use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
 use solar_controller::cli::{Cli, Command, status, trace};
-use solar_controller::telemetry::debug::Debug;
+use solar_controller::http::debug::Debug;
 
 use crate::support::{self, REGISTRY, Simulation, object, on_paused_time, test_servers};
 

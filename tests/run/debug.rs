@@ -21,9 +21,9 @@ use solar_controller::actors::kinds;
 use solar_controller::actors::root::{self, Running};
 use solar_controller::adapters::kubernetes::{Api, Elector, LeaseName, bounded};
 use solar_controller::adapters::leadership::Leadership;
-use solar_controller::cli::election::Election;
-use solar_controller::cli::runtime;
-use solar_controller::telemetry::debug::{Debug, serve_debug};
+use solar_controller::http::debug::{Debug, serve_debug};
+use solar_controller::runtime::election::Election;
+use solar_controller::runtime::threads;
 use solar_core::actor::ActorKey;
 use solar_core::lease::LeaseTimes;
 use solar_core::object::ObjectName;
@@ -612,7 +612,7 @@ fn the_pages_work_while_a_reader_of_the_cache_blocks_all_threads() {
             Verdict::Go
         }
     };
-    let page = runtime::run(2, |arbiters| async move {
+    let page = threads::run(2, |arbiters| async move {
         let (server, _) = test_servers();
         let _ = rustls::crypto::ring::default_provider().install_default();
         let options = Options { takeover_wait: Duration::ZERO, ..Options::default() };
@@ -667,7 +667,7 @@ fn a_blocked_actor_is_shown_with_the_message_that_it_handles() {
         }
         Verdict::Go
     };
-    let found = runtime::run(2, |arbiters| async move {
+    let found = threads::run(2, |arbiters| async move {
         let (server, _) = test_servers();
         let _ = rustls::crypto::ring::default_provider().install_default();
         let options = Options { takeover_wait: Duration::ZERO, ..Options::default() };

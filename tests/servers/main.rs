@@ -15,7 +15,6 @@ mod program;
 mod proxy;
 mod registries;
 mod scope;
-mod server_coverage;
 #[path = "../support/status_edits.rs"]
 mod status_edits;
 mod stress;

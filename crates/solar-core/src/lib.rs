@@ -3,6 +3,8 @@
 //! Nothing in this crate reads a clock, a socket or a file, and nothing waits. Observations come in as values, and the next
 //! steps go out as values. The actors of the controller package observe, ask this crate, and take the steps.
 //!
+//! This crate is an internal part of the program, and may change in any release.
+//!
 //! # Kinds
 //!
 //! Each kind has a module, such as [`release_binding`]. Its files are `cached` (what the cache keeps of an object),

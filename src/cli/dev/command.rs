@@ -21,10 +21,13 @@ use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Api, bounded};
 use crate::adapters::rng;
 use crate::cli::election::ElectionArgs;
-use crate::cli::flags::{ControllerArgs, ListenAddress, duration, listen};
-use crate::cli::signals::Signals;
-use crate::cli::{Failure, program_name, runtime, say};
-use crate::telemetry::endpoints::{Endpoints, Serving};
+use crate::cli::flags::ControllerArgs;
+use crate::cli::{program_name, say};
+use crate::http::address::{ListenAddress, listen};
+use crate::http::endpoints::{Endpoints, Serving};
+use crate::runtime::signals::Signals;
+use crate::runtime::{Failure, threads};
+use crate::terminal::duration;
 use object_actors::{Died, Spawner, TaskHandle};
 
 /// Flags of `dev`.
@@ -85,7 +88,7 @@ impl DevArgs {
 pub fn run(args: DevArgs) -> Result<(), Failure> {
     let ControllerArgs { log_format, actor_threads, .. } = args.controller;
     let levels = "solar_controller=warn,error";
-    runtime::run_controller(levels, log_format, actor_threads, |arbiters| dev(args, arbiters))
+    threads::run_controller(levels, log_format, actor_threads, |arbiters| dev(args, arbiters))
 }
 
 async fn dev(args: DevArgs, arbiters: Vec<actix_rt::ArbiterHandle>) -> Result<(), Failure> {
@@ -109,7 +112,7 @@ type Marks = Vec<(&'static str, Instant)>;
 pub fn measure_start() -> Result<Vec<(&'static str, Duration)>, Failure> {
     let _ = rustls::crypto::ring::default_provider().install_default();
     let args = DevArgs::free_ports()?;
-    runtime::run(0, |arbiters| async move {
+    threads::run(0, |arbiters| async move {
         let mut marks = vec![("start", Instant::now())];
         let stack = Stack::bring_up(&args, arbiters, &mut marks).await?;
         let Stack { running, expected, .. } = &stack;
@@ -153,7 +156,7 @@ impl Stack {
     ) -> Result<Self, Failure> {
         let api_listener = listen("--api-address", &args.api_address).await?;
         let registry_listener = listen("--registry-address", &args.registry_address).await?;
-        let endpoints = Endpoints::open(&args.controller, args).await?;
+        let endpoints = Endpoints::open(args.controller.endpoints(), args).await?;
         let registry_address = registry_listener.local_addr()?.to_string();
         let api_url = format!("http://{}", api_listener.local_addr()?);
         let folder = Folder::open(args.data_dir.as_deref(), !args.no_examples)?;

@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::adapters::clock::Clock;
 use crate::cli::connect::object_name;
 use crate::cli::election::LEASE;
-use crate::cli::terminal::age;
+use crate::terminal::age;
 
 /// How long the output waits for the Lease.
 const LEASE_TIMEOUT: Duration = Duration::from_secs(2);

@@ -24,8 +24,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Problem;
 use crate::cli::connect::{ConnectArgs, Connection, explain, object_name};
-use crate::cli::terminal::{Output, Terminal};
 use crate::cli::{trace, unwritten, warn};
+use crate::terminal::{Output, Terminal};
 
 /// Targets per page.
 const PAGE: u32 = 500;

@@ -8,7 +8,7 @@ use solar_explain::escape;
 use solar_explain::fleet::{Group, NOT_RECONCILED, Namespace, Phase, SampledCause, Summary};
 
 use crate::cli::program_name;
-use crate::cli::terminal::{Cell, Color, Terminal, age, grouped, table};
+use crate::terminal::{Cell, Color, Terminal, age, grouped, table};
 
 /// Maximum number of ready namespaces that are listed, unless all are requested.
 const MAX_READY: usize = 10;

@@ -9,7 +9,7 @@ use super::Seen;
 use super::lease::expired;
 use super::print;
 use crate::cli::election::LEASE;
-use crate::cli::terminal::Terminal;
+use crate::terminal::Terminal;
 
 fn state_of(target: &Seen) -> State {
     State::of(&target.metadata, target.status.as_ref())

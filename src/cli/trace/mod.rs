@@ -21,7 +21,7 @@ use self::print::Help;
 use self::tree::{Node, Trace};
 use crate::adapters::clock::Clock;
 use crate::cli::connect::{self, ConnectArgs, Connection};
-use crate::cli::terminal::{self, Output, Terminal};
+use crate::terminal::{self, Output, Terminal};
 
 /// Flags of `trace`.
 #[derive(Debug, Args)]

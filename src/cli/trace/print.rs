@@ -14,7 +14,7 @@ use solar_explain::{Cause, escape};
 use super::kinds::{DELETING, Finding, MISSING, NOT_RECONCILED, State, UNUSABLE};
 use super::tree::Node;
 use crate::cli::program_name;
-use crate::cli::terminal::{Cell, Color, Terminal, age, table};
+use crate::terminal::{Cell, Color, Terminal, age, table};
 
 /// What a request for another attempt is good for.
 const TRY_AGAIN: &str = "Try again at once after the correction";

@@ -12,7 +12,7 @@ use super::kinds::{Finding, Kind, MISSING, State};
 use super::objects::{Found, Objects};
 use super::print::{section, text};
 use super::tree::{Node, Trace};
-use crate::cli::terminal::Terminal;
+use crate::terminal::Terminal;
 use solar_explain::advice::CHECK_CONTROLLER;
 
 fn at(second: i64) -> Timestamp {

@@ -19,7 +19,7 @@ use super::cause::{self, blamed};
 use super::kinds::{self, Finding, Kind, MISSING, NOT_RECONCILED, State, Traced};
 use super::objects::{Found, Objects};
 use crate::adapters::kubernetes::kind_name;
-use crate::cli::terminal::grouped;
+use crate::terminal::grouped;
 
 /// Maximum number of similar objects that are shown, unless all are requested.
 pub(super) const MAX_SHOWN: usize = 10;

@@ -8,12 +8,11 @@
 //! 3. The result has a [`RenderedContent`] annotation. It identifies the write after a lost response or a crash, so
 //!    that the write is not mistaken for an edit.
 //!
-//! [`next`] decides, [`status`] and [`outcome`] report the result, and [`revisions`] numbers the published revisions.
+//! [`next`] decides, [`status`] reports the result, and [`revisions`] numbers the published revisions.
 
 mod cached;
 mod content;
 mod next;
-pub mod outcome;
 pub mod revisions;
 pub mod source;
 pub mod status;

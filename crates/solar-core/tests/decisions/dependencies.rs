@@ -35,6 +35,7 @@ fn the_core_depends_on_no_runtime_and_no_client() {
         "futures",
         "oci-registry",
         "mio",
+        "krm",
     ] {
         assert!(!packages.contains(&banned), "{banned} is in the tree of solar-core");
     }

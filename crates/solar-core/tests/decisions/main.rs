@@ -24,7 +24,6 @@ mod model;
 mod names;
 mod orphaned_bindings;
 mod package_model;
-mod packages;
 mod packed;
 mod profiles;
 mod properties;

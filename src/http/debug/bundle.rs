@@ -14,10 +14,10 @@ use super::story::{Story, Subject};
 use super::{Content, Debug, View, text};
 use crate::adapters::cpu::Panicked;
 use crate::adapters::kubernetes::Problem;
-use crate::cli::runtime::in_runtime;
-use crate::cli::terminal::Terminal;
-use crate::telemetry::health::update_gauges;
+use crate::http::health::update_gauges;
+use crate::runtime::threads::in_runtime;
 use crate::telemetry::recent::RECENT_LINES;
+use crate::terminal::Terminal;
 
 /// The maximum number of objects whose stories are included.
 const STORIES: usize = 20;

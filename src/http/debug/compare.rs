@@ -12,7 +12,7 @@ use super::page::{Mark, Value};
 use super::waits::Link;
 use crate::actors::kinds;
 use crate::actors::root::Running;
-use crate::cli::runtime::in_runtime;
+use crate::runtime::threads::in_runtime;
 
 /// Time limit for a page. The API server may hang, which is when the pages are needed most.
 pub const TIMEOUT: Duration = Duration::from_secs(5);

@@ -1,4 +1,4 @@
-//! Tables, colours and ages for people.
+//! Text for people: tables, colours, ages and durations.
 
 use std::io::{self, IsTerminal as _, Write as _};
 use std::time::Duration;
@@ -218,6 +218,13 @@ pub(crate) fn age(since: Timestamp, now: Timestamp) -> String {
         7_200..172_800 => format!("{}h", seconds / 3_600),
         _ => format!("{}d", seconds / 86_400),
     }
+}
+
+/// Parses a duration such as `90s`, `5m` or `1h30m`.
+pub(crate) fn duration(text: &str) -> Result<Duration, String> {
+    let span: jiff::SignedDuration =
+        text.parse().map_err(|_| format!("{text:?} is not a duration: write it like 90s, 5m or 1h30m"))?;
+    Duration::try_from(span).map_err(|_| format!("{text:?} is less than zero"))
 }
 
 /// Returns a number with separators, such as 10,000.

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use krm::RenderError;
+use package_core::files::Published;
+use package_core::outcome::{self, KptfileFields};
 use serde_json::{Value, json};
 use solar_api::names::{
     LATEST_REVISION_LABEL, PACKAGE_RENDER_REQUEST_ANNOTATION, RENDERED_CONTENT_ANNOTATION,
@@ -14,9 +16,8 @@ use solar_api::{
 };
 use solar_core::cache::Cache;
 use solar_core::condition::MAX_MESSAGE;
-use solar_core::package_revision::outcome::{self, KptfileFields};
 use solar_core::package_revision::revisions::{LabelStep, Numbers, Sibling, label_step};
-use solar_core::package_revision::source::{self, Published, SourceError};
+use solar_core::package_revision::source::{self, SourceError};
 use solar_core::package_revision::status::Progress;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, Owners, RenderedContent, RequestedContent,
@@ -25,8 +26,6 @@ use solar_core::package_revision::{
 };
 use solar_core::render_task::{Fault, JobOutcome};
 use solar_core::triggers::{Affected, Triggers as _};
-
-use crate::support::at;
 
 /// A PackageRevision with some fields replaced.
 fn revision(patch: Value) -> PackageRevision {
@@ -1100,16 +1099,17 @@ fn each_source_makes_its_files() {
     let (old, new) = (version("  a: x\n  b: x\n"), version("  a: new\n  b: x\n"));
     let of = |source: Value| revision(json!({ "spec": { "packageName": "shop", "source": source } }));
 
-    let init = source::make(&of(json!({ "init": { "description": "a shop" } })), &[]).unwrap();
+    let init = package_core::files::make(&of(json!({ "init": { "description": "a shop" } })), &[]).unwrap();
     assert_eq!(init.files.keys().collect::<Vec<_>>(), ["Kptfile", "README.md", "package-context.yaml"]);
     assert!(init.files["Kptfile"].contains("  name: shop\n") && init.files["Kptfile"].contains("a shop"));
 
     let source = Published { revision: &first, files: &old };
-    let copy = source::make(&of(json!({ "copyFrom": { "name": "web-v1" } })), &[source]).unwrap();
+    let copy =
+        package_core::files::make(&of(json!({ "copyFrom": { "name": "web-v1" } })), &[source]).unwrap();
     assert_eq!(copy.files, old);
 
     let reference = json!({ "cloneFrom": { "upstreamRef": { "name": "web-v1" } } });
-    let clone = source::make(&of(reference), &[source]).unwrap();
+    let clone = package_core::files::make(&of(reference), &[source]).unwrap();
     let git = "  type: git\n  git:\n    repo: fleet\n    directory: web\n    ref: web/v1\n";
     let expected = format!(
         "apiVersion: kpt.dev/v1\nkind: Kptfile\nmetadata:\n  name: shop\nupstream:\n{git}upstreamLock:\n{git}    commit: {}\n",
@@ -1129,7 +1129,7 @@ fn each_source_makes_its_files() {
     };
     let sources =
         [source, Published { revision: &second, files: &new }, Published { revision: &first, files: &local }];
-    let upgraded = source::make(&upgrade("resource-merge"), &sources).unwrap();
+    let upgraded = package_core::files::make(&upgrade("resource-merge"), &sources).unwrap();
     assert!(
         upgraded.files["c.yaml"].ends_with("data:\n  a: new\n  b: mine\n"),
         "{}",
@@ -1141,7 +1141,7 @@ fn each_source_makes_its_files() {
         conflicts,
         ["c.yaml: ConfigMap `c`: the local change of `data.a` was replaced by the upstream change"]
     );
-    let error = source::make(&upgrade("fast-forward"), &sources).unwrap_err().to_string();
+    let error = package_core::files::make(&upgrade("fast-forward"), &sources).unwrap_err().to_string();
     assert_eq!(error, "these files were changed locally: c.yaml; use another strategy");
 }
 
@@ -1241,7 +1241,7 @@ fn the_results_of_all_functions_are_kept_and_fit_into_the_object() {
     let text =
         format!("{KPTFILE}pipeline:\n  mutators:\n  - image: set-labels:v1\n    configMap:\n      a: b\n");
     let service = "apiVersion: v1\nkind: Service\nmetadata:\n  name: web\n";
-    let package = source::package(&files(&[("Kptfile", &text), ("a.yaml", service)])).unwrap();
+    let package = package_core::files::package(&files(&[("Kptfile", &text), ("a.yaml", service)])).unwrap();
     let options = krm::Options {
         name: "web",
         image_prefix: "",
@@ -1410,4 +1410,8 @@ fn a_change_wakes_the_revision_its_package_and_those_that_need_it() {
     CachedPackageContent::affected(&cache, None, Some(&content(1, json!({}))), &mut found);
     let found: Vec<_> = found.iter().map(ToString::to_string).collect();
     assert_eq!(found, [package, clone, own], "restored files of a source");
+}
+
+fn at(seconds: i64) -> jiff::Timestamp {
+    jiff::Timestamp::from_second(seconds).unwrap()
 }

@@ -6,7 +6,7 @@ use solar_core::actor::{ActorKey, ActorKind};
 
 use super::actors::PASSIVATED;
 use crate::actors::kinds;
-use crate::cli::flags;
+use crate::terminal;
 
 /// Default number of rows in a response.
 const ROWS: usize = 50;
@@ -181,7 +181,7 @@ impl Filter {
 }
 
 fn time(parameter: &str, value: &str) -> Result<Duration, String> {
-    flags::duration(value).map_err(|problem| format!("{parameter}: {problem}"))
+    terminal::duration(value).map_err(|problem| format!("{parameter}: {problem}"))
 }
 
 /// Returns the element of `known` that `value` names.

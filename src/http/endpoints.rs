@@ -7,16 +7,38 @@ use futures::future::select_all;
 use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::net::TcpListener;
 
-use super::access::AccessReviewer;
+use super::address::{ListenAddress, listen};
+use super::authorization::AccessReviewer;
 use super::debug::{self, serve_debug};
 use super::health::{keep_small, serve_health, serve_metrics};
-use super::metrics;
 use super::pages::Protection;
-use super::tls::Certificate;
+use super::tls::{Certificate, CertificateFiles};
 use crate::actors::root::Running;
-use crate::cli::Failure;
-use crate::cli::flags::{ControllerArgs, ListenAddress, listen};
+use crate::runtime::Failure;
+use crate::telemetry::metrics;
 use object_actors::{Spawner, TaskHandle};
+
+/// Where a server listens.
+pub struct Port {
+    /// The flag that sets the address, for messages.
+    pub flag: &'static str,
+    /// The address.
+    pub address: ListenAddress,
+    /// Where the server listens if that address is taken.
+    pub substitute: Option<ListenAddress>,
+}
+
+/// The ports to open.
+pub struct Settings {
+    /// The port for health checks.
+    pub health: Port,
+    /// The port for metrics.
+    pub metrics: Port,
+    /// The port for the debug pages.
+    pub debug: Port,
+    /// The certificate of the metrics, if they are protected.
+    pub certificate: Option<CertificateFiles>,
+}
 
 /// Ports that are open, but not served yet.
 pub struct Endpoints {
@@ -38,18 +60,16 @@ impl Endpoints {
     ///
     /// # Errors
     /// Names the port or file that cannot be used, and the flag that sets it.
-    pub async fn open(args: &ControllerArgs, flags: &(impl Debug + Sync)) -> Result<Self, Failure> {
-        let certificate = args.metrics_certificate().map(Certificate::load).transpose();
+    pub async fn open(settings: Settings, flags: &(impl Debug + Sync)) -> Result<Self, Failure> {
+        let certificate = settings.certificate.map(Certificate::load).transpose();
         let certificate =
             certificate.map_err(|error| format!("--metrics-cert-file, --metrics-key-file: {error}"))?;
-        let [health, metrics, debug] = args.addresses();
-        let [for_health, for_metrics, for_debug] = args.substitutes();
-        let health = open(health, for_health).await?;
-        let metrics = open(metrics, for_metrics).await?;
-        let debug = open(debug, for_debug).await?;
+        let is_debug_remote = !settings.debug.address.is_loopback();
+        let health = open(settings.health).await?;
+        let metrics = open(settings.metrics).await?;
+        let debug = open(settings.debug).await?;
         let is_recorded = metrics.is_some() || debug.is_some();
         let recorded = if is_recorded { Some(metrics::record()?) } else { None };
-        let is_debug_remote = args.is_debug_remote();
         let flags = format!("{flags:#?}").into();
         Ok(Self {
             health,
@@ -99,10 +119,7 @@ impl Endpoints {
 }
 
 /// Listens on `address`, or else on `substitute`.
-async fn open(
-    (flag, address): (&'static str, ListenAddress),
-    substitute: Option<ListenAddress>,
-) -> Result<Option<TcpListener>, String> {
+async fn open(Port { flag, address, substitute }: Port) -> Result<Option<TcpListener>, String> {
     if address.is_off() {
         return Ok(None);
     }

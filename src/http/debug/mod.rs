@@ -53,8 +53,8 @@ use crate::actors::app::App;
 use crate::actors::root::Running;
 use crate::adapters::cpu::Panicked;
 use crate::adapters::kubernetes::SharedCache;
-use crate::cli::runtime::serve_apart;
-use crate::cli::terminal::Terminal;
+use crate::runtime::threads::serve_apart;
+use crate::terminal::Terminal;
 
 /// The version of the JSON format. It increases when a field is removed or changes its meaning.
 const VERSION: u32 = 1;

@@ -106,7 +106,7 @@ mod tests {
 
     use super::*;
     use crate::actors::kinds::kinds;
-    use crate::telemetry::debug::parts::{HostUse, Used};
+    use crate::http::debug::parts::{HostUse, Used};
 
     fn at(second: i64) -> Timestamp {
         Timestamp::from_second(second).unwrap()

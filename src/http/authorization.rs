@@ -23,7 +23,7 @@ use tokio::time::Instant;
 
 use super::pages::Page;
 use crate::adapters::kubernetes::Problem;
-use crate::cli::runtime::in_runtime;
+use crate::runtime::threads::in_runtime;
 
 /// How long an allowed request is allowed without another review.
 const ALLOWED_FOR: Duration = Duration::from_secs(60);

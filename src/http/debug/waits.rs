@@ -291,7 +291,7 @@ mod tests {
     use tokio::time::Instant;
 
     use super::*;
-    use crate::telemetry::debug::parts::{HostUse, Used};
+    use crate::http::debug::parts::{HostUse, Used};
 
     const SINCE: &str = "2026-01-01T12:00:00Z";
 

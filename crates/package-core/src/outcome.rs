@@ -10,10 +10,10 @@ use solar_api::{
     ResultField, ResultFile,
 };
 
-use super::source::Files;
-use crate::condition::{Wanted, fit_text};
-use crate::render_task::{Fault, JobOutcome};
-use crate::summary::Summary;
+use solar_core::condition::{Wanted, fit_text};
+use solar_core::package_revision::source::Files;
+use solar_core::render_task::{Fault, JobOutcome};
+use solar_core::summary::Summary;
 
 /// Maximum size of the messages in `status.renderStatus`, in bytes. They must fit into one object together with the
 /// files.

@@ -7,7 +7,7 @@ use http::request::Parts;
 use http_server::{Limits, Method, Request, Response, StatusCode, header};
 use tokio::net::TcpListener;
 
-use super::access::AccessReviewer;
+use super::authorization::AccessReviewer;
 use super::tls::Certificate;
 
 /// Each port has its own limits, so that the clients of one cannot use up the file descriptors of another.
