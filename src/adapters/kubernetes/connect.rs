@@ -13,8 +13,9 @@ use url::Url;
 
 use super::client::layers;
 use super::error::Problem;
-use super::kubeconfig::{self, Unusable, merged};
+use super::kubeconfig::{self, Unusable, default_files, merged};
 use super::login::{self, Source};
+use super::saved_tokens::UserEntry;
 use crate::adapters::clock::Clock;
 
 /// A connection without data for this long is dead, because the server ends every watch after less than 5 minutes.
@@ -72,6 +73,8 @@ pub struct Cluster {
     config: Config,
     /// Whether the credentials are those of the pod, which kube renews itself.
     runs_in_pod: bool,
+    /// Where renewed OIDC tokens are saved.
+    user: UserEntry,
     /// Where the configuration came from, for messages.
     pub from: String,
 }
@@ -86,13 +89,16 @@ impl Cluster {
         let named = std::env::var_os("KUBECONFIG").is_some_and(|files| !files.is_empty());
         let mut found = match kubeconfig {
             Some(file) => Self::of_file(file, context)?,
-            None if named => Self::of(merged(), "the variable KUBECONFIG".to_owned(), context)?,
+            None if named => {
+                Self::of(merged(), default_files(), "the variable KUBECONFIG".to_owned(), context)?
+            }
             None if in_cluster && context.is_none() => Self {
                 config: Config::incluster()?,
                 runs_in_pod: true,
+                user: UserEntry::default(),
                 from: "the service account of this pod".to_owned(),
             },
-            None => Self::of(Kubeconfig::read(), "~/.kube/config".to_owned(), context)?,
+            None => Self::of(Kubeconfig::read(), default_files(), "~/.kube/config".to_owned(), context)?,
         };
         // The sender of a request decides about retries, because it knows what depends on the request.
         found.config.default_retry = false;
@@ -102,16 +108,19 @@ impl Cluster {
 
     fn of_file(file: &Path, context: Option<&str>) -> Result<Self, ConnectError> {
         let from = format!("--kubeconfig {}", file.display());
-        Self::of(Kubeconfig::read_from(PathBuf::from(file)), from, context)
+        Self::of(Kubeconfig::read_from(PathBuf::from(file)), vec![file.to_owned()], from, context)
     }
 
     fn of(
         read: Result<Kubeconfig, KubeconfigError>,
+        files: Vec<PathBuf>,
         from: String,
         context: Option<&str>,
     ) -> Result<Self, ConnectError> {
         match read.map_err(Unusable::Kube).and_then(|read| kubeconfig::config(read, context)) {
-            Ok(config) => Ok(Self { config, runs_in_pod: false, from }),
+            Ok((config, name)) => {
+                Ok(Self { config, runs_in_pod: false, user: UserEntry { files, name }, from })
+            }
             Err(Unusable::Kube(error)) => Err(ConnectError::Kubeconfig { from, error }),
             Err(Unusable::Field(problem)) => Err(ConnectError::Field { from, problem }),
         }
@@ -147,7 +156,7 @@ impl Cluster {
             self.config.proxy_url = proxy_for(&self.config.cluster_url)?;
         }
         if !self.runs_in_pod
-            && let Some(source) = Source::take(&mut self.config.auth_info)
+            && let Some(source) = Source::take(&mut self.config.auth_info, self.user)
         {
             return login::client(self.config, source, Clock::machine())
                 .map_err(|error| ConnectError::Client(error.into()));
@@ -158,8 +167,8 @@ impl Cluster {
     }
 }
 
-/// Returns the proxy for `cluster` from the environment. Only HTTPS_PROXY applies to clusters.
-fn proxy_for(cluster: &Uri) -> Result<Option<Uri>, ConnectError> {
+/// Returns the proxy for `cluster` from the environment. Only HTTPS_PROXY applies to clusters and OIDC issuers.
+pub(super) fn proxy_for(cluster: &Uri) -> Result<Option<Uri>, ConnectError> {
     let Ok(cluster) = Url::parse(&cluster.to_string()) else { return Ok(None) };
     let applies = |name: &str| ["HTTPS_PROXY", "NO_PROXY"].iter().any(|it| it.eq_ignore_ascii_case(name));
     let rules = ProxyRules::from_variables(|name| std::env::var(name).ok().filter(|_| applies(name)));

@@ -29,6 +29,14 @@ impl From<KubeconfigError> for Unusable {
     }
 }
 
+/// Returns the files in the variable KUBECONFIG, or else `~/.kube/config`.
+pub(super) fn default_files() -> Vec<PathBuf> {
+    match std::env::var_os("KUBECONFIG").filter(|files| !files.is_empty()) {
+        Some(files) => std::env::split_paths(&files).collect(),
+        None => std::env::home_dir().map(|home| home.join(".kube/config")).into_iter().collect(),
+    }
+}
+
 /// Merges the files in the variable KUBECONFIG. Files may be missing if at least one exists.
 pub(super) fn merged() -> Result<Kubeconfig, KubeconfigError> {
     let files = std::env::var_os("KUBECONFIG").unwrap_or_default();
@@ -50,8 +58,9 @@ fn unset_empty<const N: usize>(fields: [&mut Option<String>; N]) {
     }
 }
 
-/// Returns the configuration of `context`, or of the current context. It has only the kubeconfig's own proxy.
-pub(super) fn config(kubeconfig: Kubeconfig, context: Option<&str>) -> Result<Config, Unusable> {
+/// Returns the configuration of `context`, or of the current context, and the name of its user. It has only the
+/// kubeconfig's own proxy.
+pub(super) fn config(kubeconfig: Kubeconfig, context: Option<&str>) -> Result<(Config, String), Unusable> {
     let Kubeconfig { current_context, contexts, clusters, auth_infos, .. } = kubeconfig;
     let name = context.into_iter().chain(current_context.as_deref()).find(|name| !name.is_empty());
     let name = name.ok_or(KubeconfigError::CurrentContextNotSet)?;
@@ -83,7 +92,7 @@ pub(super) fn config(kubeconfig: Kubeconfig, context: Option<&str>) -> Result<Co
         config.default_namespace = namespace;
     }
     config.auth_info = credentials(user.unwrap_or_default(), loaded)?;
-    Ok(config)
+    Ok((config, context.user.unwrap_or_default()))
 }
 
 /// Returns the URL of the API server. Without a scheme, it has TLS if there are settings for TLS or a user.
@@ -103,7 +112,7 @@ fn server(cluster: &Cluster, has_user: bool) -> Result<Uri, Unusable> {
         .ok_or(Unusable::Field("server is not an address such as https://cluster.example.com:6443"))
 }
 
-fn certificates(pem: &[u8]) -> Result<Vec<Vec<u8>>, Unusable> {
+pub(super) fn certificates(pem: &[u8]) -> Result<Vec<Vec<u8>>, Unusable> {
     let read = CertificateDer::pem_slice_iter(pem).map(|read| read.map(|certificate| certificate.to_vec()));
     read.collect::<Result<_, _>>().map_err(|_| Unusable::Field("the certificate authority is not valid PEM"))
 }
@@ -151,7 +160,7 @@ mod tests {
             "clusters": [{ "name": "c", "cluster": cluster }],
             "users": [{ "name": "u", "user": user }],
         });
-        config(serde_json::from_value(kubeconfig).unwrap(), None)
+        config(serde_json::from_value(kubeconfig).unwrap(), None).map(|(config, _)| config)
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Credentials that change while the process runs: those of a token file or of an exec plugin.
+//! Credentials that change while the process runs: those of a token file, an exec plugin or an OIDC issuer.
 //!
 //! kube only renews tokens whose expiry it knows. It keeps certificates and other tokens forever.
 
@@ -20,10 +20,13 @@ use kube::{Client, Config};
 use serde::Deserialize;
 use serde_json::json;
 use tokio::runtime::Handle;
+use tokio::sync::Mutex;
 use tower::service_fn;
 
 use super::client::bounded;
 use super::error::Problem;
+use super::oidc::Oidc;
+use super::saved_tokens::{SavedTokens, UserEntry};
 use crate::adapters::clock::Clock;
 use crate::adapters::cpu::Cpu;
 
@@ -34,10 +37,13 @@ const FILE_LIFETIME: SignedDuration = SignedDuration::from_secs(60);
 /// The shortest time between two renewals, so that a plugin with invalid credentials does not run for each request.
 const PAUSE: Duration = Duration::from_secs(2);
 
+const NOT_RENEWED: &str = "the credentials of the kubeconfig cannot be renewed";
+
 /// Where credentials come from.
 pub(super) enum Source {
     File(String),
     Plugin(Box<ExecConfig>),
+    Oidc(Box<Oidc>),
 }
 
 /// What a source returns. The field names are those in the status of an ExecCredential.
@@ -51,10 +57,16 @@ struct Credentials {
 }
 
 impl Source {
-    /// Removes the source from `user`. Returns `None` if the user has none, or has credentials that take precedence.
-    pub(super) fn take(user: &mut AuthInfo) -> Option<Self> {
+    /// Removes the source from `user`, which was read from `entry`. Returns `None` if the user has none, or has credentials
+    /// that take precedence.
+    pub(super) fn take(user: &mut AuthInfo, entry: UserEntry) -> Option<Self> {
+        if let Some(provider) = &user.auth_provider {
+            let oidc = Oidc::new(provider, SavedTokens::new(entry, provider))?;
+            user.auth_provider = None;
+            return Some(Self::Oidc(Box::new(oidc)));
+        }
         let has_password = user.username.is_some() && user.password.is_some();
-        if has_password || user.token.is_some() || user.auth_provider.is_some() {
+        if has_password || user.token.is_some() {
             return None;
         }
         let plugin = user.exec.take().map(Box::new).map(Self::Plugin);
@@ -73,6 +85,10 @@ impl Source {
                 })
             }
             Self::Plugin(plugin) => run(plugin),
+            Self::Oidc(oidc) => {
+                let (token, expiration_timestamp) = oidc.id_token();
+                Ok(Credentials { token, expiration_timestamp, ..Credentials::default() })
+            }
         }
     }
 }
@@ -115,8 +131,10 @@ struct Session {
     certificate: Option<String>,
     authorization: Option<HeaderValue>,
     expires: Option<Timestamp>,
-    /// When the source was last read, by [`Clock::elapsed`].
-    read: Duration,
+    /// The earliest time for a renewal, by [`Clock::elapsed`].
+    not_before: Duration,
+    /// Why the last renewal failed.
+    failure: Option<String>,
     /// Whether the API server has answered 401.
     is_refused: AtomicBool,
 }
@@ -124,13 +142,12 @@ struct Session {
 impl Session {
     fn is_due(&self, clock: Clock) -> bool {
         let expires_soon = self.expires.is_some_and(|at| at.duration_since(clock.wall_exact()) < MARGIN);
-        (expires_soon || self.is_refused.load(Ordering::Relaxed)) && clock.elapsed() >= self.read + PAUSE
+        (expires_soon || self.is_refused.load(Ordering::Relaxed)) && clock.elapsed() >= self.not_before
     }
 }
 
 struct Login {
     config: Config,
-    source: Source,
     clock: Clock,
     /// The runtime for the tasks of clients. That of an actor may end before the last request.
     runtime: Handle,
@@ -138,8 +155,8 @@ struct Login {
 
 impl Login {
     /// Reads the source, which may block.
-    fn open(&self, previous: Option<&Session>) -> Result<Session, kube::Error> {
-        let read = self.source.read(self.clock.wall_exact()).map_err(kube::Error::Auth)?;
+    fn open(&self, source: &Source, previous: Option<&Session>) -> Result<Session, kube::Error> {
+        let read = source.read(self.clock.wall_exact()).map_err(kube::Error::Auth)?;
         let token = read.token.as_deref().map(str::trim).filter(|token| !token.is_empty());
         let authorization = token.map(bearer).transpose().map_err(kube::Error::Auth)?;
         let certificate = read.client_certificate_data.filter(|certificate| !certificate.is_empty());
@@ -154,26 +171,48 @@ impl Login {
             let _runtime = self.runtime.enter();
             Client::try_from(config)?
         };
-        let (expires, read) = (read.expiration_timestamp, self.clock.elapsed());
-        Ok(Session { client, certificate, authorization, expires, read, is_refused: false.into() })
+        // The ID token in a kubeconfig may have expired long ago.
+        let is_stored = previous.is_none() && matches!(source, Source::Oidc(_));
+        let not_before = if is_stored { Duration::ZERO } else { self.clock.elapsed() + PAUSE };
+        let expires = read.expiration_timestamp;
+        Ok(Session {
+            client,
+            certificate,
+            authorization,
+            expires,
+            not_before,
+            failure: None,
+            is_refused: false.into(),
+        })
+    }
+
+    async fn reopen(
+        self: Arc<Self>,
+        source: Arc<Mutex<Source>>,
+        old: Arc<Session>,
+    ) -> Result<Session, String> {
+        let mut source = source.lock_owned().await;
+        if let Source::Oidc(oidc) = &mut *source {
+            oidc.renew(self.clock.wall_exact() + MARGIN).await.map_err(|error| error.to_string())?;
+        }
+        let open = move || self.open(&source, Some(&old)).map_err(|error| Problem::from(error).to_string());
+        Cpu::Threads.run(open).await.map_err(|panicked| panicked.to_string())?
     }
 
     /// Returns the next session. If the source fails, the old credentials stay in use until the next attempt.
-    async fn renew(self: Arc<Self>, old: Arc<Session>) -> Arc<Session> {
-        let (login, previous) = (self.clone(), old.clone());
-        let open = move || login.open(Some(&previous)).map_err(|error| Problem::from(error).to_string());
-        let problem = match Cpu::Threads.run(open).await {
-            Ok(Ok(session)) => return Arc::new(session),
-            Ok(Err(problem)) => problem,
-            Err(panicked) => panicked.to_string(),
+    async fn renew(self: Arc<Self>, source: Arc<Mutex<Source>>, old: Arc<Session>) -> Arc<Session> {
+        let problem = match self.clone().reopen(source, old.clone()).await {
+            Ok(session) => return Arc::new(session),
+            Err(problem) => problem,
         };
-        tracing::warn!(problem, "the credentials of the kubeconfig cannot be renewed");
+        tracing::warn!(problem, "{NOT_RENEWED}");
         Arc::new(Session {
             client: old.client.clone(),
             certificate: old.certificate.clone(),
             authorization: old.authorization.clone(),
             expires: old.expires,
-            read: self.clock.elapsed(),
+            not_before: self.clock.elapsed() + PAUSE,
+            failure: Some(problem),
             is_refused: old.is_refused.load(Ordering::Relaxed).into(),
         })
     }
@@ -193,11 +232,14 @@ type Newest = Shared<BoxFuture<'static, Arc<Session>>>;
 /// 401 is not repeated: its sender decides about that.
 pub(super) fn client(config: Config, source: Source, clock: Clock) -> Result<Client, kube::Error> {
     let namespace = config.default_namespace.clone();
-    let login = Arc::new(Login { config, source, clock, runtime: Handle::current() });
-    let mut newest: Newest = ready(Arc::new(login.open(None)?)).boxed().shared();
+    let login = Arc::new(Login { config, clock, runtime: Handle::current() });
+    let mut newest: Newest = ready(Arc::new(login.open(&source, None)?)).boxed().shared();
+    // `peek` only sees a future that was polled.
+    newest.clone().now_or_never();
+    let source = Arc::new(Mutex::new(source));
     let service = service_fn(move |request| {
         if let Some(old) = newest.peek().filter(|session| session.is_due(clock)).cloned() {
-            newest = login.clone().renew(old).boxed().shared();
+            newest = login.clone().renew(source.clone(), old).boxed().shared();
         }
         send(newest.clone(), request)
     });
@@ -212,6 +254,13 @@ async fn send(session: Newest, mut request: Request<Body>) -> Result<Response<Bo
     let response = session.client.send(request).await?;
     if response.status() == StatusCode::UNAUTHORIZED {
         session.is_refused.store(true, Ordering::Relaxed);
+    }
+    // Without a token the user is anonymous, and gets 403.
+    let is_anonymous = session.authorization.is_none() && session.certificate.is_none();
+    let lacks_login = response.status() == StatusCode::UNAUTHORIZED
+        || is_anonymous && response.status() == StatusCode::FORBIDDEN;
+    if let Some(failure) = session.failure.as_ref().filter(|_| lacks_login) {
+        return Err(kube::Error::Service(format!("{NOT_RENEWED}: {failure}").into()));
     }
     Ok(response)
 }

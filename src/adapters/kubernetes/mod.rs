@@ -11,10 +11,12 @@ mod kubeconfig;
 mod lease;
 mod login;
 mod namespaced;
+mod oidc;
 mod patch;
 mod payloads;
 mod porch;
 mod requests;
+mod saved_tokens;
 mod secrets;
 mod seen;
 
