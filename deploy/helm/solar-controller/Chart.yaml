@@ -5,7 +5,7 @@ type: application
 # Both versions are those of the program, in Cargo.toml.
 version: 0.1.0
 appVersion: 0.1.0
-kubeVersion: ">=1.34.0-0"
+kubeVersion: ">=1.31.0-0"
 home: https://github.com/opendefensecloud/solar-controller
 sources:
   - https://github.com/opendefensecloud/solar-controller

@@ -325,7 +325,8 @@ cases! {
             (json!({ "flag": false }), "spec.flag: Invalid value: false: no"),
             (json!({ "list": [] }), "spec.list: Invalid value: no"),
         ] {
-            widgets.create(json!({ "metadata": { "name": "x" }, "spec": spec })).await.refused(422, "Invalid").says(says);
+            let refusal = widgets.create(json!({ "metadata": { "name": "x" }, "spec": spec })).await.refused(422, "Invalid");
+            refusal.says(if case.has_the_copied_errors().await { says } else { ": no" });
         }
     }
 

@@ -133,6 +133,11 @@ impl Case {
         minor.and_then(|minor| minor.parse().ok()).expect("a number")
     }
 
+    /// Whether the server words its errors as the embedded one does. Messages and some status codes differ between versions.
+    pub async fn has_the_copied_errors(&self) -> bool {
+        self.minor().await == 36
+    }
+
     /// Sends a request, and repeats it while the server returns 429. kube-apiserver does so for a moment after a CRD
     /// was created or changed.
     pub async fn send(&self, method: &str, path: &str, media: &str, body: impl Into<Vec<u8>>) -> Answer {

@@ -350,7 +350,11 @@ cases! {
         until("the object is being deleted", async || {
             widgets.get("a").await.body["metadata"]["deletionTimestamp"].is_string()
         }).await;
-        widgets.create(json!({ "metadata": { "name": "b" } })).await.refused(403, "Forbidden").says("custom resource definition is terminating");
+        let answer = widgets.create(json!({ "metadata": { "name": "b" } })).await;
+        assert!(answer.code >= 400, "{}", answer.text);
+        if case.has_the_copied_errors().await {
+            answer.refused(403, "Forbidden").says("custom resource definition is terminating");
+        }
         widgets.merge("a", json!({ "metadata": { "finalizers": null } })).await.is(200);
         case.crds().gone(&name).await;
     }

@@ -165,13 +165,20 @@ cases! {
     async fn invalid_delete_options_are_rejected(case) {
         case.maps().make("a", json!({})).await;
         let path = format!("{}/a", case.maps().base);
-        case.send("DELETE", &path, "application/json", "{").await.refused(400, "BadRequest");
+        let answer = case.send("DELETE", &path, "application/json", "{").await;
+        assert!(answer.code >= 400, "{}", answer.text);
+        if case.has_the_copied_errors().await {
+            answer.refused(400, "BadRequest");
+        }
         case.maps().get("a").await.is(200);
     }
 
     async fn a_list_with_an_invalid_version_is_rejected(case) {
         let answer = case.maps().list("resourceVersion=abc").await;
-        answer.refused(400, "BadRequest").says("invalid resource version");
+        assert!(answer.code >= 400, "{}", answer.text);
+        if case.has_the_copied_errors().await {
+            answer.refused(400, "BadRequest").says("invalid resource version");
+        }
     }
 
     async fn a_token_reveals_nothing_of_its_list_to_other_lists(case) {

@@ -141,6 +141,10 @@ cases! {
     }
 
     async fn initial_events_end_with_an_annotated_bookmark(case) {
+        // The feature WatchList is off by default in some earlier versions.
+        if case.minor().await < 34 {
+            return;
+        }
         case.maps().make("a", json!({})).await;
         let query = "sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
         let mut watch = case.maps().watch(query).await;
