@@ -83,12 +83,16 @@ spec:
               failedJobTTL:
                 description: Accepted for compatibility; has no effect. Seconds.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 nullable: true
                 type: integer
               priority:
                 default: 0
                 description: Among Releases with the same unique name, the highest priority wins.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 type: integer
               targetNamespace:
                 description: Namespace on the target cluster.

@@ -194,6 +194,8 @@ spec:
               failedJobTTL:
                 description: Accepted for compatibility; has no effect. Seconds.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 nullable: true
                 type: integer
               ownerKind:
@@ -455,6 +457,8 @@ spec:
                   The number of attempts without a result. Only attempts that may have ended with
                   their process are counted.
                 format: int32
+                maximum: 2147483647.0
+                minimum: -2147483648.0
                 nullable: true
                 type: integer
               chartURL:

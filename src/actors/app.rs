@@ -56,6 +56,8 @@ pub struct Options {
     pub shutdown_grace: Duration,
     /// Maximum number of concurrent background tasks for each registry.
     pub max_background_tasks: usize,
+    /// The keys of the labels that created objects inherit.
+    pub inherit_labels: Vec<String>,
     /// Options for Targets.
     pub target: TargetOptions,
     /// Options for RenderArtifacts.
@@ -94,6 +96,7 @@ impl Default for Options {
             takeover_wait: Duration::from_secs(30),
             shutdown_grace: Duration::from_secs(20),
             max_background_tasks: 20,
+            inherit_labels: Vec::new(),
             target: TargetOptions {
                 strict: false,
                 stale_grace: Duration::from_secs(3_600),

@@ -30,6 +30,7 @@ use super::error::{ReconcileError, or_keep};
 use super::explain::{Explain, status_change};
 use super::finalizers::{protect, remove_own};
 use super::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
+use super::unreadable;
 use crate::adapters::kubernetes::{Expect, Namespaced};
 use crate::messages::release_binding::ReleaseBindingMessage;
 
@@ -152,6 +153,9 @@ impl<K: Binding> Reconciler for BindingKind<K> {
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         catch_up::<_, _, _, K>(ctx).await?;
         let messages: Vec<_> = std::iter::from_fn(|| ctx.next_message()).collect();
+        if unreadable::report::<_, K>(ctx).await? {
+            return Ok(Action::await_change());
+        }
         let Some(binding) = observe(ctx) else { return Ok(Action::await_change()) };
         let app = ctx.app.clone();
         if binding.meta().terminating {

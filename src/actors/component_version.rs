@@ -17,6 +17,7 @@ use super::error::ReconcileError;
 use super::explain::{Explain, status_change};
 use super::finalizers::{ensure, protect, remove_own};
 use super::pending_writes::{ObjectMemory, catch_up, current, has_caught_up, keep};
+use super::unreadable;
 use crate::adapters::kubernetes::Expect;
 use crate::messages::component_version::ComponentVersionMessage;
 use crate::messages::registry_actor::CheckManifest;
@@ -39,6 +40,9 @@ impl Reconciler for ComponentVersionKind {
         catch_up::<_, _, _, ComponentVersion>(ctx).await?;
         let seen = observe(ctx);
         handle_messages(ctx);
+        if unreadable::report::<_, ComponentVersion>(ctx).await? {
+            return Ok(Action::await_change());
+        }
         let Some(seen) = seen else { return Ok(Action::await_change()) };
         let version = seen.version;
         let written = if version.meta.terminating {

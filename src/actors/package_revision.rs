@@ -20,6 +20,7 @@ use solar_core::backoff;
 use solar_core::cache::Cache;
 use solar_core::condition::{self, Status};
 use solar_core::event::NewEvent;
+use solar_core::labels;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::source::{self, SourceError};
@@ -39,6 +40,7 @@ use super::failures::log_change;
 use super::package_content::ensure_content_status;
 use super::package_job::PackageJob;
 use super::pending_writes::{self, ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
+use super::unreadable;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem, Regarding, json_patch, merge_difference};
 use crate::messages::package_revision::PackageRevisionMessage;
 use crate::messages::render_pool::{Admission, PoolMessage};
@@ -164,6 +166,9 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
     // Clears the memory if it belongs to an earlier PackageRevision of the same name.
     let is_watched = current(ctx).is_some();
     let not_published = handle_messages(ctx);
+    if unreadable::report::<_, PackageRevision>(ctx).await? {
+        return Ok(Action::await_change());
+    }
     if is_watched && ctx.memory().core.is_behind {
         let Some(now) = ctx.app.api.get::<PackageRevision>(&ctx.key.object).await? else {
             // The watch will show the deletion. Until then, another job would run the functions in vain.
@@ -490,6 +495,10 @@ async fn make_content(
     let mut content = new_content(&revision.object, created.files);
     let annotation = serde_json::to_string(&rendered).unwrap_or_default();
     content.metadata.annotations = Some([(RENDERED_CONTENT_ANNOTATION.to_owned(), annotation)].into());
+    let own = revision.object.metadata.labels.as_ref();
+    if let Some(inherited) = own.and_then(|own| labels::inherited(&app.options.inherit_labels, own)) {
+        content.metadata.labels.get_or_insert_default().extend(inherited);
+    }
     match app.api.create(&content).await {
         Ok(_) => ctx.memory().core.made_at = Some(app.now()),
         // The content was created in the meantime, or the watch is behind.

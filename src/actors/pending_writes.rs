@@ -42,7 +42,8 @@ where
 {
     let overdue = {
         let cache = ctx.app.cache.read();
-        is_overdue(R::table(&cache).get(&ctx.key.object), ctx.memory().pending.as_ref(), ctx.app.now())
+        cache.unreadable.get(kind_name::<K>(), &ctx.key.object).is_none()
+            && is_overdue(R::table(&cache).get(&ctx.key.object), ctx.memory().pending.as_ref(), ctx.app.now())
     };
     if overdue {
         match ctx.app.api.get::<K>(&ctx.key.object).await? {

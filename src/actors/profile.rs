@@ -12,6 +12,7 @@ use solar_api::names::{PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
 use solar_api::{LocalReference, ObjectReference, Profile, Release, ReleaseBinding, ReleaseBindingSpec};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
+use solar_core::labels;
 use solar_core::object::{Meta, ObjectName};
 use solar_core::profile::{self, BindingStep, CachedProfile, PROFILE, PROFILE_BINDINGS, Refusals};
 use solar_core::release_binding::CachedReleaseBinding;
@@ -23,6 +24,7 @@ use super::explain::{Explain, status_change};
 use super::finalizers::{ensure, protect, remove_own};
 use super::pending_writes::{ObjectMemory, catch_up, current, keep, write_status};
 use super::references::{adopt, controlled_by};
+use super::unreadable;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 use crate::messages::profile::ProfileMessage;
 
@@ -42,6 +44,9 @@ impl Reconciler for ProfileKind {
         catch_up::<_, _, _, Profile>(ctx).await?;
         let profile = current(ctx);
         handle_messages(ctx);
+        if unreadable::report::<_, Profile>(ctx).await? {
+            return Ok(Action::await_change());
+        }
         let Some(mut profile) = profile else { return Ok(Action::await_change()) };
         let app = ctx.app.clone();
         if profile.meta.terminating {
@@ -116,7 +121,8 @@ async fn has_bindings(ctx: &Context<ProfileKind>, profile: &CachedProfile) -> Re
         return Ok(true);
     }
     // Do not filter by the current Release: there may still be bindings for an earlier one.
-    let bindings = ctx.app.api.list_in::<ReleaseBinding>(&ctx.key.object.namespace).await?;
+    let bindings = ctx.app.api.list_in::<ReleaseBinding>(&ctx.key.object.namespace).await;
+    let bindings = ctx.app.api.or_default_without_crd(bindings).await?;
     let owned = bindings.iter().any(|binding| {
         let mut owners = binding.meta.owner_references.iter().flatten();
         owners.any(|owner| *owner.uid == *profile.meta.uid)
@@ -211,7 +217,11 @@ fn tell(ctx: &Context<ProfileBindingsKind>, refused: &Told) -> Result<(), Reconc
 async fn perform(app: &App, target: &ObjectName, step: BindingStep) -> Result<(), ReconcileError> {
     match step {
         BindingStep::Create { profile, name, release } => {
-            match app.api.create(&binding(&profile, name, target, &release)).await {
+            let mut binding = binding(&profile, name, target, &release);
+            let owner = app.cache.read().profiles.get(&profile.name).cloned();
+            binding.metadata.labels =
+                owner.and_then(|owner| labels::inherited(&app.options.inherit_labels, &owner.labels));
+            match app.api.create(&binding).await {
                 Err(ApiError { problem: Problem::AlreadyExists, .. }) => {
                     return Err(ReconcileError::Outdated(target.clone()));
                 }

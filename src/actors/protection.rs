@@ -194,14 +194,19 @@ async fn is_referred_to<K: ProtectedKind>(
     let mut grants = Vec::new();
     if terminating && K::PROTECTED.referrers().iter().any(|referrer| referrer.cross_namespace) {
         // A grant that was just created must count.
-        let found = app.api.list_in::<api::ReferenceGrant>(&name.namespace).await?;
+        let found = app.api.list_in::<api::ReferenceGrant>(&name.namespace).await;
+        let found = app.api.or_default_without_crd(found).await?;
         grants.extend(found.into_iter().filter_map(|grant| Some(CachedGrant::from(&grant.whole().ok()?))));
     }
     for referrer in K::PROTECTED.referrers() {
         let counts = |namespace: &str| {
             !terminating || K::PROTECTED.is_blocked_by(name, referrer.kind, namespace, grants.iter())
         };
-        if refers(app, name, *referrer, counts).await? {
+        let mut found = refers(app, name, *referrer, counts).await;
+        if terminating {
+            found = app.api.or_default_without_crd(found).await;
+        }
+        if found? {
             return Ok(true);
         }
     }

@@ -15,6 +15,7 @@ use super::error::{ReconcileError, or_keep};
 use super::explain::{Explain, status_change};
 use super::finalizers::{protect, remove_own};
 use super::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
+use super::unreadable;
 use crate::adapters::kubernetes::Expect;
 
 /// The actors of Releases.
@@ -30,6 +31,9 @@ impl Reconciler for ReleaseKind {
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         catch_up::<_, _, _, Release>(ctx).await?;
+        if unreadable::report::<_, Release>(ctx).await? {
+            return Ok(Action::await_change());
+        }
         let Some(mut release) = observe(ctx) else { return Ok(Action::await_change()) };
         let app = ctx.app.clone();
         // The status is written even if a finalizer cannot be added now. The error causes a retry.

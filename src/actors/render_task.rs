@@ -24,6 +24,7 @@ use super::error::ReconcileError;
 use super::explain::{Explain, status_change};
 use super::failures::log_change;
 use super::pending_writes::{ObjectMemory, catch_up, current, has_caught_up, write_status};
+use super::unreadable;
 use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::render_pool::{Admission, PoolMessage, RenderJob};
 use crate::messages::render_task::RenderTaskMessage;
@@ -49,6 +50,9 @@ impl Reconciler for RenderTaskKind {
         // Clears the memory if it belongs to an earlier task of the same name.
         current(ctx);
         handle_messages(ctx);
+        if unreadable::report::<_, RenderTask>(ctx).await? {
+            return Ok(Action::await_change());
+        }
         for _ in 0..MAX_STEPS {
             let now = ctx.app.now();
             let wall = ctx.app.clock.wall();

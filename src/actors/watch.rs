@@ -21,9 +21,10 @@ use solar_api::names::TRACE_PARENT_ANNOTATION;
 use solar_core::actor::ActorKey;
 use solar_core::backoff;
 use solar_core::event::NewEvent;
-use solar_core::object::{Meta, ObjectName};
+use solar_core::object::ObjectName;
 use solar_core::package_revision::CachedPackageContent;
 use solar_core::triggers::{Affected, Triggers, cause_of_work};
+use solar_core::unreadable::Unreadable;
 use tokio::time::Instant;
 use tracing::Span;
 
@@ -325,6 +326,12 @@ impl Stream {
                     let has_worked = matches!(error, watcher::Error::WatchFailed(_));
                     app.observed.watch(&name, |state| state.interrupted(describe(&error), has_worked));
                     self.interrupted::<K>(&error, &mut refused);
+                    if is_not_found(&error) && self.has_lost_its_crd::<K, R>().await {
+                        // The watch may have ended before it showed the deletion of the last objects.
+                        affected.keys.extend(app.cache.sweep::<R>(self.scope.as_deref(), &BTreeSet::new()));
+                        affected.wake();
+                        events.set(watch());
+                    }
                     ahead = if is_ahead(&error) { ahead + 1 } else { 0 };
                     if ahead == AHEAD_LIMIT {
                         // kube would request the same version forever, and events would be missing from whatever it
@@ -344,9 +351,15 @@ impl Stream {
         }
     }
 
-    /// Stores the object in the cache, and returns the affected actors. An object that cannot be parsed is reported and
-    /// skipped: the cache keeps its earlier state.
-    fn store<K, R>(&self, meta: &ObjectMeta, cached: Result<R, String>, live: bool) -> Affected
+    /// Returns whether the cache has objects whose CRD was deleted.
+    async fn has_lost_its_crd<K: Namespaced, R: Triggers>(&self) -> bool {
+        let has_objects = R::table(&self.app.cache.read()).iter().next().is_some();
+        has_objects && self.app.api.lacks_kind(&K::api_version(&()), kind_name::<K>()).await
+    }
+
+    /// Stores the object in the cache, and returns the affected actors. An object that cannot be parsed is reported, and
+    /// the cache keeps its earlier state.
+    fn store<K, R>(&self, meta: &ObjectMeta, cached: Result<R, Box<Unreadable>>, live: bool) -> Affected
     where
         K: Namespaced,
         R: Triggers + for<'a> From<&'a K>,
@@ -363,16 +376,16 @@ impl Stream {
                 }
                 affected
             }
-            Err(error) => {
+            Err(unreadable) => {
                 metrics::counter!("solar_unreadable_objects_total", "kind" => kind).increment(1);
-                let meta = Meta::of(meta);
-                let name = &meta.name;
-                tracing::warn!(kind, %name, %error, "an object cannot be read and is left out: correct or delete it");
-                let note =
-                    format!("this object cannot be read and is left out: {error}: correct or delete it");
-                let event = NewEvent { warning: true, reason: "Unreadable", note };
-                self.app.events.emit(Regarding::new(kind, &meta), event);
-                Affected::new()
+                let (name, error) = (&unreadable.meta.name, &unreadable.cause);
+                let known = self.app.cache.read().unreadable.get(kind, name).cloned();
+                if known.is_none_or(|known| known.meta.revision() != unreadable.meta.revision()) {
+                    tracing::warn!(kind, %name, %error, "an object cannot be read and is left out: correct or delete it");
+                    let event = NewEvent { warning: true, reason: "Unreadable", note: unreadable.message() };
+                    self.app.events.emit(Regarding::new(kind, &unreadable.meta), event);
+                }
+                self.app.cache.apply_unreadable::<R>(*unreadable)
             }
         }
     }
@@ -441,6 +454,18 @@ async fn tell_root(root: &Recipient<KindSynced>, kind: &'static str) -> bool {
             Err(SendError::Full(_)) => tokio::time::sleep(ROOT_IS_FULL).await,
         }
     }
+}
+
+fn is_not_found(error: &watcher::Error) -> bool {
+    use watcher::Error::{InitialListFailed, WatchError, WatchFailed, WatchStartFailed};
+    let (InitialListFailed(kube::Error::Api(status))
+    | WatchStartFailed(kube::Error::Api(status))
+    | WatchFailed(kube::Error::Api(status))
+    | WatchError(status)) = error
+    else {
+        return false;
+    };
+    status.code == 404
 }
 
 /// Returns whether the API server does not know the requested resource version yet.

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
+use solar_core::labels;
 use solar_core::object::is_domain_name;
 
 use super::function_runner::FunctionRunnerArgs;
@@ -40,6 +41,10 @@ pub struct ControllerArgs {
     /// Namespaces to watch, separated by commas; all by default. Each namespace needs one connection per kind
     #[arg(long, value_delimiter = ',', value_parser = namespace, value_name = "NAMESPACE")]
     pub watch_namespace: Vec<String>,
+    /// Keys of labels, separated by commas, that are copied from a Target, Profile or PackageRevision to the objects that
+    /// are created for it. Use it if a policy of the cluster demands a label
+    #[arg(long, value_delimiter = ',', value_parser = label_key, value_name = "KEY")]
+    pub inherit_labels: Vec<String>,
     /// Maximum number of concurrent reconciles; 0 means no limit
     #[arg(long, default_value_t = Options::default().max_concurrent_reconciles, value_name = "NUMBER")]
     pub max_concurrent_reconciles: usize,
@@ -244,6 +249,7 @@ impl ControllerArgs {
             render_timeout: self.render_timeout,
             render_requeue_delay: self.render_requeue_delay,
             actor_threads: self.actor_threads,
+            inherit_labels: self.inherit_labels.clone(),
             ..Options::default()
         };
         if !self.controllers.is_empty() {
@@ -293,6 +299,17 @@ pub(crate) fn namespace(text: &str) -> Result<String, String> {
         Ok(text.to_owned())
     } else {
         Err(format!("{text:?} is not a namespace: lower case letters, digits and -, at most 63 characters"))
+    }
+}
+
+/// Parses the key of a label.
+fn label_key(text: &str) -> Result<String, String> {
+    if labels::is_key(text) {
+        Ok(text.to_owned())
+    } else {
+        Err(format!(
+            "{text:?} is not the key of a label: write it like team or example.com/team, without a value"
+        ))
     }
 }
 
@@ -425,6 +442,12 @@ mod tests {
         let flags =
             flags(&["--log-format=json", "--metrics-secure", "--log-format=text", "--metrics-secure"]);
         assert_eq!((flags.log_format, flags.metrics_secure), (LogFormat::Text, true));
+    }
+
+    #[test]
+    fn inherited_labels_are_a_list_of_keys() {
+        assert_eq!(flags(&["--inherit-labels=team,a.io/b"]).options().inherit_labels, ["team", "a.io/b"]);
+        assert!(Cli::try_parse_from(["solar-controller", "run", "--inherit-labels=team=web"]).is_err());
     }
 
     #[test]

@@ -54,7 +54,7 @@ fn set<'a>(values: &[&'a str]) -> Vec<&'a str> {
 }
 
 /// Helm from `make tools` assumes a very old version.
-const KUBE_VERSION: [&str; 2] = ["--kube-version", "1.34.0"];
+const KUBE_VERSION: [&str; 2] = ["--kube-version", "1.31.0"];
 
 fn try_template(helm: &Helm, values: &[&str]) -> Result<Vec<Value>, String> {
     let chart = chart();
@@ -427,4 +427,12 @@ async fn the_definitions_for_packages_are_left_out_where_porch_serves_their_kind
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
     assert_eq!(count_definitions(), 2, "an upgrade of the chart");
+}
+
+#[test]
+fn the_labels_to_inherit_become_one_flag() {
+    let Some(helm) = Helm::find() else { return };
+    let objects = template(&helm, &["controller.args.inheritLabels={team,example.com/cost}"]);
+    let args = container(&objects)["args"].as_array().unwrap();
+    assert!(args.contains(&"--inherit-labels=team,example.com/cost".into()), "{args:?}");
 }

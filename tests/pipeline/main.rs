@@ -5,6 +5,8 @@ mod artifacts;
 mod bad_input;
 mod conflicting_objects;
 mod contested_status;
+mod crd_deletion;
+mod empty_selector;
 mod failures;
 mod fairness;
 #[path = "../fixtures/mod.rs"]
@@ -13,7 +15,9 @@ mod gitops;
 mod hostnames;
 mod invalid_objects;
 mod jobs;
+mod labels;
 mod large_targets;
+mod limits;
 mod namespace_deletion;
 mod ordinary_days;
 mod orphans;
@@ -39,6 +43,7 @@ mod tag_deletion;
 mod takeover;
 mod targets;
 mod triggers;
+mod unreadable;
 mod upgrade;
 mod workloads;
 

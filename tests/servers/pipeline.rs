@@ -135,6 +135,22 @@ pub fn deleting_everything_leaves_no_objects_and_no_tags(kind: ServerKind) {
     delete_everything(&cluster, &program.log);
 }
 
+pub fn deleting_the_crds_finishes_and_leaves_no_tags(kind: ServerKind) {
+    let Some(cluster) = TestCluster::without_crds(kind, "crds") else { return };
+    cluster.install_crds();
+    cluster.install_examples();
+    let program = cluster.run("run", &[]);
+    until_settled(&cluster, &program.log);
+    let names = solar_api::crds().into_iter().filter_map(|crd| crd.metadata.name);
+    let paths: Vec<_> =
+        names.map(|name| format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{name}")).collect();
+    for path in &paths {
+        cluster.delete(path, "Background");
+    }
+    cluster.until("the CRDs are gone", Some(&program.log), || paths.iter().all(|path| cluster.is_gone(path)));
+    assert_eq!(cluster.tags(), BTreeSet::new());
+}
+
 pub fn a_profile_follows_the_labels_of_targets(kind: ServerKind) {
     let Some((cluster, program)) = ready(kind, "labels") else { return };
     let bindings = || -> BTreeSet<String> {

@@ -4,6 +4,7 @@
 
 /// Reasons for which the controller stops until a user changes something.
 pub const STALLED: &[&str] = &[
+    summary::UNREADABLE,
     ready::SUSPENDED,
     registry_resolved::NOT_WATCHED,
     registry_resolved::INVALID_HOSTNAME,
@@ -174,6 +175,8 @@ pub mod summary {
     pub const RECONCILING: &str = "Reconciling";
     /// The controller has stopped until a user changes something. Absent otherwise.
     pub const STALLED: &str = "Stalled";
+    /// Reason of `Ready` of every kind: the API server has stored an object that the controller cannot parse.
+    pub const UNREADABLE: &str = "Unreadable";
     /// Reason of `Ready` of a ReleaseBinding: its Target has not decided about the Release yet.
     pub const AWAITING_TARGET: &str = "AwaitingTarget";
     /// Reason of `Ready` of a RenderArtifact: the chart can be pulled.
@@ -214,6 +217,14 @@ pub mod profile_ready {
     pub const RELEASE_NOT_FOUND: &str = "ReleaseNotFound";
     /// The API server refuses a binding.
     pub const BINDING_REFUSED: &str = "BindingRefused";
+}
+
+/// `EmptySelector` of a Profile. It is absent if the selector has a requirement.
+pub mod empty_selector {
+    /// The condition's type.
+    pub const TYPE: &str = "EmptySelector";
+    /// The Profile selects all Targets.
+    pub const ALL_TARGETS: &str = "AllTargets";
 }
 
 /// `TargetResolved` of a ReleaseBinding or RegistryBinding.

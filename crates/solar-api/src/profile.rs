@@ -22,13 +22,18 @@ use crate::shared::{JsonObject, LocalReference};
     selectable = ".spec.releaseRef.name",
     printcolumn(name = "Release", type_ = "string", json_path = ".spec.releaseRef.name"),
     printcolumn(name = "Matched", type_ = "integer", json_path = ".status.matchedTargets"),
+    printcolumn(
+        name = "Selects",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"EmptySelector\")].reason"
+    ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
 pub struct ProfileSpec {
     /// The Release, in this namespace.
     pub release_ref: LocalReference,
-    /// Selects the Targets to bind.
+    /// Selects the Targets to bind. An empty selector selects all Targets.
     #[schemars(schema_with = "schema::label_selector")]
     pub target_selector: LabelSelector,
     /// Free data for readers of the Profile. This controller does not use it.

@@ -1,6 +1,25 @@
 //! Schema fragments that the derive macro cannot express.
 
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
+    JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
+};
 use schemars::{Schema, SchemaGenerator, json_schema};
+
+/// Gives every 32-bit integer in `schema` its range. Before 1.36, kube-apiserver does not check the format `int32`, and
+/// stores numbers that the types of this crate cannot hold.
+pub(crate) fn bound_integers(schema: &mut JSONSchemaProps) {
+    if schema.format.as_deref() == Some("int32") {
+        schema.minimum.get_or_insert(i32::MIN.into());
+        schema.maximum.get_or_insert(i32::MAX.into());
+    }
+    schema.properties.iter_mut().flat_map(|fields| fields.values_mut()).for_each(bound_integers);
+    if let Some(JSONSchemaPropsOrArray::Schema(item)) = &mut schema.items {
+        bound_integers(item);
+    }
+    if let Some(JSONSchemaPropsOrBool::Schema(value)) = &mut schema.additional_properties {
+        bound_integers(value);
+    }
+}
 
 /// An object with any content. The API server neither prunes nor validates it.
 pub(crate) fn any_object(_: &mut SchemaGenerator) -> Schema {

@@ -39,6 +39,9 @@ pub(crate) fn target(
         );
         return Wanted::no(TYPE, NOT_GRANTED, message);
     }
+    if let Some(message) = cache.unreadable.sentence("Target", target) {
+        return Wanted::no(TYPE, NOT_FOUND, message);
+    }
     if cache.targets.get(target).is_none() {
         let message = format!("Target {target} does not exist: create it, or correct spec.targetRef");
         return Wanted::no(TYPE, NOT_FOUND, message);

@@ -14,6 +14,7 @@ use crate::render_binding::CachedRenderBinding;
 use crate::render_task::CachedRenderTask;
 use crate::table::{AnyTable, CachedObject, HasMeta, IndexKey, Table};
 use crate::target::{CachedTarget, Predecessors, ReadinessCounts};
+use crate::unreadable::UnreadableObjects;
 
 /// Registers the kinds: declares [`Cache`] with a table for each, and implements [`HasTable`]. The function after `then` is
 /// called after each change of an object, to update data that is derived from several tables.
@@ -24,6 +25,8 @@ macro_rules! tables {
         pub struct Cache {
             $(#[doc = concat!("The objects of type [`", stringify!($object), "`].")]
             pub $table: Table<$object>,)*
+            /// The objects whose current version cannot be parsed.
+            pub unreadable: UnreadableObjects,
             orphaned_bindings: OrphanedBindings,
             readiness: ReadinessCounts,
             predecessors: Predecessors,
@@ -51,6 +54,8 @@ macro_rules! tables {
         }
 
         impl HasTable for $object {
+            const KIND: &'static str = stringify!($kind);
+
             fn table(cache: &Cache) -> &Table<Self> {
                 &cache.$table
             }
@@ -184,6 +189,9 @@ impl OrphanedBindings {
 
 /// A kind that has a table in the cache.
 pub trait HasTable: CachedObject + Clone + Debug + sealed::Written {
+    /// The name of the kind.
+    const KIND: &'static str;
+
     /// Returns the table of this kind.
     fn table(cache: &Cache) -> &Table<Self>;
 }

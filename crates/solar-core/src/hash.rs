@@ -1,8 +1,9 @@
 //! SHA-256 hashes of texts and JSON payloads.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 use solar_api::JsonObject;
@@ -51,7 +52,9 @@ impl PayloadHash {
 
     /// Returns the hash of an optional object. An absent object has the hash of an empty one.
     pub fn of_object(object: Option<&JsonObject>) -> Self {
-        Self::of(object.unwrap_or(&JsonObject::new()))
+        // Parsed values take up to a hundred times the memory of their text, so they are not copied.
+        let text = serde_json::to_vec(&Sorted::Object(object.unwrap_or(&JsonObject::new())));
+        Self::of_bytes(&text.unwrap_or_default())
     }
 
     /// Returns 64 lower-case hex characters.
@@ -86,6 +89,26 @@ pub fn canonical_json(mut value: Value) -> String {
     // The maps keep insertion order if another crate of the build enables that feature of serde_json.
     value.sort_all_objects();
     value.to_string()
+}
+
+/// Serializes like [`canonical_json`].
+enum Sorted<'a> {
+    Object(&'a JsonObject),
+    Value(&'a Value),
+}
+
+impl Serialize for Sorted<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match *self {
+            Self::Object(object) | Self::Value(Value::Object(object)) => {
+                let sorted: BTreeMap<_, _> =
+                    object.iter().map(|(key, value)| (key, Sorted::Value(value))).collect();
+                sorted.serialize(serializer)
+            }
+            Self::Value(Value::Array(items)) => serializer.collect_seq(items.iter().map(Sorted::Value)),
+            Self::Value(scalar) => scalar.serialize(serializer),
+        }
+    }
 }
 
 /// Length of the content hash in a tag.

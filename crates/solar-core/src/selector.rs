@@ -61,6 +61,12 @@ fn check(position: usize, expression: &LabelSelectorRequirement) -> Result<(), S
     }
 }
 
+/// Returns whether `selector` has no requirement.
+pub fn is_empty(selector: &LabelSelector) -> bool {
+    selector.match_labels.as_ref().is_none_or(BTreeMap::is_empty)
+        && selector.match_expressions.as_ref().is_none_or(Vec::is_empty)
+}
+
 /// Returns whether `selector` matches `labels`. An empty selector matches everything.
 pub fn matches(selector: &LabelSelector, labels: &BTreeMap<String, String>) -> Result<bool, SelectorError> {
     validate(selector)?;

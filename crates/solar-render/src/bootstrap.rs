@@ -8,6 +8,7 @@ use crate::chart::{self, RenderedChart};
 use crate::check;
 use crate::data_file::DataFile;
 use crate::error::RenderError;
+use crate::helm_storage::Repeated;
 use crate::release::MAX_LABEL_VALUE;
 use crate::source::Source;
 use crate::values_json;
@@ -42,7 +43,9 @@ pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, Rende
     }
     file.comment("Userdata of the Target as JSON text, handed on as it stands.");
     file.text("userdataJSON", &userdata);
-    chart::build("spec.bootstrap.chart", &config.chart, &TEMPLATES, file.finish())
+    // Each HelmRelease gets the userdata.
+    let repeated = Repeated { text: &userdata, times: releases.len() };
+    chart::build("spec.bootstrap.chart", &config.chart, &TEMPLATES, file.finish(), repeated)
 }
 
 /// A release that has passed the checks.

@@ -9,6 +9,7 @@ use solar_api::ChartConfig;
 use crate::check;
 use crate::data_file::DataFile;
 use crate::error::RenderError;
+use crate::helm_storage::{self, Repeated};
 use crate::limits::{LARGE_TGZ, MAX_CHART, MAX_FILE};
 use crate::package::{self, CHART_YAML, ChartFiles};
 
@@ -67,6 +68,7 @@ pub(crate) fn build(
     config: &ChartConfig,
     templates: &[(&'static str, &'static str)],
     values: Vec<u8>,
+    repeated: Repeated<'_>,
 ) -> Result<RenderedChart, RenderError> {
     check::chart_name(&format!("{field}.name"), &config.name)?;
     check::chart_version(&format!("{field}.version"), &config.version)?;
@@ -77,6 +79,7 @@ pub(crate) fn build(
     check_sizes(&files)?;
     let tgz = package::pack(&config.name, &files)
         .map_err(|error| RenderError(format!("{field}.name cannot be packed: {error}")))?;
+    helm_storage::check(tgz.len(), repeated)?;
     Ok(RenderedChart {
         name: config.name.clone(),
         version: config.version.clone(),

@@ -31,6 +31,7 @@ mod chart;
 mod check;
 mod data_file;
 mod error;
+mod helm_storage;
 pub mod limits;
 mod package;
 mod read;

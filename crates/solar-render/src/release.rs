@@ -9,6 +9,7 @@ use crate::chart::{self, RenderedChart};
 use crate::check;
 use crate::data_file::DataFile;
 use crate::error::RenderError;
+use crate::helm_storage::Repeated;
 use crate::source::Source;
 use crate::values_json;
 use crate::values_template;
@@ -51,7 +52,7 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
         file.comment("Values of the component as YAML text, handed on as it stands.");
         file.text("valuesTemplate", template);
     }
-    chart::build("spec.release.chart", &config.chart, &TEMPLATES, file.finish())
+    chart::build("spec.release.chart", &config.chart, &TEMPLATES, file.finish(), Repeated::default())
 }
 
 /// The location of the component's chart, and its values template.

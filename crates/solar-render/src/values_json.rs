@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use serde_json::{Map, Number, Value};
 
 use crate::error::RenderError;
+use crate::limits::MAX_FILE;
 use crate::text::write_quoted;
 
 /// Up to this value, 64-bit floats represent all integers exactly.
@@ -68,6 +69,13 @@ impl<'a> Writer<'a> {
         self.out.push(open);
         let start = self.out.len();
         for (step, value) in entries {
+            // Indentation can make the text a hundred times as large as the input.
+            if self.out.len() > MAX_FILE {
+                return Err(RenderError(format!(
+                    "{} needs more than the {MAX_FILE} bytes that Helm and Flux read: make it smaller or flatter",
+                    self.root
+                )));
+            }
             if self.out.len() > start {
                 self.out.push(',');
             }

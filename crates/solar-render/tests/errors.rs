@@ -260,18 +260,42 @@ fn charts_and_files_that_are_too_large_are_rejected_with_their_size() {
 }
 
 #[test]
-fn a_chart_with_incompressible_values_counts_as_large() {
-    // Hex digits of a simple generator have half a byte of information each.
-    let mut state = 1_u32;
-    let noise: String = std::iter::repeat_with(|| {
-        state = state.wrapping_mul(1_664_525).wrapping_add(1_013_904_223);
-        format!("{state:08x}")
-    })
-    .take(150_000)
-    .collect();
+fn values_are_not_written_beyond_the_size_of_a_file() {
     let mut config = common::release();
-    config.values = common::object(json!({"noise": noise}));
-    assert!(render_release(&config).expect("a chart").size_warning().is_some());
+    config.values = common::object((0..100).fold(json!(vec![0; 30_000]), |inner, _| json!({ "a": inner })));
+    let error = render_release(&config).expect_err("a fault").to_string();
+    assert!(error.starts_with("values needs more than the 5242880 bytes"), "{error}");
+}
+
+/// Returns values that take a little more than `bytes` when they are packed.
+fn noise(bytes: usize) -> serde_json::Map<String, serde_json::Value> {
+    // Each hex digit has half a byte of information, and gzip needs a seventh more.
+    let digits: String =
+        (0..bytes * 7 / 8 / 32).map(|n| solar_core::hash::sha256_hex(&n.to_be_bytes())).collect();
+    common::object(json!({ "noise": digits }))
+}
+
+#[test]
+fn a_chart_that_helm_may_not_store_gets_a_warning_and_a_larger_one_is_refused() {
+    let render = |kibibytes: usize| {
+        let mut config = common::release();
+        config.values = noise(kibibytes * 1024);
+        render_release(&config).map(|chart| chart.size_warning().is_some())
+    };
+    assert_eq!([render(350), render(395)], [Ok(false), Ok(true)]);
+    let error = render(440).expect_err("a fault").to_string();
+    assert!(error.contains("its Secret only has room for 786432"), "{error}");
+}
+
+#[test]
+fn userdata_counts_once_for_each_release_unless_gzip_can_repeat_it() {
+    for (kibibytes, releases, fits) in [(100, 5, true), (100, 9, false), (600, 0, true), (10, 200, true)] {
+        let mut config = common::bootstrap();
+        let release = config.input.releases.values().next().expect("a release").clone();
+        config.input.releases = (0..releases).map(|number| (format!("r{number}"), release.clone())).collect();
+        config.input.userdata = noise(kibibytes * 1024);
+        assert_eq!(render_bootstrap(&config).is_ok(), fits, "{kibibytes} KiB, {releases} releases");
+    }
 }
 
 #[test]

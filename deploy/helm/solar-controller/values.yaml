@@ -20,6 +20,8 @@ controller:
   args:
     # Fail the render if no RegistryBinding covers the host of a resource, instead of pulling anonymously
     registryBindingStrict: false
+    # Keys of labels that are copied from a Target or Profile to the objects that are created for it, such as [team]
+    inheritLabels: []
   # More flags, such as [--stale-grace=2h]. They override those of the chart. docs/flags.md lists all of them
   extraArgs: []
   # More environment variables, as in a container

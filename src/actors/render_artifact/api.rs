@@ -40,7 +40,11 @@ pub(super) async fn read(ctx: &Context<RenderArtifactKind>) -> Result<Option<Api
         (view.artifact.clone(), view.bindings.values().cloned().collect::<Vec<_>>())
     });
     let artifact = ctx.app.api.get::<RenderArtifact>(&ctx.key.object).await?;
-    let bindings = bindings_of(&ctx.app, &ctx.key.object).await?;
+    let bindings = if artifact.as_ref().is_some_and(|found| found.metadata.deletion_timestamp.is_none()) {
+        list_bindings(&ctx.app, &ctx.key.object).await?
+    } else {
+        bindings_of(&ctx.app, &ctx.key.object).await?
+    };
     match (&artifact, &known) {
         (Some(found), _) => keep_artifact(ctx, found),
         (None, Some(known)) => keep_or_forget_artifact(ctx, None, &known.meta.uid),
@@ -67,11 +71,16 @@ pub(super) async fn read(ctx: &Context<RenderArtifactKind>) -> Result<Option<Api
     Ok(unreadable)
 }
 
-/// Returns the bindings of `artifact` from the API server.
+/// Like [`list_bindings`], for an artifact that is gone or being deleted. The CRD of the bindings may be gone, too.
 pub(super) async fn bindings_of(
     app: &App,
     artifact: &ObjectName,
 ) -> Result<Vec<Listed<RenderBinding>>, ApiError> {
+    app.api.or_default_without_crd(list_bindings(app, artifact).await).await
+}
+
+/// Returns the bindings of `artifact` from the API server.
+async fn list_bindings(app: &App, artifact: &ObjectName) -> Result<Vec<Listed<RenderBinding>>, ApiError> {
     app.api.list_leniently_by(Some(&artifact.namespace), "spec.renderArtifactRef.name", &artifact.name).await
 }
 

@@ -1,5 +1,6 @@
 //! Serves the requests to an artifact's actor one by one: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 
 use kube::Resource as _;
@@ -13,6 +14,7 @@ use solar_api::{
 };
 use solar_core::actor::ActorKey;
 use solar_core::coordinates::Coordinates;
+use solar_core::labels;
 use solar_core::names;
 use solar_core::object::ObjectName;
 use solar_core::render_artifact::{
@@ -240,7 +242,7 @@ async fn bind(
         BindDecision::Proceed { binding, create_artifact } => (binding, create_artifact),
     };
     change_binding(ctx, owner, registry, binding).await?;
-    if create_artifact && let Some(with) = create(ctx, coordinates, registry, render_task).await? {
+    if create_artifact && let Some(with) = create(ctx, owner, coordinates, registry, render_task).await? {
         unbind(ctx, owner).await?;
         return Ok(Some(BindAnswer::Collision { with }));
     }
@@ -335,6 +337,7 @@ fn new_binding(
         metadata: ObjectMeta {
             name: Some(name),
             namespace: Some(ctx.key.object.namespace.to_string()),
+            labels: inherited_labels(ctx, owner),
             owner_references: Some(vec![controlled_by::<Target>(&owner.target, &owner.uid)]),
             ..ObjectMeta::default()
         },
@@ -348,9 +351,16 @@ fn new_binding(
     }
 }
 
-/// Creates the artifact. If the name belongs to an artifact with other coordinates, returns those.
+fn inherited_labels(ctx: &Context<RenderArtifactKind>, owner: &Owner) -> Option<BTreeMap<String, String>> {
+    let cache = ctx.app.cache.read();
+    labels::inherited(&ctx.app.options.inherit_labels, &cache.targets.get(&owner.target)?.labels)
+}
+
+/// Creates the artifact for its first Target, `owner`. If the name belongs to an artifact with other coordinates, returns
+/// those.
 async fn create(
     ctx: &Context<RenderArtifactKind>,
+    owner: &Owner,
     coordinates: &Coordinates,
     registry: &ObjectName,
     render_task: &str,
@@ -359,6 +369,7 @@ async fn create(
         metadata: ObjectMeta {
             name: Some(ctx.key.object.name.to_string()),
             namespace: Some(ctx.key.object.namespace.to_string()),
+            labels: inherited_labels(ctx, owner),
             finalizers: Some(vec![RENDER_ARTIFACT_FINALIZER.to_owned()]),
             ..ObjectMeta::default()
         },

@@ -51,8 +51,8 @@ impl<K: Namespaced> Listed<K> {
     /// Returns the object, or an error if it cannot be parsed.
     pub fn whole(self) -> Result<K, ApiError> {
         let name = self.name();
-        self.cached.map(|Whole(object)| object).map_err(|wrong| {
-            let problem = Problem::Unreadable(wrong);
+        self.cached.map(|Whole(object)| object).map_err(|unreadable| {
+            let problem = Problem::Unreadable(unreadable.cause);
             ApiError { verb: "list", kind: kind_name::<K>(), name: name.to_string(), problem }
         })
     }
@@ -152,6 +152,32 @@ impl Api {
         self.list(api, ListParams::default(), &format!("{namespace}/*")).await
     }
 
+    /// Returns the result of a list of a SolAr kind, or the default if the CRD of that kind was deleted.
+    ///
+    /// Use it only for the cleanup of an object that is being deleted. Any other object must keep its charts while a CRD
+    /// is missing.
+    pub async fn or_default_without_crd<T: Default>(
+        &self,
+        listed: Result<T, ApiError>,
+    ) -> Result<T, ApiError> {
+        let Err(ApiError { kind, problem: Problem::NotFound | Problem::Server { code: 404, .. }, .. }) =
+            &listed
+        else {
+            return listed;
+        };
+        let version = format!("{}/{}", solar_api::GROUP, solar_api::VERSION);
+        if self.lacks_kind(&version, kind).await { Ok(T::default()) } else { listed }
+    }
+
+    /// Returns whether the API server serves `api_version`, but not `kind` in it. A 404 alone does not prove that a CRD was
+    /// deleted, because a proxy may have sent it.
+    pub async fn lacks_kind(&self, api_version: &str, kind: &str) -> bool {
+        let _permit = self.permits.acquire().await;
+        let served =
+            tokio::time::timeout(TIMEOUT, self.client.list_api_group_resources(api_version).boxed()).await;
+        matches!(served, Ok(Ok(served)) if served.resources.iter().all(|resource| resource.kind != kind))
+    }
+
     /// Reads a list page by page.
     async fn list<K: Namespaced>(
         &self,
@@ -225,6 +251,20 @@ impl Api {
             .run::<K, _>("patch", name.to_string(), api.patch_status(&name.name, &params, &body).boxed())
             .await?;
         Ok(Some(written))
+    }
+
+    /// Replaces fields of the status if the precondition holds. It also works for an object that cannot be parsed.
+    pub async fn merge_status<K: Namespaced>(
+        &self,
+        name: &ObjectName,
+        expect: Expect<'_>,
+        status: Value,
+    ) -> Result<Listed<K>, ApiError> {
+        let body = Patch::Merge(with_preconditions(expect, json!({ "status": status })));
+        let api = kube::Api::namespaced(self.client.clone(), &name.namespace);
+        let params = patch_params();
+        self.run::<K, _>("patch", name.to_string(), api.patch_status(&name.name, &params, &body).boxed())
+            .await
     }
 
     /// Deletes the object if the precondition holds. Its dependents are deleted in the background.

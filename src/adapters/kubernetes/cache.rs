@@ -6,10 +6,11 @@ use std::ops::Deref;
 use std::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard, TryLockError};
 use std::time::Duration;
 
-use solar_core::actor::ActorKey;
+use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::triggers::{Affected, Triggers, status_owner};
+use solar_core::unreadable::{self, Unreadable};
 use tokio::time::Instant;
 
 /// Reads and writes of the cache take much less than this.
@@ -86,7 +87,32 @@ impl SharedCache {
         let mut affected = Affected::new();
         let new = R::table(&cache).get(&name).cloned();
         R::affected(&cache, old.as_deref(), new.as_deref(), &mut affected);
+        if cache.unreadable.remove(R::KIND, &name) {
+            readability_changed::<R>(&cache, &name, &mut affected);
+        }
         (affected, keeper)
+    }
+
+    /// Stores an object that cannot be parsed. Returns the affected actors.
+    ///
+    /// Its last readable version stays. If the object is being deleted, that version gets the new metadata, so that the
+    /// deletion can finish.
+    pub fn apply_unreadable<R: Triggers>(&self, object: Unreadable) -> Affected {
+        let name = object.meta.name.clone();
+        let last = R::table(&self.read()).get(&name).cloned();
+        let mut affected = match last {
+            Some(last) if last.meta().uid != object.meta.uid => self.remove::<R>(&name),
+            Some(last) if object.meta.terminating => {
+                let mut last = R::clone(&last);
+                *last.meta_mut() = object.meta;
+                return self.apply(last, false).0;
+            }
+            _ => Affected::new(),
+        };
+        let mut cache = self.write();
+        cache.unreadable.insert(R::KIND, object);
+        readability_changed::<R>(&cache, &name, &mut affected);
+        affected
     }
 
     /// Removes the object `name`. Returns the affected actors.
@@ -95,6 +121,9 @@ impl SharedCache {
         let mut affected = Affected::new();
         if let Some(old) = cache.remove::<R>(name) {
             R::affected(&cache, Some(&old), None, &mut affected);
+        }
+        if cache.unreadable.remove(R::KIND, name) {
+            readability_changed::<R>(&cache, name, &mut affected);
         }
         affected
     }
@@ -106,8 +135,15 @@ impl SharedCache {
         let gone: Vec<ObjectName> = {
             let cache = self.read();
             let names = R::table(&cache).iter().map(|cached| cached.meta().name.clone());
+            let names = names.chain(cache.unreadable.names(R::KIND).cloned());
             names.filter(|name| in_scope(name) && !listed.contains(name)).collect()
         };
         gone.iter().flat_map(|name| self.remove::<R>(name)).collect()
     }
+}
+
+/// Adds the actor of the object `name`, and the actors of the objects that refer to it.
+fn readability_changed<R: Triggers>(cache: &Cache, name: &ObjectName, to: &mut Affected) {
+    to.insert(ActorKey::new(ActorKind(R::KIND), name.clone()));
+    unreadable::referrers(cache, R::KIND, name, to);
 }

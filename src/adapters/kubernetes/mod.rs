@@ -7,6 +7,7 @@ mod client;
 mod connect;
 mod error;
 mod events;
+mod footprint;
 mod kubeconfig;
 mod lease;
 mod login;

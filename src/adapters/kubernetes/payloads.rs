@@ -6,18 +6,17 @@ use std::sync::{Arc, Mutex};
 
 use kube::ResourceExt as _;
 use lru::LruCache;
-use solar_api::PackageRevisionResources;
 use solar_core::object::{ObjectName, Revision};
-use solar_core::package_revision::content_size;
 
 use super::api::Api;
 use super::error::{ApiError, Problem};
+use super::footprint::footprint;
 use super::namespaced::{Namespaced, kind_name};
 
 /// Maximum number of whole objects in memory.
 const KEPT: usize = 512;
-/// Maximum size of the files of all packages in memory, in bytes. One package may have more than 1 MiB.
-const MAX_FILES: usize = 64 << 20;
+/// Maximum memory of these objects, in bytes. The parsed values of one Release may take tens of MiB.
+const MAX_BYTES: usize = 64 << 20;
 
 type Key = (&'static str, ObjectName);
 
@@ -27,23 +26,21 @@ pub struct Payloads {
 }
 
 struct Kept {
-    /// The objects, with the size of their files.
+    /// The objects, with their memory in bytes.
     objects: LruCache<Key, (Arc<dyn Any + Send + Sync>, usize)>,
-    /// The size of all files.
-    files: usize,
+    /// The memory of all objects.
+    bytes: usize,
 }
 
 impl Kept {
-    fn put(&mut self, key: Key, object: Arc<dyn Any + Send + Sync>) {
-        let package = object.downcast_ref::<PackageRevisionResources>();
-        let size = package.map_or(0, |package| content_size(&package.spec.resources));
-        self.files += size;
+    fn put(&mut self, key: Key, object: Arc<dyn Any + Send + Sync>, size: usize) {
+        self.bytes += size;
         if let Some((_, (_, old))) = self.objects.push(key, (object, size)) {
-            self.files -= old;
+            self.bytes -= old;
         }
-        while self.files > MAX_FILES {
+        while self.bytes > MAX_BYTES {
             let Some((_, (_, old))) = self.objects.pop_lru() else { break };
-            self.files -= old;
+            self.bytes -= old;
         }
     }
 }
@@ -57,7 +54,7 @@ impl std::fmt::Debug for Payloads {
 impl Default for Payloads {
     fn default() -> Self {
         let objects = LruCache::new(NonZeroUsize::new(KEPT).unwrap_or(NonZeroUsize::MIN));
-        Self { objects: Mutex::new(Kept { objects, files: 0 }) }
+        Self { objects: Mutex::new(Kept { objects, bytes: 0 }) }
     }
 }
 
@@ -89,8 +86,9 @@ impl Payloads {
         // They need about as much memory as the rest of the object.
         object.meta_mut().managed_fields = None;
         let name = ObjectName::new(object.namespace().unwrap_or_default(), object.name_any());
+        let size = footprint(&object);
         let object = Arc::new(object);
-        self.lock().put((std::any::type_name::<K>(), name), object.clone());
+        self.lock().put((std::any::type_name::<K>(), name), object.clone(), size);
         object
     }
 
@@ -98,7 +96,7 @@ impl Payloads {
     pub fn forget<K: Namespaced>(&self, name: &ObjectName) {
         let mut kept = self.lock();
         if let Some((_, size)) = kept.objects.pop(&(std::any::type_name::<K>(), name.clone())) {
-            kept.files -= size;
+            kept.bytes -= size;
         }
     }
 
@@ -117,7 +115,22 @@ impl Payloads {
 
 #[cfg(test)]
 mod tests {
+    use solar_api::{PackageRevisionResources, Release};
+
     use super::*;
+
+    #[test]
+    fn values_count_with_their_memory_and_not_with_their_text() {
+        let payloads = Payloads::default();
+        // 160 kB as text, and 13 MB as maps.
+        let values = serde_json::json!({ "list": vec![serde_json::json!({ "a": 0 }); 20_000] });
+        for number in 0..8 {
+            let mut release = Release::new(&format!("release-{number}"), Default::default());
+            release.spec.values = values.as_object().cloned();
+            payloads.keep(release);
+        }
+        assert_eq!(payloads.lock().objects.len(), 5);
+    }
 
     #[test]
     fn large_packages_displace_older_ones() {
@@ -143,6 +156,6 @@ mod tests {
         assert!(has(0) && has(1));
         (2..8).for_each(|number| keep(number, 10 << 20));
         assert!(!has(0) && has(1) && has(7));
-        assert!(payloads.lock().files <= MAX_FILES);
+        assert!(payloads.lock().bytes <= MAX_BYTES);
     }
 }

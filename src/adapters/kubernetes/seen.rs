@@ -3,22 +3,22 @@
 use std::borrow::Cow;
 use std::marker::PhantomData;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{OwnerReference, Time};
 use kube::Resource;
 use kube::api::ObjectMeta;
 use kube::core::NamespaceResourceScope;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
-use serde_json::Value;
 use serde_json::value::RawValue;
 use solar_api::names::TRACE_PARENT_ANNOTATION;
-use solar_core::object::ObjectName;
+use solar_core::object::{Meta, ObjectName};
+use solar_core::unreadable::Unreadable;
 
 use super::error::nests_too_deeply;
 use super::namespaced::Namespaced;
 
 /// The error for an object that exceeds the nesting limit of this program. The API server accepts ten thousand levels.
-const TOO_DEEP: &str = "it nests deeper than 127 levels";
+const TOO_DEEP: &str = "its values or userdata nest deeper than 127 levels";
 
 /// An object `K` in a list or watch: its cached form `R`, or why it cannot be parsed. One invalid
 /// object must not hide the other objects of a list, or stop the watch of its kind.
@@ -28,8 +28,8 @@ const TOO_DEEP: &str = "it nests deeper than 127 levels";
 pub struct Seen<K, R> {
     /// Namespace, name, uid, version and owners, and the annotation with a trace.
     pub meta: ObjectMeta,
-    /// The cached form, or the error.
-    pub cached: Result<R, String>,
+    /// The cached form, or what is known without it.
+    pub cached: Result<R, Box<Unreadable>>,
     of: PhantomData<fn(K) -> R>,
 }
 
@@ -62,6 +62,7 @@ impl<K: Clone> From<&K> for Whole<K> {
 struct Outline {
     #[serde(default)]
     metadata: MetaOutline,
+    status: Option<Box<RawValue>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -71,13 +72,25 @@ struct MetaOutline {
     name: Option<String>,
     uid: Option<String>,
     resource_version: Option<String>,
+    generation: Option<i64>,
+    deletion_timestamp: Option<Time>,
+    finalizers: Option<Vec<String>>,
     owner_references: Option<Vec<OwnerReference>>,
 }
 
 impl From<MetaOutline> for ObjectMeta {
     fn from(outline: MetaOutline) -> Self {
-        let MetaOutline { namespace, name, uid, resource_version, owner_references } = outline;
-        Self { namespace, name, uid, resource_version, owner_references, ..Self::default() }
+        Self {
+            namespace: outline.namespace,
+            name: outline.name,
+            uid: outline.uid,
+            resource_version: outline.resource_version,
+            generation: outline.generation,
+            deletion_timestamp: outline.deletion_timestamp,
+            finalizers: outline.finalizers,
+            owner_references: outline.owner_references,
+            ..Self::default()
+        }
     }
 }
 
@@ -94,9 +107,13 @@ where
                 let cached = R::from(&object);
                 (std::mem::take(object.meta_mut()), Ok(cached))
             }
-            Err(wrong) => {
+            Err(cause) => {
                 let outline: Outline = serde_json::from_str(text.get()).map_err(D::Error::custom)?;
-                (outline.metadata.into(), Err(wrong))
+                let meta = ObjectMeta::from(outline.metadata);
+                let status = outline.status.and_then(|status| serde_json::from_str(status.get()).ok());
+                let unreadable =
+                    Unreadable { meta: Meta::of(&meta), cause, status: status.unwrap_or_default() };
+                (meta, Err(Box::new(unreadable)))
             }
         };
         let ObjectMeta { namespace, name, uid, resource_version, owner_references, mut annotations, .. } =
@@ -119,13 +136,21 @@ where
 
 /// Parses an object, or returns what is wrong with it.
 fn read<K: Namespaced>(text: &str) -> Result<K, String> {
+    // Tracking the path takes time, so only a second attempt does it.
     serde_json::from_str(text).or_else(|_| {
-        // Parse again for an error without a position, because users never see the text.
-        let object: Value = serde_json::from_str(text).map_err(|error| {
-            if nests_too_deeply(&error) { TOO_DEEP.to_owned() } else { error.to_string() }
-        })?;
-        serde_json::from_value(object).map_err(|error| error.to_string())
+        serde_path_to_error::deserialize(&mut serde_json::Deserializer::from_str(text)).map_err(describe)
     })
+}
+
+fn describe(error: serde_path_to_error::Error<serde_json::Error>) -> String {
+    let (path, error) = (error.path(), error.inner());
+    if nests_too_deeply(error) {
+        return TOO_DEEP.to_owned();
+    }
+    // Users never see the text, and the position changes with each write of the status.
+    let problem =
+        error.to_string().replace(&format!(" at line {} column {}", error.line(), error.column()), "");
+    if path.iter().next().is_some() { format!("{path}: {problem}") } else { problem }
 }
 
 impl<K: Namespaced, R> Resource for Seen<K, R> {
@@ -197,12 +222,12 @@ mod tests {
                 assert_eq!(seen.meta.owner_references.as_ref().unwrap()[0].uid, "owner");
                 assert_eq!(seen.meta.resource_version.as_deref(), Some("7"));
                 let name = seen.meta.name.as_deref().unwrap();
-                (name, seen.cached.as_ref().err().map(String::as_str))
+                (name, seen.cached.as_ref().err().map(|unreadable| &*unreadable.cause))
             })
             .collect();
         assert_eq!(said[0], ("good", None));
         assert_eq!(said[1], ("deep", Some(TOO_DEEP)));
-        assert_eq!(said[2], ("wrong", Some("invalid type: string \"high\", expected i32")));
+        assert_eq!(said[2], ("wrong", Some("spec.priority: invalid type: string \"high\", expected i32")));
         assert!(
             matches!(said[3], ("none", Some(text)) if text.contains("expected struct ReleaseSpec")),
             "{:?}",

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use crate::changes::on_change;
 use crate::full::{Full, full};
 use crate::rules::rules;
-use crate::support::{Api, UNCHECKED, definition, definitions, object, refusal, run};
+use crate::support::{Api, definition, definitions, object, refusal, run};
 
 /// A place in an object.
 #[derive(Clone, Debug)]
@@ -73,32 +73,20 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
         }
         other => panic!("{field}: {other} has no items"),
     };
+    let invalid = format!("{field}: Invalid value");
     match (rule, number) {
         ("maxLength", Some(most)) => {
-            let fault = format!("{field}: Too long: may not be more than {most} bytes");
-            trial(text(most + 1, schema), fault, Some(text(most, schema)))
+            trial(text(most + 1, schema), format!("{field}: Too long"), Some(text(most, schema)))
         }
-        ("minLength", Some(1)) => {
-            let says = format!("{field} in body should be at least 1 chars long");
-            trial(json!(""), format!("{field}: Invalid value: \"\": {says}"), Some(json!("1s")))
-        }
-        ("pattern", _) => {
-            let says = format!("{field} in body should match '{}'", limit.as_str().unwrap());
-            trial(json!("!"), format!("{field}: Invalid value: \"!\": {says}"), None)
-        }
-        ("enum", _) => {
-            let values: Vec<String> = limit.as_array().unwrap().iter().map(Value::to_string).collect();
-            let says = format!("supported values: {}", values.join(", "));
-            trial(json!("unknown"), format!("{field}: Unsupported value: \"unknown\": {says}"), None)
-        }
+        ("minLength", Some(1)) => trial(json!(""), invalid, Some(json!("1s"))),
+        ("pattern", _) => trial(json!("!"), invalid, None),
+        ("enum", _) => trial(json!("unknown"), format!("{field}: Unsupported value"), None),
         ("maxItems" | "maxProperties", Some(most)) => {
-            let fault = format!("{field}: Too many: {}: must have at most {most} items", most + 1);
-            trial(many(most + 1), fault, Some(many(most)))
+            trial(many(most + 1), format!("{field}: Too many"), Some(many(most)))
         }
-        ("minItems", Some(1)) => {
-            let says = format!("{field} in body should have at least 1 items");
-            trial(json!([]), format!("{field}: Invalid value: 0: {says}"), None)
-        }
+        ("minItems", Some(1)) => trial(json!([]), invalid, None),
+        ("minimum", _) => trial(json!(-2_147_483_649_i64), invalid, Some(json!(i32::MIN))),
+        ("maximum", _) => trial(json!(2_147_483_648_i64), invalid, Some(json!(i32::MAX))),
         ("required", _) => {
             let fields = limit.as_array().unwrap().iter().map(|name| name.as_str().unwrap());
             // Fields with a default are never missing.
@@ -171,6 +159,9 @@ fn places(schema: &Value, at: &str, all: &mut Vec<String>) {
                         all.push(format!("{at}.{name} required"));
                     }
                 }
+            }
+            "format" if limit == "int32" => {
+                all.extend(["minimum", "maximum"].map(|rule| format!("{at} {rule}")));
             }
             "maxLength" | "minLength" | "pattern" | "enum" | "maxItems" | "minItems" | "maxProperties" => {
                 all.push(format!("{at} {rule}"));
@@ -252,9 +243,12 @@ fn every_rule_of_the_schemas_refuses_invalid_values() {
                 let said = write(&api, &full, &name, pointer, &trial.bad).await;
                 let said = said.expect_err(&format!("{kind} {pointer} {} refuses nothing", trial.rule));
                 let fault = trial.fault.as_str();
-                let alone = [refusal(kind, &name, &[fault]), refusal(kind, &name, &[fault, UNCHECKED])];
+                let alone = refusal(kind, &name, &[fault]);
                 let beside = !trial.is_alone && said.contains(fault);
-                assert!(alone.contains(&said) || beside, "{kind} {pointer} {}: {said}", trial.rule);
+                // Since 1.36 the format refuses such an integer first, with a cause that has no field.
+                let by_format =
+                    ["minimum", "maximum"].contains(&&*trial.rule) && said == refusal(kind, &name, &[]);
+                assert!(said == alone || beside || by_format, "{kind} {pointer} {}: {said}", trial.rule);
                 if let Some(good) = &trial.good {
                     let taken = write(&api, &full, &format!("{name}-fits"), pointer, good).await;
                     assert!(taken.is_ok(), "{kind} {pointer} {}: {:?}", trial.rule, taken.err());

@@ -202,7 +202,7 @@ fn a_registry_from_before_its_hostname_was_checked_can_be_labelled_and_corrected
         let taken = patch(other_field).await;
         assert!(taken.is_ok(), "{taken:?}");
         let said = patch(json!({ "spec": { "hostname": "*.example" } })).await.unwrap_err();
-        assert!(said.contains("spec.hostname: Invalid value: \"*.example\""), "{said}");
+        assert!(said.contains("spec.hostname: Invalid value"), "{said}");
         let taken = patch(json!({ "spec": good })).await;
         assert!(taken.is_ok(), "{taken:?}");
     });

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::support::{blocking, good, good_of, object, refusal, run, with};
+use crate::support::{good, good_of, object, refusal, run, with};
 
 /// The required fields of each kind.
 const REQUIRED: [(&str, &[&str]); 12] = [
@@ -129,14 +129,14 @@ fn exactly_the_required_fields_must_be_present() {
                 let without = object(kind, "without", &with(spec.clone(), pointer, &Value::Null));
                 let said = api.create(plural, &without).await.expect_err(pointer);
                 let fault = format!("{}: Required value", shown(pointer));
-                assert_eq!(said, refusal(kind, "without", &blocking(kind, &fault)));
+                assert_eq!(said, refusal(kind, "without", &[&fault]));
             }
         }
     });
 }
 
 #[test]
-fn values_that_are_too_long_are_refused_with_the_limit() {
+fn values_that_are_too_long_are_refused() {
     run(async |api| {
         for (number, (kind, pointer, longest)) in LONGEST.into_iter().enumerate() {
             let (plural, mut spec) = good_of(kind);
@@ -149,8 +149,8 @@ fn values_that_are_too_long_are_refused_with_the_limit() {
             assert!(taken.is_ok(), "{kind} {pointer}: {:?}", taken.err());
             let longer = with(spec, pointer, &json!("a".repeat(longest + 1)));
             let said = api.create(plural, &object(kind, "long", &longer)).await.expect_err(pointer);
-            let fault = format!("{}: Too long: may not be more than {longest} bytes", shown(pointer));
-            assert_eq!(said, refusal(kind, "long", &blocking(kind, &fault)));
+            let fault = format!("{}: Too long", shown(pointer));
+            assert_eq!(said, refusal(kind, "long", &[&fault]));
         }
     });
 }

@@ -30,7 +30,7 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
             &["Target", "Release", "Accepted"],
             &[".spec.targetRef.name", ".spec.releaseRef.name"],
         ),
-        ("Profile", "prf", &["Release", "Matched"], &[".spec.releaseRef.name"]),
+        ("Profile", "prf", &["Release", "Matched", "Selects"], &[".spec.releaseRef.name"]),
         ("ReferenceGrant", "rg", &[], &[]),
         (
             "Target",

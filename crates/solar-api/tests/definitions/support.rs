@@ -108,7 +108,7 @@ impl Api {
     async fn send(&self, request: http::Request<Vec<u8>>) -> Result<Value, String> {
         match self.client.request::<Value>(request).await {
             Ok(object) => Ok(object),
-            Err(kube::Error::Api(status)) => Err(status.message.clone()),
+            Err(kube::Error::Api(status)) => Err(error_of(&status)),
             Err(error) => panic!("{error}"),
         }
     }
@@ -268,32 +268,40 @@ pub fn good_of(kind: &str) -> (&'static str, Value) {
     (found.1, found.2)
 }
 
-/// Returns the server's error for an object with these faults.
+/// Returns the error of [`Api`] for an object with these faults.
 pub fn refusal(kind: &str, name: &str, faults: &[&str]) -> String {
-    let faults = match faults {
-        [one] => (*one).to_owned(),
-        many => format!("[{}]", many.join(", ")),
-    };
-    format!("{kind}.{} \"{name}\" is invalid: {faults}", definition(kind).spec.group)
+    let faults: Vec<String> = faults.iter().map(|fault| gist(fault)).collect();
+    format!("{kind} {name} is invalid: {}", faults.join(", "))
 }
 
-/// Returns the text that the server adds if it could not evaluate rules because of another fault.
-pub const UNCHECKED: &str = "<nil>: Invalid value: null: some validation rules were not checked because the object \
-                             was invalid; correct the existing errors to complete validation";
+/// Reduces a fault to its field, its type, and the message of our rule. The other words depend on the server's version.
+pub fn gist(fault: &str) -> String {
+    static MESSAGES: LazyLock<Vec<String>> = LazyLock::new(|| messages(&json!(*DEFINITIONS)));
+    let own = MESSAGES.iter().filter(|message| fault.ends_with(*message)).max_by_key(|message| message.len());
+    fault.split(": ").take(2).chain(own.map(String::as_str)).collect::<Vec<_>>().join(": ")
+}
 
-/// Returns the errors for an object of `kind` with `fault`, which prevents the evaluation of rules.
-pub fn blocking<'a>(kind: &str, fault: &'a str) -> Vec<&'a str> {
-    let without_rules = [
-        "Component",
-        "ComponentVersion",
-        "RegistryBinding",
-        "ReleaseBinding",
-        "Profile",
-        "ReferenceGrant",
-        "Target",
-    ];
-    let has_rules = !without_rules.contains(&kind);
-    if has_rules { vec![fault, UNCHECKED] } else { vec![fault] }
+/// Returns the messages of all rules in `schema`.
+fn messages(schema: &Value) -> Vec<String> {
+    match schema {
+        Value::Array(items) => items.iter().flat_map(messages).collect(),
+        Value::Object(fields) => match schema["message"].as_str() {
+            Some(message) => vec![message.to_owned()],
+            None => fields.values().flat_map(messages).collect(),
+        },
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the [`refusal`] of an invalid object, or else the status code.
+fn error_of(status: &kube::core::Status) -> String {
+    let Some(details) = status.details.as_ref().filter(|_| status.is_invalid()) else {
+        return status.code.to_string();
+    };
+    // A cause without a field only says that rules were skipped because of the others.
+    let causes = details.causes.iter().filter(|cause| cause.field != "<nil>");
+    let faults: Vec<String> = causes.map(|cause| format!("{}: {}", cause.field, cause.message)).collect();
+    refusal(&details.kind, &details.name, &faults.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 /// Sets `value` at `pointer` in the spec. Null removes the field.

@@ -1,5 +1,7 @@
 //! The cached part of a Profile.
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
 use solar_api as api;
 
@@ -19,6 +21,8 @@ pub const PROFILE_BINDINGS: ActorKind = ActorKind("ProfileBindings");
 pub struct CachedProfile {
     /// Metadata.
     pub meta: Meta,
+    /// Labels, which its ReleaseBindings may inherit.
+    pub labels: BTreeMap<String, String>,
     /// The Release, in the Profile's namespace.
     pub release: ObjectName,
     /// Selects the Targets.
@@ -31,6 +35,7 @@ impl From<&api::Profile> for CachedProfile {
     fn from(profile: &api::Profile) -> Self {
         let meta = Meta::of(&profile.metadata);
         Self {
+            labels: profile.metadata.labels.clone().unwrap_or_default(),
             release: meta.name.sibling(profile.spec.release_ref.name.as_str()),
             selector: profile.spec.target_selector.clone(),
             status: profile.status.as_ref().map(Packed::of).unwrap_or_default(),

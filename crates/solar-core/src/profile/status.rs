@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use solar_api as api;
-use solar_api::conditions::profile_ready as reason;
+use solar_api::conditions::{empty_selector, profile_ready as reason};
 use solar_api::names::RELEASE_REF_FINALIZER;
 
 use super::cached::CachedProfile;
@@ -67,16 +67,23 @@ pub fn status(
     now: Timestamp,
 ) -> Option<api::ProfileStatus> {
     let stored = profile.status.get();
-    let ready = ready(cache, profile, refusals);
     let generation = profile.meta.generation;
-    let summary = Summary { has_own_ready: true, is_final: false };
-    let conditions = summary.updated(&stored.conditions, &[ready], generation, now);
+    let mut conditions = stored.conditions.clone();
+    condition::set(&mut conditions, &ready(cache, profile, refusals), generation, now);
+    if selector::is_empty(&profile.selector) {
+        let message = "spec.targetSelector is empty, so the Profile selects all Targets. If you wrote a label without a \
+                       value, it was dropped: give it a value, or use the operator Exists";
+        let wanted = Wanted::yes(empty_selector::TYPE, empty_selector::ALL_TARGETS, message);
+        condition::set(&mut conditions, &wanted, generation, now);
+    } else {
+        conditions.retain(|condition| condition.type_ != empty_selector::TYPE);
+    }
+    Summary { has_own_ready: true, is_final: false }.apply(&mut conditions, generation, now);
     let bound = cache.release_bindings.count(&IndexKey::Profile(profile.meta.name.clone()));
     let matched_targets = i64::try_from(bound).unwrap_or(i64::MAX);
-    if conditions.is_none() && matched_targets == stored.matched_targets {
+    if condition::same(&conditions, &stored.conditions) && matched_targets == stored.matched_targets {
         return None;
     }
-    let conditions = conditions.unwrap_or(stored.conditions);
     Some(api::ProfileStatus { observed_generation: Some(generation), matched_targets, conditions })
 }
 
@@ -91,6 +98,9 @@ fn ready(cache: &Cache, profile: &CachedProfile, refusals: &Refusals) -> Wanted 
         let message = "spec.targetSelector selects no Target any more, and the Targets that are bound stay bound: correct it, \
                        or delete the Profile to unbind them";
         return Wanted::no(reason::TYPE, reason::NO_TARGET_SELECTED, message);
+    }
+    if let Some(message) = cache.unreadable.sentence("Release", &profile.release) {
+        return Wanted::no(reason::TYPE, reason::RELEASE_NOT_FOUND, message);
     }
     let release = cache.releases.get(&profile.release);
     if !release.is_some_and(|release| release.meta.can_be_depended_on(RELEASE_REF_FINALIZER)) {

@@ -10,6 +10,7 @@ use crate::hash::PayloadHash;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName};
 use crate::packed::Packed;
+use crate::payload::{Excess, Field};
 use crate::table::{CachedObject, IndexKey};
 
 /// The actors of Releases.
@@ -32,6 +33,8 @@ pub struct CachedRelease {
     pub anti_affinity: Option<LabelSelector>,
     /// Hash of the values.
     pub values: PayloadHash,
+    /// The limit that the values exceed.
+    pub excess: Option<Excess>,
     /// Priority; the highest wins.
     pub priority: i32,
     /// Status as stored.
@@ -49,6 +52,7 @@ impl From<&api::Release> for CachedRelease {
             unique_name: spec.unique_name.as_deref().map(Into::into),
             anti_affinity: spec.anti_affinity.clone(),
             values: PayloadHash::of_object(spec.values.as_ref()),
+            excess: Excess::of(Field::Values, spec.values.as_ref()),
             priority: spec.priority,
             status: release.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,

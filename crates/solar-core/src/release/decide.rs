@@ -24,6 +24,8 @@ pub enum Resolved {
     },
     /// It does not exist, or is being deleted without protection.
     NotFound,
+    /// It cannot be parsed; with the message.
+    Unreadable(String),
     /// No ReferenceGrant allows the reference.
     NotGranted,
     /// Its namespace is not watched.
@@ -40,6 +42,9 @@ pub fn resolve(cache: &Cache, release: &CachedRelease, watched: Option<&[Arc<str
     let own = &release.meta.name.namespace;
     if !grant::allowed(cache, "Release", own, "ComponentVersion", &wanted.namespace) {
         return Resolved::NotGranted;
+    }
+    if let Some(message) = cache.unreadable.sentence("ComponentVersion", wanted) {
+        return Resolved::Unreadable(message);
     }
     match cache.component_versions.get(wanted) {
         None => Resolved::NotFound,
@@ -98,6 +103,7 @@ fn wanted(release: &CachedRelease, resolved: &Resolved) -> Wanted {
                 "ComponentVersion {version} does not exist: create it, or correct spec.componentVersionRef"
             ),
         ),
+        Resolved::Unreadable(message) => Wanted::no(reason::TYPE, reason::NOT_FOUND, message),
         Resolved::NotWatched => Wanted::no(
             reason::TYPE,
             reason::NOT_WATCHED,

@@ -22,7 +22,9 @@ pub fn conditions(
 ) -> Vec<Wanted> {
     let release = cache.releases.get(&binding.release).map(|release| &release.meta);
     let usable = release.is_some_and(|meta| meta.can_be_depended_on(RELEASE_REF_FINALIZER));
-    let condition = if usable {
+    let condition = if let Some(message) = cache.unreadable.sentence("Release", &binding.release) {
+        Wanted::no(release_resolved::TYPE, release_resolved::NOT_FOUND, message)
+    } else if usable {
         Wanted::yes(
             release_resolved::TYPE,
             release_resolved::RESOLVED,

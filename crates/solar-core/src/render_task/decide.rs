@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use solar_api::conditions::render_task as reason;
+use solar_api::conditions::{render_task as reason, summary};
 use solar_api::{RenderTaskStatus, Target};
 
 use crate::backoff;
@@ -230,7 +230,14 @@ pub fn next(
     }
     memory.lost_since = None;
     if !wants_attempt(task, view, memory) {
-        return TaskStep::Wait(None);
+        // No result follows that would replace the condition of a task that was unreadable for a while.
+        let status = task.status.get();
+        let was_unreadable =
+            status.conditions.iter().any(|condition| condition.reason == summary::UNREADABLE);
+        return was_unreadable
+            .then(|| write(task, status, None, wall))
+            .flatten()
+            .unwrap_or(TaskStep::Wait(None));
     }
     if let Some(until) = watch_lags(task, memory, now) {
         return TaskStep::Wait(Some(until));

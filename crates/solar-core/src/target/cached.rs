@@ -11,6 +11,7 @@ use crate::interner::Interner;
 use crate::layout;
 use crate::object::{Meta, ObjectName, annotation};
 use crate::packed::Packed;
+use crate::payload::{Excess, Field};
 use crate::table::{CachedObject, IndexKey};
 
 /// The actors of Targets.
@@ -27,6 +28,8 @@ pub struct CachedTarget {
     pub registry: ObjectName,
     /// Hash of the userdata.
     pub userdata: PayloadHash,
+    /// The limit that the userdata exceeds.
+    pub excess: Option<Excess>,
     /// When it was created, in seconds since 1970.
     pub created: i64,
     /// The earlier Targets of this cluster, the oldest first.
@@ -74,6 +77,7 @@ impl From<&api::Target> for CachedTarget {
             labels: target.metadata.labels.clone().unwrap_or_default(),
             registry: ObjectName::referred(&target.spec.render_registry_ref, &meta.name.namespace),
             userdata: PayloadHash::of_object(target.spec.userdata.as_ref()),
+            excess: Excess::of(Field::Userdata, target.spec.userdata.as_ref()),
             suspended: annotation(&target.metadata, api::names::SUSPEND_ANNOTATION).as_deref()
                 == Some("true"),
             reconcile_request: annotation(&target.metadata, api::names::RECONCILE_ANNOTATION),

@@ -15,6 +15,7 @@ use crate::coordinates::Coordinates;
 use crate::hash::PayloadHash;
 use crate::names;
 use crate::object::ObjectName;
+use crate::payload::Excess;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_task::{self, CachedRenderTask};
 
@@ -69,9 +70,9 @@ pub(super) enum Stage {
         /// Digest of its manifest.
         digest: String,
     },
-    /// Its task failed.
+    /// Its task failed, or its input exceeds a limit.
     Failed {
-        /// The task's message.
+        /// The cause.
         message: String,
         /// Whether no attempt follows until a user changes something.
         is_final: bool,
@@ -151,6 +152,12 @@ pub(super) fn examine(view: &View<'_>, owned: &Owned, chart: Chart) -> ChartStat
         stage => (stage, false),
     };
     ChartState { chart, artifact, stage, bind, create, discard }
+}
+
+/// Returns the state of a chart whose input exceeds a limit. It gets neither an artifact nor a task.
+pub(super) fn oversized(view: &View<'_>, chart: Chart, excess: Excess) -> ChartState {
+    let stage = Stage::Failed { message: excess.message(), is_final: true };
+    ChartState { artifact: chart.artifact(view), chart, stage, bind: None, create: false, discard: None }
 }
 
 /// Returns the stage of a chart whose task the API server has refused, and whether to try again now.

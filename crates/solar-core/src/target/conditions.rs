@@ -188,6 +188,7 @@ pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
             let message = format!("The earlier bootstrap charts could not be listed or read: {cause}");
             return Wanted::no(TYPE, FAILED, message);
         }
+        BootstrapState::Oversized(excess) => return Wanted::no(TYPE, FAILED, excess.message()),
         BootstrapState::NoVersionLeft { repository } => {
             let message = format!(
                 "Version {MAX_BOOTSTRAP_VERSION} of {repository} is used and none can follow: delete the tag, the \

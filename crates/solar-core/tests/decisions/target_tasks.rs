@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use solar_api as api;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::target::{
-    CachedTarget, MAX_NESTING, NewReleaseTask, SpecError, StillBound, TargetStep, has_dependents,
-    release_task, still_bound, unwatched_registry_binding,
+    CachedTarget, NewReleaseTask, OutdatedInput, StillBound, TargetStep, has_dependents, release_task,
+    still_bound, unwatched_registry_binding,
 };
 use solar_core::triggers::Triggers as _;
 
@@ -16,11 +16,6 @@ use crate::model::{Model, name};
 use crate::support;
 
 const BERLIN: &str = "edge/berlin";
-
-/// `levels` lists inside each other.
-fn nested(levels: usize) -> Value {
-    (0..levels).fold(json!(1), |value, _| json!([value]))
-}
 
 /// The first release task that the Target creates, when the Release has these values.
 fn planned(values: Value) -> (Model, NewReleaseTask) {
@@ -54,20 +49,8 @@ fn a_release_task_ships_what_was_decided_upon() {
 
     let mut changed = release.clone();
     changed.spec.values = Some(support::object(&json!({"replicas": 3})));
-    let outdated = SpecError::Outdated(order.release.clone());
+    let outdated = OutdatedInput(order.release.clone());
     assert_eq!(release_task(&target, &order, &changed, version, true), Err(outdated));
-}
-
-#[test]
-fn a_spec_may_nest_as_deep_as_the_api_servers_answer_can_be_read() {
-    // The spec, the release and the values surround the nested lists.
-    for (levels, is_allowed) in [(1, true), (MAX_NESTING - 3, true), (MAX_NESTING - 2, false)] {
-        let (model, order) = planned(json!({"deep": nested(levels)}));
-        let target = CachedTarget::from(&model.targets[&name(BERLIN)]);
-        let (release, version) = (&model.releases[&order.release], &model.versions[&order.component_version]);
-        let spec = release_task(&target, &order, release, version, false);
-        assert_eq!(spec.err(), (!is_allowed).then_some(SpecError::TooDeep), "{levels}");
-    }
 }
 
 #[test]

@@ -64,6 +64,9 @@ spec:
             {{- if .Values.controller.args.registryBindingStrict }}
             - --registry-binding-strict
             {{- end }}
+            {{- with .Values.controller.args.inheritLabels }}
+            - {{ printf "--inherit-labels=%s" (join "," .) | quote }}
+            {{- end }}
             {{- /* A repeated --controllers would add to this list instead of replacing it. */}}
             {{- $own := toJson (list .Values.controller.extraArgs .Values.controller.extraEnv) }}
             {{- if and .Values.packages.enabled (not (or (contains "--controllers" $own) (contains "SOLAR_CONTROLLERS" $own))) }}

@@ -74,8 +74,8 @@ pub struct Memory {
     mark: Option<PayloadHash>,
     /// A result that the status does not show yet.
     checked: Option<Box<Checked>>,
-    /// When this process saw the descriptor disappear.
-    missing_from: Option<Moment>,
+    /// When the grace period for the missing descriptor ends. Jumps of the wall clock do not move it.
+    grace_end: Option<Moment>,
     /// The last value of the recheck annotation that a check has answered, in case another client removes it from the
     /// status.
     answered: Option<Box<str>>,
@@ -221,18 +221,23 @@ fn take_in_result(
     }
     memory.answered.clone_from(&checked.recheck);
     let reference = subject.reference();
-    match checked.finding {
-        Finding::Absent if missing(&version.status.get(), &reference, version.meta.generation).is_none() => {
-            memory.missing_from = Some(checked.at);
-        }
-        Finding::Absent => {}
-        _ => memory.missing_from = None,
-    }
+    memory.grace_end = match missing(&version.status.get(), &reference, version.meta.generation) {
+        _ if checked.finding != Finding::Absent => None,
+        None => Some(checked.at + options.grace),
+        // An earlier process may have begun the period.
+        Some(Missing::Since(since)) => memory.grace_end.or_else(|| {
+            let passed = Duration::try_from(checked.wall.duration_since(since)).unwrap_or_default();
+            Some(checked.at + options.grace.saturating_sub(passed))
+        }),
+        Some(Missing::GraceOver) => memory.grace_end,
+    };
     let judged = Judged {
         finding: &checked.finding,
         reference: &reference,
         at: checked.wall,
-        seen_missing_for: memory.missing_from.map(|from| checked.at.duration_since(from)),
+        seen_missing_for: memory
+            .grace_end
+            .map(|end| options.grace.saturating_sub(end.duration_since(checked.at))),
         generation: version.meta.generation,
     };
     let status = judge(&version.status.get(), judged, options.grace);
@@ -310,7 +315,7 @@ fn due(
         Some(Missing::Since(since)) => {
             let grace_end = since.checked_add(options.grace).unwrap_or(Timestamp::MAX);
             let lane_of_grace_end = lane(grace_end);
-            let seen = memory.missing_from.map_or(Moment::START, |from| from + options.grace);
+            let seen = memory.grace_end.unwrap_or(Moment::START);
             let grace_end = moment_of(grace_end, now).max(seen);
             if grace_end < regular && memory.last.is_none_or(|last| grace_end > last) {
                 (grace_end, lane_of_grace_end)

@@ -21,6 +21,9 @@ spec:
     - jsonPath: .status.matchedTargets
       name: Matched
       type: integer
+    - jsonPath: .status.conditions[?(@.type=="EmptySelector")].reason
+      name: Selects
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -45,7 +48,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               targetSelector:
-                description: Selects the Targets to bind.
+                description: Selects the Targets to bind. An empty selector selects all Targets.
                 properties:
                   matchExpressions:
                     description: Requirements that must all be met.

@@ -123,6 +123,8 @@ spec:
                         default: 0
                         description: 0 if all functions succeeded.
                         format: int32
+                        maximum: 2147483647.0
+                        minimum: -2147483648.0
                         type: integer
                       items:
                         description: One item for each function.
@@ -136,6 +138,8 @@ spec:
                               default: 0
                               description: 0 if it succeeded.
                               format: int32
+                              maximum: 2147483647.0
+                              minimum: -2147483648.0
                               type: integer
                             image:
                               description: Its image.

@@ -1,0 +1,70 @@
+//! CRDs are deleted while the controller runs.
+
+use std::time::Duration;
+
+use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
+
+use crate::scene::{HERE, pass, ready};
+use crate::support::{Simulation, on_paused_time};
+
+async fn delete_crd(sim: &Simulation, plural: &str) {
+    let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    sim.delete(&format!("{crds}/{plural}.solar.opendefense.cloud")).await;
+}
+
+#[test]
+fn deleting_all_crds_finishes_and_leaves_no_tags_even_if_watches_miss_the_last_deletions() {
+    for misses_deletions in [false, true] {
+        on_paused_time(move || async move {
+            let sim = Simulation::new();
+            sim.install_examples();
+            sim.until("all Targets are ready", Simulation::all_ready).await;
+            if misses_deletions {
+                sim.server.add_fault(FaultRule::new(Fault::unavailable()).verb(Verb::Watch));
+                // A watch ends by itself after five minutes.
+                pass(Duration::from_mins(6)).await;
+            }
+            for crd in solar_api::crds() {
+                delete_crd(&sim, &crd.spec.names.plural).await;
+            }
+            sim.server.set_faults(FaultPlan::new());
+            sim.until("the CRDs are gone", |sim| {
+                sim.server
+                    .objects("CustomResourceDefinition")
+                    .all(|crd| crd["spec"]["group"] != solar_api::GROUP)
+            })
+            .await;
+            assert!(sim.tags().is_empty(), "{:?}", sim.tags());
+            sim.shut_down().await;
+        });
+    }
+}
+
+#[test]
+fn a_single_missing_crd_changes_no_chart() {
+    for plural in ["releasebindings", "renderbindings"] {
+        on_paused_time(move || async move {
+            let sim = ready().await;
+            let tags = sim.tags();
+            delete_crd(&sim, plural).await;
+            pass(Duration::from_hours(2)).await;
+            assert_eq!(sim.tags(), tags, "{plural}");
+            sim.shut_down().await;
+        });
+    }
+}
+
+#[test]
+fn a_404_of_a_kind_that_is_still_served_releases_no_finalizer() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        let of_proxy =
+            || FaultRule::new(Fault::status(404, "NotFound", "no route")).resource("releasebindings");
+        sim.server.add_fault(of_proxy().verb(Verb::Watch));
+        sim.server.add_fault(of_proxy().verb(Verb::List));
+        sim.delete(&format!("{HERE}/releases/web")).await;
+        pass(Duration::from_hours(1)).await;
+        assert_eq!(sim.server.count("Release"), 1);
+        sim.shut_down().await;
+    });
+}
