@@ -27,6 +27,7 @@ use super::error::{Consequence, Failed, ReconcileError, RegistryFailure, consequ
 use super::explain::{Explain, status_change};
 use super::failures::log_change;
 use super::pending_writes::{ObjectMemory, catch_up, keep, observe, write_status};
+use super::unreadable;
 use crate::adapters::kubernetes::{ApiError, Expect, Regarding};
 use crate::messages::registry::CredentialsUsed;
 
@@ -61,6 +62,9 @@ impl Reconciler for RegistryStatusKind {
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         catch_up::<_, _, _, Registry>(ctx).await?;
         handle_result(ctx)?;
+        if unreadable::report::<_, Registry>(ctx).await? {
+            return Ok(Action::await_change());
+        }
         let interval = ctx.app.options.registry_check_interval;
         for _ in 0..MAX_STEPS {
             let Some(registry) = observe(ctx) else { return Ok(Action::await_change()) };

@@ -19,14 +19,14 @@ use solar_api::{
 use solar_core::actor::ActorKey;
 use solar_core::backoff::FailedCheck;
 use solar_core::cache::Cache;
+use solar_core::labels;
 use solar_core::object::ObjectName;
 use solar_core::release_binding::RELEASE_BINDING;
 use solar_core::render_artifact::{Owner, RENDER_ARTIFACT};
 use solar_core::render_binding::Replaced;
 use solar_core::target::{
-    self, Acceptance, BindRequest, CachedTarget, HistoryLookUp, MAX_NESTING, NewBootstrapTask,
-    NewReleaseTask, RecentAction, SpecError, StillBound, TARGET, TargetMemory, TargetPlan, TargetState,
-    TargetStep,
+    self, Acceptance, BindRequest, CachedTarget, HistoryLookUp, NewBootstrapTask, NewReleaseTask,
+    OutdatedInput, RecentAction, StillBound, TARGET, TargetMemory, TargetPlan, TargetState, TargetStep,
 };
 
 use super::access;
@@ -38,6 +38,7 @@ use super::failures::log_change;
 use super::finalizers::{ensure, protect, remove_own};
 use super::pending_writes::{self, ObjectMemory};
 use super::references::{adopt, controlled_by};
+use super::unreadable;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem, Regarding};
 use crate::adapters::traces;
 use crate::messages::release_binding::ReleaseBindingMessage;
@@ -57,6 +58,11 @@ impl Reconciler for TargetKind {
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         pending_writes::catch_up::<_, _, _, Target>(ctx).await?;
+        if unreadable::report::<_, Target>(ctx).await? {
+            // The requests are repeated once the Target is corrected.
+            while ctx.next_message().is_some() {}
+            return Ok(Action::await_change());
+        }
         let Some(target) = current(ctx) else { return Ok(Action::await_change()) };
         store_lookup_result(ctx, &target);
         let plan = plan(ctx, &target);
@@ -87,10 +93,11 @@ impl Reconciler for TargetKind {
         let Some(version) = memory.core.only_version().filter(|_| memory.pending.is_none()) else {
             return Box::new(|| memory);
         };
-        let uid = memory.uid;
+        let (uid, graces) = (memory.uid, memory.core.graces);
         Box::new(move || {
             let mut core = TargetState::default();
             core.assign_version(version);
+            core.graces = graces;
             ObjectMemory { pending: None, uid, core }
         })
     }
@@ -522,23 +529,15 @@ async fn create_task(
     ctx: &Context<TargetKind>,
     target: &CachedTarget,
     name: &Arc<str>,
-    spec: Result<RenderTaskSpec, SpecError>,
+    spec: Result<RenderTaskSpec, OutdatedInput>,
 ) -> Result<Done, ReconcileError> {
-    let spec = spec.map_err(|error| match error {
-        SpecError::Outdated(object) => ReconcileError::Outdated(object),
-        SpecError::TooDeep => invalid_task(
-            ctx.key.object.sibling(name.clone()),
-            format!(
-                "spec nests deeper than {MAX_NESTING} levels: spec.values of the Release or spec.userdata of the Target \
-                 has to be flatter"
-            ),
-        ),
-    })?;
+    let spec = spec.map_err(|OutdatedInput(object)| ReconcileError::Outdated(object))?;
     let task = RenderTask {
         metadata: ObjectMeta {
             name: Some(name.to_string()),
             namespace: Some(ctx.key.object.namespace.to_string()),
             owner_references: Some(vec![controlled_by::<Target>(&target.meta.name, &target.meta.uid)]),
+            labels: labels::inherited(&ctx.app.options.inherit_labels, &target.labels),
             annotations: Some(task_annotations(target)).filter(|annotations| !annotations.is_empty()),
             ..ObjectMeta::default()
         },
@@ -632,8 +631,10 @@ async fn remove_own_finalizer(
 ) -> Result<(), ReconcileError> {
     let api = &ctx.app.api;
     let (namespace, name) = (Some(&*ctx.key.object.namespace), &*ctx.key.object.name);
-    let tasks = api.list_by::<RenderTask>(namespace, "spec.ownerName", name).await?;
-    let bindings = api.list_by::<RenderBinding>(namespace, "spec.ownerName", name).await?;
+    let tasks = api.list_by::<RenderTask>(namespace, "spec.ownerName", name).await;
+    let tasks = api.or_default_without_crd(tasks).await?;
+    let bindings = api.list_by::<RenderBinding>(namespace, "spec.ownerName", name).await;
+    let bindings = api.or_default_without_crd(bindings).await?;
     if target::has_dependents(target, &tasks, &bindings) {
         // The watch is behind the API server. Its next event wakes this actor.
         return Err(ReconcileError::Outdated(ctx.key.object.clone()));

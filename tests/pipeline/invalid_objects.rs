@@ -191,7 +191,7 @@ fn large_values_are_rendered_or_rejected_with_the_limit() {
 // ---- objects that the schema rejects today ----
 
 /// A controller whose CRDs for `kinds` have no schema, as in older versions.
-fn without_schema(kinds: &[&str]) -> Simulation {
+pub fn without_schema(kinds: &[&str]) -> Simulation {
     let (server, store) = test_servers();
     let anything = json!({ "type": "object", "x-kubernetes-preserve-unknown-fields": true });
     for crd in solar_api::crds() {
@@ -383,7 +383,7 @@ fn values_that_are_nested_too_deeply_are_reported_and_affect_no_other_target() {
         })
         .await;
         let said = condition(&sim, "bad", "ReleasesRendered");
-        assert!(said.contains("nests deeper than 120 levels") && said.contains("spec.values"), "{said}");
+        assert!(said.contains("nests deeper than 118 levels") && said.contains("spec.values"), "{said}");
         assert_other_target_is_not_affected(&sim, "deep").await;
         sim.patch("releases", "fleet", "bad", json!({ "spec": { "values": { "a": 1 } } })).await;
         sim.until("the chart is rendered after the values were fixed", |sim| is_ready(sim, "bad")).await;

@@ -58,7 +58,9 @@ pub use shared::{JsonObject, LocalReference, ObjectReference};
 pub use target::{Target, TargetSpec, TargetStatus};
 pub use yaml::{crd_files, package_crd_files};
 
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{CustomResourceDefinition, JSON};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
+    CustomResourceDefinition, JSON, JSONSchemaProps,
+};
 use kube::CustomResourceExt as _;
 
 /// The API group of every kind but those for packages.
@@ -85,19 +87,24 @@ pub fn crds() -> Vec<CustomResourceDefinition> {
         Target::crd(),
     ];
     crds.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
-    crds.iter_mut().for_each(mark_unobserved);
+    crds.iter_mut().for_each(complete);
     crds
+}
+
+/// Adds what all kinds need, and the derive macro does not write.
+fn complete(crd: &mut CustomResourceDefinition) {
+    let schemas = crd.spec.versions.iter_mut().filter_map(|version| version.schema.as_mut());
+    for schema in schemas.filter_map(|schema| schema.open_api_v3_schema.as_mut()) {
+        mark_unobserved(schema);
+        schema::bound_integers(schema);
+    }
 }
 
 /// Gives new objects a status that no controller has observed. Otherwise `kubectl wait` and Helm could take an object
 /// for ready before the controller has seen it.
-fn mark_unobserved(crd: &mut CustomResourceDefinition) {
-    for version in &mut crd.spec.versions {
-        let schema = version.schema.as_mut().and_then(|schema| schema.open_api_v3_schema.as_mut());
-        let status = schema.and_then(|schema| schema.properties.as_mut()?.get_mut("status"));
-        if let Some(status) = status {
-            status.default = Some(JSON(serde_json::json!({ "observedGeneration": -1 })));
-        }
+fn mark_unobserved(schema: &mut JSONSchemaProps) {
+    if let Some(status) = schema.properties.as_mut().and_then(|fields| fields.get_mut("status")) {
+        status.default = Some(JSON(serde_json::json!({ "observedGeneration": -1 })));
     }
 }
 
@@ -106,6 +113,6 @@ fn mark_unobserved(crd: &mut CustomResourceDefinition) {
 /// They are optional, and must not be installed where Porch serves these kinds.
 pub fn package_crds() -> Vec<CustomResourceDefinition> {
     let mut crds = vec![PackageRevisionResources::crd(), PackageRevision::crd()];
-    crds.iter_mut().for_each(mark_unobserved);
+    crds.iter_mut().for_each(complete);
     crds
 }

@@ -18,7 +18,8 @@
 //! | [`cache`], [`table`], [`pending`] | the cache of watched objects, with indexes, and writes that the watch has not shown yet |
 //! | [`triggers`], [`actor`] | the actors that a change affects |
 //! | [`protection`] | finalizers that protect objects while others refer to them |
-//! | [`object`], [`names`], [`hash`], [`fit`] | names and metadata of objects |
+//! | [`object`], [`names`], [`labels`], [`hash`], [`fit`] | names and metadata of objects |
+//! | [`unreadable`], [`payload`] | objects that cannot be parsed, and values that are too large for a chart |
 //! | [`coordinates`], [`layout`], [`content`], [`host`], [`hostname`], [`oci_name`] | addresses and contents of charts |
 //! | [`grant`], [`pull_secret`], [`selector`], [`resolver`] | references between namespaces, and the releases of a Target |
 //! | [`condition`], [`summary`], [`binding`], [`event`], [`quota`] | conditions and events |
@@ -45,6 +46,7 @@ pub mod host;
 pub mod hostname;
 pub mod identity;
 pub mod interner;
+pub mod labels;
 pub mod last_secrets;
 pub mod layout;
 pub mod lease;
@@ -54,6 +56,7 @@ pub mod object;
 pub mod oci_name;
 pub mod package_revision;
 pub mod packed;
+pub mod payload;
 pub mod pending;
 pub mod profile;
 pub mod protection;
@@ -75,3 +78,4 @@ pub mod summary;
 pub mod table;
 pub mod target;
 pub mod triggers;
+pub mod unreadable;

@@ -36,6 +36,7 @@ use super::app::App;
 use super::error::ReconcileError;
 use super::explain::Explain;
 use super::finalizers::protect;
+use super::unreadable;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem, add_finalizer, remove_finalizer};
 use crate::messages::render_artifact::ArtifactMessage;
 use api::{bindings_of, confirm, read, repin, stays};
@@ -66,6 +67,7 @@ impl Reconciler for RenderArtifactKind {
         }
         // Each part runs even if another fails: a request that cannot be served must not prevent the status write, and
         // vice versa. The first error is returned.
+        let reported = unreadable::report::<_, RenderArtifact>(ctx).await;
         let taken = background::handle_result(ctx).await;
         let taken = read_after_conflict(ctx, taken).await;
         let served = requests::serve_all(ctx).await;
@@ -76,7 +78,10 @@ impl Reconciler for RenderArtifactKind {
         let served = read_after_conflict(ctx, served).await;
         let said = background::write_owed_condition(ctx).await;
         let said = read_after_conflict(ctx, said).await;
-        let settled = settle(ctx).await;
+        let settled = match reported {
+            Ok(false) => settle(ctx).await,
+            reported => reported.map(|_| Action::await_change()),
+        };
         let settled = read_after_conflict(ctx, settled).await;
         taken.and(served).and(said).and(settled)
     }

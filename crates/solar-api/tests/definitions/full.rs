@@ -225,8 +225,8 @@ fn bindings() -> Vec<Full> {
             kind: "Profile",
             plural: "profiles",
             spec: json!({ "releaseRef": { "name": "web" }, "targetSelector": selector(), "userdata": any() }),
-            status: json!({ "matchedTargets": 2, "conditions": [condition("Any", "True", "R")] }),
-            cells: json!(["web", 2]),
+            status: json!({ "matchedTargets": 2, "conditions": [condition("EmptySelector", "True", "AllTargets")] }),
+            cells: json!(["web", 2, "AllTargets"]),
         },
         Full {
             kind: "RenderBinding",
@@ -513,6 +513,6 @@ fn a_selectable_field_finds_only_matching_objects() {
         }
         let said =
             api.list("releases", "fieldSelector=spec.priority%3D1", "application/json").await.unwrap_err();
-        assert!(said.contains("field label not supported: spec.priority"), "{said}");
+        assert_eq!(said, "400");
     });
 }

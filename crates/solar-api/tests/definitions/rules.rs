@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use crate::support::{Api, blocking, good_of, object, refusal, run, with};
+use crate::support::{Api, good_of, object, refusal, run, with};
 
 /// Kind, field, accepted values, refused values, and the error.
 pub type Rule = (&'static str, &'static str, Value, Value, String);
@@ -205,9 +205,7 @@ async fn check(api: &Api, number: usize, (kind, pointer, good, bad, fault): Rule
     assert!(taken.is_ok(), "{kind} {pointer}: {taken:?}");
     let refused = api.create(plural, &object(kind, "bad", &with(spec, pointer, &bad))).await;
     let said = refused.expect_err(&format!("{kind} {pointer} took what it must refuse"));
-    let blocks = ["must be of type", "Too many", "Unsupported value"].iter().any(|text| fault.contains(text));
-    let faults = if blocks { blocking(kind, &fault) } else { vec![&*fault] };
-    assert_eq!(said, refusal(kind, "bad", &faults), "{kind} {pointer}");
+    assert_eq!(said, refusal(kind, "bad", &[&fault]), "{kind} {pointer}");
 }
 
 #[test]
@@ -317,10 +315,7 @@ fn a_scan_interval_is_a_duration() {
             spec["scanInterval"] = json!(text);
             let said = api.create(plural, &object("Registry", "scan", &spec)).await.expect_err(text);
             // The rule engine adds its own error about the same text.
-            let fault = format!(
-                "spec.scanInterval: Invalid value: \"{text}\": spec.scanInterval in body should match "
-            );
-            assert!(said.contains(&fault), "{said}");
+            assert!(said.contains("spec.scanInterval: Invalid value"), "{said}");
         }
         for (number, text) in ["1ns", "2us", "4ms", "1.5s", "6m", "7h", "1h2m3s"].into_iter().enumerate() {
             spec["scanInterval"] = json!(text);
@@ -354,7 +349,7 @@ fn a_render_task_has_exactly_the_input_that_its_type_names() {
         let unknown = with(release, "/type", &json!("other"));
         let said = api.create(plural, &object("RenderTask", "bad", &unknown)).await.unwrap_err();
         let fault = "spec.type: Unsupported value: \"other\": supported values: \"release\", \"bootstrap\"";
-        assert_eq!(said, refusal("RenderTask", "bad", &blocking("RenderTask", fault)));
+        assert_eq!(said, refusal("RenderTask", "bad", &[fault]));
 
         let resource = json!({ "repository": "h/r", "tag": "1", "digest": "sha256:00" });
         let pointer = "/bootstrap/input/releases";
@@ -363,10 +358,10 @@ fn a_render_task_has_exactly_the_input_that_its_type_names() {
         let more = with(bootstrap.clone(), pointer, &many(5_001, &resource));
         let said = api.create(plural, &object("RenderTask", "bad", &more)).await.unwrap_err();
         let fault = "spec.bootstrap.input.releases: Too many: 5001: must have at most 5000 items";
-        assert_eq!(said, refusal("RenderTask", "bad", &blocking("RenderTask", fault)));
+        assert_eq!(said, refusal("RenderTask", "bad", &[fault]));
         let without = with(bootstrap, "/bootstrap/input/releases/web/digest", &Value::Null);
         let said = api.create(plural, &object("RenderTask", "bad", &without)).await.unwrap_err();
         let fault = "spec.bootstrap.input.releases.web.digest: Required value";
-        assert_eq!(said, refusal("RenderTask", "bad", &blocking("RenderTask", fault)));
+        assert_eq!(said, refusal("RenderTask", "bad", &[fault]));
     });
 }

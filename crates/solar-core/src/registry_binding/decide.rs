@@ -20,8 +20,9 @@ pub fn conditions(
     let registry = cache.registries.get(&binding.registry);
     let meta = registry.map(|registry| &registry.meta);
     let usable = registry.filter(|registry| registry.meta.can_be_depended_on(REGISTRY_REF_FINALIZER));
-    let condition = match usable {
-        Some(registry) => {
+    let condition = match (cache.unreadable.sentence("Registry", &binding.registry), usable) {
+        (Some(message), _) => Wanted::no(registry_resolved::TYPE, registry_resolved::NOT_FOUND, message),
+        (None, Some(registry)) => {
             let secret = registry.pull.as_ref().and_then(|pull| pull.secret.as_deref());
             let secret = secret.map(|secret| format!("the Secret {secret}"));
             let options = registry.pull.iter().flat_map(|pull| &pull.options).flat_map(PullOptions::fields);
@@ -35,7 +36,7 @@ pub fn conditions(
             let message = format!("Charts and images of {} are pulled {how}", registry.hostname);
             Wanted::yes(registry_resolved::TYPE, registry_resolved::RESOLVED, message)
         }
-        None => Wanted::no(
+        (None, None) => Wanted::no(
             registry_resolved::TYPE,
             registry_resolved::NOT_FOUND,
             absent("Registry", &binding.registry, meta, "spec.registryRef"),

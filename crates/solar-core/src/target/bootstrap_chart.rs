@@ -21,6 +21,7 @@ use crate::hash::PayloadHash;
 use crate::layout;
 use crate::names;
 use crate::object::ObjectName;
+use crate::payload::Excess;
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
 
@@ -54,6 +55,8 @@ pub(super) enum BootstrapState {
         /// The repository of the Target's bootstrap charts.
         repository: Box<str>,
     },
+    /// The userdata exceeds a limit.
+    Oversized(Excess),
     /// The chart and its version are known.
     Wanted(Box<Bootstrap>),
 }
@@ -83,14 +86,15 @@ impl BootstrapState {
             Self::Unknown
             | Self::Removes { .. }
             | Self::VersionUnknown { .. }
-            | Self::NoVersionLeft { .. } => None,
+            | Self::NoVersionLeft { .. }
+            | Self::Oversized(_) => None,
         }
     }
 
     /// Returns whether the chart has failed, and is not tried again until a user changes something.
     pub(super) fn has_failed_finally(&self) -> bool {
         match self {
-            Self::NoVersionLeft { .. } => true,
+            Self::NoVersionLeft { .. } | Self::Oversized(_) => true,
             Self::Wanted(bootstrap) => {
                 matches!(
                     bootstrap.state.stage,
@@ -131,7 +135,11 @@ impl BootstrapState {
                 vec![TargetStep::LookUpBootstrapHistory { registry, repository, up_to: *up_to }]
             }
             Self::Wanted(bootstrap) if bootstrap.state.create => vec![bootstrap.create()],
-            Self::Unknown | Self::Removes { .. } | Self::NoVersionLeft { .. } | Self::Wanted(_) => Vec::new(),
+            Self::Unknown
+            | Self::Removes { .. }
+            | Self::NoVersionLeft { .. }
+            | Self::Oversized(_)
+            | Self::Wanted(_) => Vec::new(),
         }
     }
 
@@ -202,6 +210,9 @@ pub(super) fn plan(
     let Some(registry) = registry.filter(|_| all_rendered || was_emptied) else {
         return BootstrapState::Unknown;
     };
+    if let Some(excess) = view.target.excess {
+        return BootstrapState::Oversized(excess);
+    }
     if let Some(after) = removal_in(view, &releases.removed) {
         let releases = if was_emptied { Vec::new() } else { releases.removed.clone() };
         return BootstrapState::Removes { releases, after };

@@ -9,6 +9,7 @@ use solar_api::RenderTaskType;
 
 use super::bootstrap_chart::BootstrapState;
 use super::chart::Stage;
+use super::grace;
 use super::owned::{self, Owned};
 use super::plan::TargetStep;
 use super::release_charts::ReleaseCharts;
@@ -173,7 +174,10 @@ impl<'a> OldChart<'a> {
                     .as_deref()
                     .copied()
                     .unwrap_or(Replaced { at: view.now, last_version: 0 });
-                let grace = remaining_grace(view, replaced);
+                let grace = match binding.replaced {
+                    Some(_) => remaining_grace(view, replaced),
+                    None => Some(view.options.stale_grace).filter(|grace| !grace.is_zero()),
+                };
                 Self { binding, artifact, version, replaced, grace }
             })
             .collect();
@@ -231,15 +235,10 @@ fn oldest_kept(view: &View<'_>, registry: Option<&CachedRegistry>, old: &[OldCha
 
 /// Returns the rest of the grace period, or `None` if it is over.
 fn remaining_grace(view: &View<'_>, replaced: Replaced) -> Option<Duration> {
-    let grace = view.options.stale_grace;
-    let age = view.now.duration_since(replaced.at);
-    // A time in the far future cannot result from different clocks. Another client has written it, and it might never
-    // pass.
-    let age = Duration::try_from(age).unwrap_or_else(|_| match age.unsigned_abs() {
-        ahead if ahead < grace => Duration::ZERO,
-        _ => grace,
-    });
-    grace.checked_sub(age).filter(|left| !left.is_zero())
+    let measured = view.memory.grace_left.get(&replaced.at).copied();
+    let left =
+        measured.unwrap_or_else(|| grace::left_by_wall(replaced.at, view.now, view.options.stale_grace));
+    Some(left).filter(|left| !left.is_zero())
 }
 
 pub(super) fn unbind(binding: &Arc<CachedRenderBinding>) -> TargetStep {

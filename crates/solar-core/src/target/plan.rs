@@ -97,6 +97,9 @@ pub struct TargetMemory {
     pub begun: Begun,
     /// Since when each entry of [`TargetPlan::missing`] has been missing.
     pub missing: BTreeMap<Missing, Timestamp>,
+    /// The rest of the grace periods of replaced charts, by the time of the replacement. Without an entry the wall clock
+    /// decides.
+    pub grace_left: BTreeMap<Timestamp, Duration>,
 }
 
 /// Something that the current charts contain, and the next ones would not.

@@ -47,6 +47,9 @@ pub(super) fn resolve(view: &View<'_>) -> RenderRegistry {
         );
         return RenderRegistry::unusable(reason::NOT_GRANTED, message);
     }
+    if let Some(message) = view.cache.unreadable.sentence("Registry", name) {
+        return RenderRegistry::unusable(reason::NOT_FOUND, message);
+    }
     match view.cache.registries.get(name) {
         None => {
             let message =

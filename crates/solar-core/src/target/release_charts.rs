@@ -275,7 +275,10 @@ fn chart_state(
             registry.coordinates(&repository, &layout::release_tag(generation, &ContentHash::of(content)));
         let task = task_name(view, owned, &release.name, &coordinates);
         let chart = Chart { coordinates, registry: registry.meta.name.clone(), task, content };
-        chart::examine(view, owned, chart)
+        match bound.release.excess {
+            Some(excess) => chart::oversized(view, chart, excess),
+            None => chart::examine(view, owned, chart),
+        }
     };
     // Another artifact may have the needed name, which contains a short hash. Another tag leads to another name. It also
     // has another digest, so a deletion that the registry carries out later cannot affect it.

@@ -264,14 +264,14 @@ fn has_waited(
     bound: &[BoundRelease],
 ) -> bool {
     let is_installed = |it: &BoundRelease| repository(view, &it.release.meta.name) == *installed.repository;
-    let is_old = |since: i64| {
-        u64::try_from(view.now.as_second() - since).unwrap_or_default()
-            >= view.options.removal_delay.as_secs()
-    };
+    // A time in the future means that the clock was set back.
+    let is_old = |since: i64| view.now.as_second().abs_diff(since) >= view.options.removal_delay.as_secs();
     // The binding may have bound the installed release until it was edited. One that has waited for the name was not
     // accepted until now.
     let was_accepted = || {
-        if successor.binding.meta.generation == 1 {
+        // While the delay runs, the condition is as young as the delay, whatever the clock says.
+        let is_delayed = view.memory.missing.contains_key(&Missing::Release(installed.name.clone()));
+        if successor.binding.meta.generation == 1 || is_delayed {
             return false;
         }
         let conditions = successor.binding.shared_conditions.get();
@@ -308,6 +308,8 @@ fn is_visible(view: &View<'_>, binding: &CachedReleaseBinding) -> bool {
 /// is gone.
 fn look_up(view: &View<'_>, binding: &Arc<CachedReleaseBinding>) -> Result<BoundRelease, String> {
     let name = &binding.meta.name;
+    let readable = |kind, name| view.cache.unreadable.sentence(kind, name).map_or(Ok(()), Err);
+    readable("Release", &binding.release)?;
     let Some(release) = view.cache.releases.get(&binding.release) else {
         return Err(format!("Release {} of ReleaseBinding {name} does not exist", binding.release));
     };
@@ -319,6 +321,7 @@ fn look_up(view: &View<'_>, binding: &Arc<CachedReleaseBinding>) -> Result<Bound
     if !grant::allowed(view.cache, "Release", &name.namespace, "ComponentVersion", &wanted.namespace) {
         return Err(missing("is not granted by a ReferenceGrant in its namespace"));
     }
+    readable("ComponentVersion", wanted)?;
     let version = view.cache.component_versions.get(wanted).ok_or_else(|| missing("does not exist"))?;
     if !version.meta.can_be_depended_on(COMPONENT_VERSION_REF_FINALIZER) {
         return Err(missing("is being deleted"));

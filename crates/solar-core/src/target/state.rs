@@ -12,6 +12,7 @@ use super::begun::Begun;
 use super::cached::CachedTarget;
 use super::chart::RETRY_AFTER_REFUSAL;
 use super::decide::decide;
+use super::grace::GracePeriods;
 use super::history::HistoryLookUp;
 use super::installation::{Installation, Known};
 use super::plan::{
@@ -127,6 +128,8 @@ pub struct TargetState {
     progress_state: u64,
     /// The `Accepted` conditions that were sent to ReleaseBindings.
     pub acceptances: SentAcceptances,
+    /// The grace periods of replaced charts.
+    pub graces: GracePeriods,
 }
 
 impl TargetState {
@@ -141,7 +144,17 @@ impl TargetState {
     ) -> TargetPlan {
         self.drop_outdated(cache, target, now);
         self.wait_for_further_bindings(cache, target);
+        let bindings = cache.render_bindings.by(&IndexKey::Owner(target.meta.name.clone()));
+        let replaced: Vec<_> = bindings.filter_map(|binding| Some(binding.replaced.as_ref()?.at)).collect();
+        self.graces.observe(&replaced, options.stale_grace, now, wall);
         let mut plan = decide(cache, target, &self.input(cache, target, now, wall), options, wall);
+        if plan
+            .steps
+            .iter()
+            .any(|step| matches!(step, TargetStep::MarkReplaced { replaced, .. } if replaced.at == wall))
+        {
+            self.graces.begin(options.stale_grace, now, wall);
+        }
         self.postpone_progress(&mut plan, target, now);
         self.drop_unneeded(&plan, now);
         self.begun.clone_from(&plan.begun);
@@ -246,6 +259,7 @@ impl TargetState {
             given: self.given,
             begun: self.begun.clone(),
             missing: self.missing.iter().map(|(missing, since)| (missing.clone(), past(*since))).collect(),
+            grace_left: self.graces.left(now),
         }
     }
 
@@ -397,10 +411,10 @@ impl TargetState {
         free_if_empty(&mut self.answers);
         free_if_empty(&mut self.refused);
         free_if_empty(&mut self.recent);
-        self.given.is_none() && self.is_settled()
+        self.given.is_none() && self.graces.is_empty() && self.is_settled()
     }
 
-    /// Returns the assigned version if nothing else in the state matters.
+    /// Returns the assigned version if nothing else in the state matters, apart from the grace periods.
     pub fn only_version(&self) -> Option<AssignedVersion> {
         let has_predecessor = self.history.as_ref().is_some_and(|history| history.highest > 0);
         self.given.filter(|_| self.is_settled() && !has_predecessor)

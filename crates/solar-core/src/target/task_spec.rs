@@ -1,6 +1,5 @@
 //! The specs of the RenderTasks that a Target creates.
 
-use serde_json::Value;
 use solar_api as api;
 
 use super::cached::CachedTarget;
@@ -9,18 +8,9 @@ use crate::coordinates::Coordinates;
 use crate::object::ObjectName;
 use crate::{content, hostname};
 
-/// The deepest nesting of maps and lists in a task's spec. JSON parsers refuse deeper ones, so the API server's
-/// response could not be read.
-pub const MAX_NESTING: usize = 120;
-
-/// Why a task cannot be created.
+/// An object has changed since the decision, so the task cannot be created. The change wakes the Target.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SpecError {
-    /// An object has changed since the decision. Its change wakes the Target.
-    Outdated(ObjectName),
-    /// The spec would nest deeper than [`MAX_NESTING`].
-    TooDeep,
-}
+pub struct OutdatedInput(pub ObjectName);
 
 /// Builds the spec of the task for a release chart.
 ///
@@ -31,7 +21,7 @@ pub fn release_task(
     release: &api::Release,
     version: &api::ComponentVersion,
     plain_http: bool,
-) -> Result<api::RenderTaskSpec, SpecError> {
+) -> Result<api::RenderTaskSpec, OutdatedInput> {
     let resources = version.spec.resources.iter().map(|(name, access)| {
         let pull = order.pull_secrets.get(&*hostname::address(&access.repository)).and_then(Option::as_ref);
         let resource = api::ResolvedResourceAccess {
@@ -56,9 +46,9 @@ pub fn release_task(
         ..common(target, &order.coordinates, &order.registry, plain_http)
     };
     if !content::tag_matches_content(&spec) {
-        return Err(SpecError::Outdated(order.release.clone()));
+        return Err(OutdatedInput(order.release.clone()));
     }
-    not_too_deep(spec)
+    Ok(spec)
 }
 
 /// Builds the spec of the task for a bootstrap chart. `userdata` is that of the Target; `plain_http` is that of the render
@@ -68,15 +58,15 @@ pub fn bootstrap_task(
     order: &NewBootstrapTask,
     userdata: api::JsonObject,
     plain_http: bool,
-) -> Result<api::RenderTaskSpec, SpecError> {
+) -> Result<api::RenderTaskSpec, OutdatedInput> {
     if crate::hash::PayloadHash::of_object(Some(&userdata)) != target.userdata {
-        return Err(SpecError::Outdated(target.meta.name.clone()));
+        return Err(OutdatedInput(target.meta.name.clone()));
     }
     let config = api::BootstrapConfig {
         chart: order.chart.clone(),
         input: api::BootstrapInput { releases: order.releases.clone(), userdata },
     };
-    not_too_deep(api::RenderTaskSpec {
+    Ok(api::RenderTaskSpec {
         bootstrap: Some(config),
         ..common(target, &order.coordinates, &order.registry, plain_http)
     })
@@ -104,24 +94,5 @@ fn common(
         owner_kind: "Target".to_owned(),
         owner_name: name.name.to_string(),
         owner_namespace: name.namespace.to_string(),
-    }
-}
-
-fn not_too_deep(spec: api::RenderTaskSpec) -> Result<api::RenderTaskSpec, SpecError> {
-    // The rest of the spec is flat. The numbers count the payload and the maps around it.
-    let values = spec.release.iter().map(|release| (&release.values, 3));
-    let userdata = spec.bootstrap.iter().map(|bootstrap| (&bootstrap.input.userdata, 4));
-    let mut payloads = values.chain(userdata);
-    let is_too_deep = payloads
-        .any(|(payload, around)| payload.values().any(|value| nests_deeper(value, MAX_NESTING - around)));
-    if is_too_deep { Err(SpecError::TooDeep) } else { Ok(spec) }
-}
-
-/// Returns whether `value` has more than `levels` maps and lists inside each other.
-fn nests_deeper(value: &Value, levels: usize) -> bool {
-    match value {
-        Value::Array(items) => levels == 0 || items.iter().any(|value| nests_deeper(value, levels - 1)),
-        Value::Object(fields) => levels == 0 || fields.values().any(|value| nests_deeper(value, levels - 1)),
-        _ => false,
     }
 }

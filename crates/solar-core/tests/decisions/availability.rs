@@ -609,6 +609,22 @@ fn the_grace_period_survives_a_restart() {
 }
 
 #[test]
+fn a_jump_of_the_clock_does_not_shorten_a_grace_period_that_an_earlier_process_began() {
+    let mut play = Play::new(status(None, None));
+    assert!(play.asks());
+    play.result(Finding::Absent);
+    play.wait(Duration::from_secs(100));
+    play.restart();
+    play.result(Finding::Absent);
+    play.wall += Duration::from_hours(24);
+    for (seconds, reason) in [(799, "DescriptorMissingPending"), (800, "DescriptorMissing")] {
+        play.moment = moment(seconds);
+        play.result(Finding::Absent);
+        assert_eq!(play.reason(), reason);
+    }
+}
+
+#[test]
 fn each_value_of_the_recheck_annotation_causes_one_check_even_after_a_restart() {
     let mut play = Play::new(status(Some(AVAILABLE), None));
     play.version.recheck = Some("1".into());
