@@ -15,18 +15,11 @@ use solar_core::object::ObjectName;
 use solar_core::registry;
 use solar_core::render_artifact::CleanupProblem;
 use solar_core::render_task::{self, Fault, JobOutcome};
+use solar_core::retry;
 use thiserror::Error;
 
 use super::access::AccessError;
 use crate::adapters::kubernetes::{ApiError, Problem};
-
-/// Longest delay after a failed reconcile.
-const RETRY_CAP: Duration = Duration::from_secs(300);
-/// Longest delay after a registry has refused to delete a tag. Later attempts will probably fail, too, and there may be
-/// thousands of such tags.
-const REFUSED_CAP: Duration = Duration::from_secs(3_600);
-/// Longest delay while the API server fails every request, because no event announces its recovery.
-const OUTAGE_CAP: Duration = Duration::from_secs(30);
 
 /// Why a reconcile failed.
 #[derive(Debug, Error)]
@@ -123,7 +116,7 @@ impl Failure for ReconcileError {
     }
 
     fn retry(&self) -> Retry {
-        consequence(Failed::Reconcile(self)).retry.unwrap_or(Retry::backoff(RETRY_CAP))
+        consequence(Failed::Reconcile(self)).retry.unwrap_or(Retry::backoff(retry::LONGEST))
     }
 }
 
@@ -171,7 +164,7 @@ pub fn consequence(error: Failed<'_>) -> Consequence {
                 ReconcileError::Outdated(_) => ("outdated", None),
                 ReconcileError::Endless(_) => ("endless", None),
             };
-            let longest = if error.is_api_unavailable() { OUTAGE_CAP } else { RETRY_CAP };
+            let longest = if error.is_api_unavailable() { retry::LONGEST_IN_OUTAGE } else { retry::LONGEST };
             let retry = if error.is_quiet() { Retry::soon(longest) } else { Retry::backoff(longest) };
             let retry = retry.not_before(api.and_then(throttled));
             Consequence { label, reason: None, event: None, retry: Some(retry) }
@@ -190,7 +183,7 @@ pub fn consequence(error: Failed<'_>) -> Consequence {
                 }
             };
             let is_refused = error.problem() == CleanupProblem::Refused;
-            let longest = if is_refused { REFUSED_CAP } else { RETRY_CAP };
+            let longest = if is_refused { retry::LONGEST_AFTER_REFUSED_DELETION } else { retry::LONGEST };
             Consequence {
                 label: "failure",
                 reason: Some(reason),
@@ -200,7 +193,7 @@ pub fn consequence(error: Failed<'_>) -> Consequence {
         }
         Failed::Job(fault) => {
             let label = if fault.is_final() { "input" } else { "surroundings" };
-            let retry = |shortest| Retry::backoff(render_task::RETRY_CAP).not_before(Some(shortest));
+            let retry = |shortest| Retry::backoff(retry::JOB.longest).not_before(Some(shortest));
             Consequence {
                 label,
                 reason: Some(fault.reason()),
@@ -221,7 +214,8 @@ pub fn consequence(error: Failed<'_>) -> Consequence {
                 RegistryFailure::Push(_) => (registry_ready::PUSH_FAILED, true),
                 RegistryFailure::Deletion(_) => (registry_ready::DELETION_FAILED, true),
             };
-            let retry = Retry::backoff(registry::RETRY_CAP).not_before(error.and_then(OciError::retry_after));
+            let retry = Retry::backoff(retry::REGISTRY_CHECK.longest)
+                .not_before(error.and_then(OciError::retry_after));
             Consequence {
                 label: "failure",
                 reason: Some(reason),

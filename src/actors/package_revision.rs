@@ -16,7 +16,6 @@ use solar_api::names::{
 };
 use solar_api::{PackageRevision, PackageRevisionResources, PackageRevisionStatus};
 use solar_core::actor::ActorKey;
-use solar_core::backoff;
 use solar_core::cache::Cache;
 use solar_core::condition::{self, Status};
 use solar_core::event::NewEvent;
@@ -31,7 +30,8 @@ use solar_core::package_revision::{
     next_beside_porch, restored_annotation, workspace,
 };
 use solar_core::pending::{PendingWrite, is_overdue, settle};
-use solar_core::render_task::{Fault, JobOutcome, RETRY_BASE, RETRY_CAP};
+use solar_core::render_task::{Fault, JobOutcome};
+use solar_core::retry;
 
 use super::app::App;
 use super::error::{ReconcileError, package_job_failed};
@@ -51,8 +51,6 @@ const MAX_STEPS: usize = 12;
 /// Delay before a source runs again because its files have disappeared. They disappear at once if the PackageRevision is
 /// gone and the watch does not show it yet.
 const MAKE_AGAIN: Duration = Duration::from_secs(5);
-/// Delay before a job that the pool refused is submitted again.
-const RESUBMIT: Duration = Duration::from_millis(500);
 
 /// The actors of PackageRevisions.
 pub struct PackageRevisionKind;
@@ -341,7 +339,7 @@ fn handle_messages(ctx: &mut Ctx) -> Option<String> {
 /// Decides when a failed request is tried again. `count` is the number of earlier failures in a row.
 fn failure(request: String, outcome: JobOutcome, count: u32, now: Moment, jitter: f64) -> Option<Failed> {
     let JobOutcome::Failed { fault, message: cause } = outcome else { return None };
-    let backoff = backoff::delay(count, RETRY_BASE, RETRY_CAP, jitter);
+    let backoff = retry::JOB.delay(count, jitter);
     let retry_at = fault.retry_after().map(|shortest| now + backoff.max(shortest));
     Some(Failed { request, cause, count: count + 1, retry_at })
 }
@@ -424,7 +422,7 @@ async fn render(
         memory.core.job = Some(Job { request: request.to_owned(), is_admitted: false });
         return Ok(Some(Action::await_change()));
     }
-    Ok(Some(Action::requeue(RESUBMIT)))
+    Ok(Some(Action::requeue(retry::POOL_MAILBOX_FULL)))
 }
 
 fn withdraw(ctx: &Ctx) {

@@ -18,6 +18,7 @@ use solar_core::component_version::COMPONENT_VERSION;
 use solar_core::component_version::availability::{Checked, Finding, Turn, Turns};
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
+use solar_core::retry::FORGIVEN_AFTER;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
@@ -38,8 +39,6 @@ pub const MAILBOX: usize = 1 << 17;
 const MAX_HOSTS: usize = 100;
 /// The process exits after this many consecutive failures of the actor.
 const RESTART_LIMIT: u32 = 5;
-/// After running for this long, earlier failures no longer count.
-const FORGIVEN_AFTER: Duration = Duration::from_secs(300);
 /// A new check contributes 1/`WEIGHT` to the moving average of check durations.
 const WEIGHT: u32 = 8;
 

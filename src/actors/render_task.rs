@@ -1,7 +1,6 @@
 //! The actor of a RenderTask: submits its chart to the render pool, and writes the outcome to the status.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::{Action, Context, Reconciler};
@@ -31,8 +30,6 @@ use crate::messages::render_task::RenderTaskMessage;
 
 /// Maximum steps of one reconcile, which normally has a result, a count and a submission.
 const MAX_STEPS: usize = 8;
-/// Delay before a job that the pool refused is submitted again.
-const RESUBMIT: Duration = Duration::from_millis(500);
 
 /// The actors of RenderTasks.
 pub struct RenderTaskKind;
@@ -48,15 +45,14 @@ impl Reconciler for RenderTaskKind {
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         catch_up::<_, _, _, RenderTask>(ctx).await?;
         // Clears the memory if it belongs to an earlier task of the same name.
-        current(ctx);
-        handle_messages(ctx);
+        let task = current(ctx);
+        handle_messages(ctx, task.as_deref());
         if unreadable::report::<_, RenderTask>(ctx).await? {
             return Ok(Action::await_change());
         }
         for _ in 0..MAX_STEPS {
             let now = ctx.app.now();
             let wall = ctx.app.clock.wall();
-            let jitter = ctx.rng.f64();
             let Some(task) = current(ctx) else {
                 withdraw(ctx);
                 return Ok(Action::await_change());
@@ -68,7 +64,7 @@ impl Reconciler for RenderTaskKind {
                 let cache = ctx.app.cache.read();
                 let around = fingerprint(&cache, &task);
                 let view = view(&ctx.app, &cache, &task, &around);
-                render_task::next(&task, &view, &mut ctx.memory().core, now, wall, jitter)
+                render_task::next(&task, &view, &mut ctx.memory().core, now, wall)
             };
             tracing::debug!(?step, "the next step");
             match step {
@@ -90,7 +86,7 @@ impl Reconciler for RenderTaskKind {
         let has_caught_up = has_caught_up(app, &key.object, &mut memory.pending);
         match task {
             Some(task) => has_caught_up && memory.core.is_dispensable(&task, app.now()),
-            None => !memory.core.submitted,
+            None => !memory.core.is_submitted(),
         }
     }
 }
@@ -100,8 +96,7 @@ impl Explain for RenderTaskKind {
         let task = cache.render_tasks.get(name)?;
         let around = fingerprint(cache, task);
         let view = view(app, cache, task, &around);
-        let step =
-            render_task::next(task, &view, &mut TaskMemory::default(), app.now(), app.clock.wall(), 0.5);
+        let step = render_task::next(task, &view, &mut TaskMemory::default(), app.now(), app.clock.wall());
         Some(task_step(&step, &task.status.get().conditions).into_iter().collect())
     }
 }
@@ -138,27 +133,26 @@ fn fingerprint(cache: &Cache, task: &CachedRenderTask) -> String {
     access::fingerprint(cache, kind, &task.meta.name.namespace, task.registry.as_ref())
 }
 
-fn handle_messages(ctx: &Context<RenderTaskKind>) {
+fn handle_messages(ctx: &mut Context<RenderTaskKind>, task: Option<&CachedRenderTask>) {
     let now = ctx.app.now();
-    let mut memory = ctx.memory();
     while let Some(received) = ctx.next_message() {
         match received.message {
             RenderTaskMessage::Admission(Admission::Full { retry_after }) => {
-                memory.core.submitted = false;
-                memory.core.refused_until = Some(now + retry_after);
+                ctx.memory().core.refused(now + retry_after);
             }
-            RenderTaskMessage::Admission(Admission::Admitted) => memory.core.refused_until = None,
+            RenderTaskMessage::Admission(Admission::Admitted) => ctx.memory().core.admitted(),
             // This message may have replaced one that said that the pool is full. Either way no job was admitted.
-            RenderTaskMessage::Admission(Admission::SlotFree) => {
-                memory.core.submitted = false;
-                memory.core.refused_until = None;
-                memory.core.has_slot = true;
-            }
-            RenderTaskMessage::JobEnded { uid, outcome } => {
-                memory.core.submitted = false;
+            RenderTaskMessage::Admission(Admission::SlotFree) => ctx.memory().core.slot_reserved(),
+            RenderTaskMessage::JobEnded { uid, outcome } => match task.filter(|task| task.meta.uid == uid) {
+                Some(task) => {
+                    let jitter = ctx.rng.f64();
+                    let cache = ctx.app.cache.read();
+                    let around = fingerprint(&cache, task);
+                    ctx.memory().core.job_ended(&view(&ctx.app, &cache, task, &around), outcome, now, jitter);
+                }
                 // The outcome of an earlier task of this name is ignored.
-                memory.core.outcome = (uid == memory.uid).then_some(outcome);
-            }
+                None => ctx.memory().core.answered(),
+            },
         }
     }
 }
@@ -173,20 +167,16 @@ fn submit(
     let is_sent = ctx.app.tell_pool(message(job));
     let mut memory = ctx.memory();
     if is_sent {
-        memory.core.submitted = true;
+        memory.core.submitted(now);
     } else {
-        memory.core.refused_until = Some(now + RESUBMIT);
+        memory.core.not_delivered(now);
     }
 }
 
 fn withdraw(ctx: &Context<RenderTaskKind>) {
     let mut memory = ctx.memory();
-    if !memory.core.submitted && memory.core.refused_until.is_none() {
-        return;
-    }
-    if ctx.app.tell_pool(PoolMessage::Withdraw(ctx.key.clone())) {
-        memory.core.submitted = false;
-        memory.core.refused_until = None;
+    if memory.core.is_known_to_pool() && ctx.app.tell_pool(PoolMessage::Withdraw(ctx.key.clone())) {
+        memory.core.withdrawn();
     }
 }
 

@@ -19,10 +19,10 @@ use object_actors::{ReconcileReason, guard};
 use solar_api::PackageRevisionResources;
 use solar_api::names::TRACE_PARENT_ANNOTATION;
 use solar_core::actor::ActorKey;
-use solar_core::backoff;
 use solar_core::event::NewEvent;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::CachedPackageContent;
+use solar_core::retry;
 use solar_core::triggers::{Affected, Triggers, cause_of_work};
 use solar_core::unreadable::Unreadable;
 use tokio::time::Instant;
@@ -40,17 +40,11 @@ use crate::messages::watch::WatchMessage;
 /// The process ends after more consecutive failures of a watch than this, counted over all namespaces: without a watch, the
 /// controller sees no changes.
 const RESTART_LIMIT: u32 = 5;
-/// After running for this long, earlier failures no longer count.
-const FORGIVEN_AFTER: Duration = Duration::from_secs(300);
 /// Everything is listed again after this many consecutive "resource version too large" errors. A few are normal,
 /// because one of several API servers may be briefly behind the others.
 const AHEAD_LIMIT: u32 = 3;
 /// Delay before a message is sent again to the root if its mailbox was full.
 const ROOT_IS_FULL: Duration = Duration::from_millis(50);
-/// First delay before a dead loop is restarted.
-const RESTART_BASE: Duration = Duration::from_secs(1);
-/// Longest delay before a dead loop is restarted: that of the last restart that the limit allows.
-const RESTART_CAP: Duration = Duration::from_secs(16);
 
 /// The namespaces that a watch follows, each with its own stream; a single `None` means all namespaces.
 struct Scopes {
@@ -149,7 +143,7 @@ impl Watch {
         let task = self.app.spawner.spawn(&label, follow);
         ctx.spawn(task.into_actor(self).map(move |ended, watch, ctx| {
             let reason = ended.err().map_or_else(|| "ended".to_owned(), |died| died.to_string());
-            if began.elapsed() > FORGIVEN_AFTER {
+            if began.elapsed() > retry::FORGIVEN_AFTER {
                 watch.restarts = 0;
             }
             watch.guarded(ctx, "the end of its loop", |watch, ctx| watch.ended(ctx, scope, reason));
@@ -166,7 +160,7 @@ impl Watch {
             self.app.report_death(&part, reason);
             return;
         }
-        let wait = backoff::delay(self.restarts - 1, RESTART_BASE, RESTART_CAP, 0.5);
+        let wait = retry::WATCH_RESTART.delay(self.restarts - 1, 0.5);
         ctx.run_later(wait, |watch, ctx| {
             watch.guarded(ctx, "a new loop", |watch, ctx| watch.run(ctx, scope));
         });

@@ -1,4 +1,4 @@
-//! Exponential backoff with jitter.
+//! Exponential backoff with jitter. The values are in [`retry`](crate::retry).
 
 use std::time::Duration;
 
@@ -20,9 +20,25 @@ impl From<String> for FailedCheck {
 }
 
 impl FailedCheck {
-    /// Returns the delay before the next check: that of [`delay`], or longer if the registry asked for it.
-    pub fn delay(&self, attempt: u32, base: Duration, cap: Duration, jitter: f64) -> Duration {
-        delay(attempt, base, cap, jitter).max(self.retry_after.unwrap_or_default())
+    /// Returns the delay before the next check: that of `backoff`, or longer if the registry asked for it.
+    pub fn delay(&self, attempt: u32, backoff: Backoff, jitter: f64) -> Duration {
+        backoff.delay(attempt, jitter).max(self.retry_after.unwrap_or_default())
+    }
+}
+
+/// A delay that doubles with each failure.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Backoff {
+    /// The delay after the first failure.
+    pub first: Duration,
+    /// The longest delay.
+    pub longest: Duration,
+}
+
+impl Backoff {
+    /// Returns the delay after `attempt` earlier failures, as [`delay`] does.
+    pub fn delay(self, attempt: u32, jitter: f64) -> Duration {
+        delay(attempt, self.first, self.longest, jitter)
     }
 }
 

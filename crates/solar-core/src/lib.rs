@@ -72,6 +72,7 @@ pub mod render_artifact;
 pub mod render_binding;
 pub mod render_task;
 pub mod resolver;
+pub mod retry;
 pub mod schedule;
 pub mod selector;
 pub mod summary;

@@ -28,7 +28,7 @@ pub(super) async fn stays(app: &App, name: &ObjectName) -> Result<bool, ApiError
 /// still use it.
 pub(super) async fn confirm(ctx: &Context<RenderArtifactKind>) -> Result<(), ReconcileError> {
     match read(ctx).await? {
-        Some(unreadable) if !ctx.memory().core.confirmed => Err(unreadable.into()),
+        Some(unreadable) if !ctx.memory().core.is_confirmed() => Err(unreadable.into()),
         _ => Ok(()),
     }
 }
@@ -65,9 +65,7 @@ pub(super) async fn read(ctx: &Context<RenderArtifactKind>) -> Result<Option<Api
             Err(error) => unreadable = Some(error),
         }
     }
-    let mut memory = ctx.memory();
-    memory.core.trusted = true;
-    memory.core.confirmed = unreadable.is_none() || readable > 0;
+    ctx.memory().core.read(unreadable.is_none() || readable > 0);
     Ok(unreadable)
 }
 

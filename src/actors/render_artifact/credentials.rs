@@ -2,12 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use oci_registry::Credentials;
 use oci_registry::Endpoint;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::table::IndexKey;
 
+use super::other_hosts;
 use crate::actors::access::{self, AccessError};
 use crate::actors::app::App;
 
@@ -57,4 +59,24 @@ pub(super) fn cleanup_fingerprint(
     let around = |registry| access::fingerprint(cache, "RenderArtifact", namespace, registry);
     let found: Vec<String> = other_registries.iter().map(|other| around(Some(other))).collect();
     format!("{} {:?} {found:?}", around(artifact.registry.as_ref()), artifact.registry)
+}
+
+/// Returns an endpoint with the artifact's own credentials, or else those of another Registry. If there are none, the
+/// result is that of the artifact's own Registry, which may allow anonymous requests.
+pub(super) async fn any_endpoint(
+    app: &App,
+    artifact: &CachedRenderArtifact,
+    other_registries: &BTreeSet<ObjectName>,
+) -> Result<Endpoint, AccessError> {
+    let own = endpoint(app, "RenderArtifact", artifact, artifact.registry.as_ref()).await;
+    let is_anonymous = own.as_ref().is_ok_and(|own| own.credentials == Credentials::Anonymous);
+    if matches!(own, Ok(_) | Err(AccessError::Api(_))) && !is_anonymous {
+        return own;
+    }
+    for other in other_registries {
+        if let Ok(found) = endpoint(app, "RenderArtifact", artifact, Some(other)).await {
+            return Ok(found);
+        }
+    }
+    other_hosts::after_change(app, artifact).await.map_or(own, Ok)
 }

@@ -6,6 +6,8 @@
 
 mod api;
 mod background;
+mod check;
+mod cleanup;
 mod credentials;
 mod memory;
 mod other_hosts;
@@ -58,13 +60,9 @@ impl Reconciler for RenderArtifactKind {
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
-        {
-            let quiet_until = ctx.app.quiet_until();
-            let mut memory = ctx.memory();
-            memory.core.confirmed = false;
-            // The actor may have been created before this process became the leader.
-            memory.core.quiet_until = memory.core.quiet_until.max(quiet_until);
-        }
+        // The actor may have been created before this process became the leader.
+        let quiet_until = ctx.app.quiet_until();
+        ctx.memory().core.reconcile_begins(quiet_until);
         // Each part runs even if another fails: a request that cannot be served must not prevent the status write, and
         // vice versa. The first error is returned.
         let reported = unreadable::report::<_, RenderArtifact>(ctx).await;
@@ -74,9 +72,9 @@ impl Reconciler for RenderArtifactKind {
         // This must come after serving requests: they may include the message that closes the ticket, which also tells
         // that no write is outstanding.
         close_lost_ticket(ctx);
-        ctx.memory().core.tag_check = None;
+        ctx.memory().core.requests_served();
         let served = read_after_conflict(ctx, served).await;
-        let said = background::write_owed_condition(ctx).await;
+        let said = cleanup::write_owed_condition(ctx).await;
         let said = read_after_conflict(ctx, said).await;
         let settled = match reported {
             Ok(false) => settle(ctx).await,
@@ -124,7 +122,8 @@ impl Explain for RenderArtifactKind {
     fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
         cache.render_artifacts.get(name)?;
         // The actor first reads the bindings from the API server. The step after that says more.
-        let mut memory = ArtifactMemory { confirmed: true, ..ArtifactMemory::default() };
+        let mut memory = ArtifactMemory::default();
+        memory.read(true);
         let view = View::of(cache, name, &mut memory);
         let step = render_artifact::next(cache, &view, &mut memory, &app.options.artifact, app.now());
         Some(artifact_step(step).into_iter().collect())
@@ -156,23 +155,24 @@ async fn settle(ctx: &mut Context<RenderArtifactKind>) -> Result<Action, Reconci
             let mut memory = ctx.memory();
             let view = View::of(&cache, &ctx.key.object, &mut memory.core);
             if let Some(artifact) = &view.artifact {
-                retry_if_changed(&cache, artifact, &mut memory.core);
+                memory.core.retry_if_changed(|offered| {
+                    cleanup_fingerprint(&cache, artifact, &other_registries(&cache, artifact, offered))
+                });
             }
             memory.core.notice(view.artifact.as_deref(), now);
-            if let Some(artifact) = view.artifact.as_ref().filter(|_| memory.core.check_at.is_none()) {
+            if let Some(artifact) = view.artifact.as_ref().filter(|_| !memory.core.is_check_scheduled()) {
                 let within = match artifact.status.get().digest {
                     Some(_) => options.first_check_within(cache.render_artifacts.len()),
                     None => options.check_interval,
                 };
-                memory.core.check_at =
-                    within.map(|within| background::next_check(&ctx.app, artifact, within));
+                memory.core.schedule_check(within.map(|within| check::next_time(&ctx.app, artifact, within)));
             }
             render_artifact::next(&cache, &view, &mut memory.core, &options, now)
         };
         match step {
             ArtifactStep::Wait(until) => {
                 protect_registry(ctx).await?;
-                let ticket = ctx.memory().core.ticket.is_some().then_some(TICKET_CHECK);
+                let ticket = ctx.memory().core.ticket().is_some().then_some(TICKET_CHECK);
                 let waits = [until.map(|until| until.duration_since(now)), ticket];
                 return Ok(waits.into_iter().flatten().min().into());
             }
@@ -210,21 +210,10 @@ async fn protect_registry(ctx: &Context<RenderArtifactKind>) -> Result<(), Recon
 fn close_lost_ticket(ctx: &Context<RenderArtifactKind>) {
     let lost = {
         let memory = ctx.memory();
-        memory.core.ticket.as_ref().map(|ticket| ticket.id).filter(|_| Arc::strong_count(&memory.held) == 1)
+        memory.core.ticket().map(|ticket| ticket.id).filter(|_| Arc::strong_count(&memory.held) == 1)
     };
     if let Some(id) = lost {
         requests::close_ticket(ctx, id);
-    }
-}
-
-/// Ends the delay after a failed attempt if the objects that the attempt depended on have changed.
-fn retry_if_changed(cache: &Cache, artifact: &CachedRenderArtifact, memory: &mut ArtifactMemory) {
-    if memory.cleanup.retry_at.is_none() {
-        return;
-    }
-    let other_registries = other_registries(cache, artifact, &memory.cleanup.other_registries);
-    if memory.cleanup.fingerprint != Some(cleanup_fingerprint(cache, artifact, &other_registries)) {
-        memory.cleanup.retry_at = None;
     }
 }
 
@@ -275,21 +264,21 @@ async fn perform(ctx: &mut Context<RenderArtifactKind>, step: ArtifactStep) -> R
             Ok(())
         }
         ArtifactStep::AnnounceKept => {
-            ctx.memory().core.announced = Some(artifact.meta.uid.clone());
+            ctx.memory().core.announced(&artifact.meta.uid);
             let note = "the tag is kept: a RenderBinding still names this artifact".to_owned();
             emit(ctx, &artifact, NewEvent { warning: false, reason: "OCICleanupSkipped", note });
             Ok(())
         }
         ArtifactStep::CheckTag => {
-            background::check_tag(ctx, artifact);
+            check::start(ctx, artifact);
             Ok(())
         }
         ArtifactStep::DeleteTag => {
-            background::send_cleanup(ctx, artifact);
+            cleanup::start(ctx, artifact);
             Ok(())
         }
         ArtifactStep::SkipTag(cause) => {
-            background::abandon(ctx, &artifact, &cause);
+            cleanup::abandon(ctx, &artifact, &cause);
             Ok(())
         }
         ArtifactStep::LeaveTagTo(duplicate) => {
@@ -298,7 +287,7 @@ async fn perform(ctx: &mut Context<RenderArtifactKind>, step: ArtifactStep) -> R
                 // again.
                 return Err(ReconcileError::Outdated(duplicate));
             }
-            background::yield_to(ctx, &artifact, &duplicate);
+            cleanup::yield_to(ctx, &artifact, &duplicate);
             Ok(())
         }
         ArtifactStep::RemoveFinalizer => finish(ctx, &artifact).await,

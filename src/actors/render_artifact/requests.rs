@@ -21,11 +21,12 @@ use solar_core::render_artifact::{
     self, BindDecision, BindingChange, CachedRenderArtifact, Owner, PushDecision, UnbindDecision, Written,
 };
 use solar_core::render_binding::{CachedRenderBinding, Replaced};
-use solar_core::target::{BindAnswer, RETRY_AFTER_REFUSAL};
+use solar_core::retry;
+use solar_core::target::BindAnswer;
 use tokio::sync::oneshot;
 
 use super::api::{delete_binding, read, repin};
-use super::background;
+use super::check;
 use super::memory::RenderArtifactKind;
 use super::own::{keep_artifact, keep_binding, known, lock, with_view, write_status};
 use crate::actors::error::ReconcileError;
@@ -79,7 +80,7 @@ fn take_back_waiting(ctx: &Context<RenderArtifactKind>) -> usize {
     let (waiting, unserved) = {
         let mut memory = ctx.memory();
         let waiting =
-            if memory.core.background_task { Vec::new() } else { std::mem::take(&mut memory.waiting) };
+            if memory.core.task().is_some() { Vec::new() } else { std::mem::take(&mut memory.waiting) };
         (waiting, std::mem::take(&mut memory.unserved))
     };
     let count = unserved.len() + waiting.len();
@@ -99,7 +100,7 @@ fn put_back(ctx: &Context<RenderArtifactKind>, requests: Vec<Request>) {
 async fn serve(ctx: &mut Context<RenderArtifactKind>, request: Request) -> Result<(), Unserved> {
     {
         let mut memory = ctx.memory();
-        memory.core.confirmed = false;
+        memory.core.bindings_may_change();
         memory.waiting.retain(|earlier| earlier.from != request.from);
         // An earlier request of the same sender would be put back behind this one, and undo it.
         memory.unserved.retain(|earlier| earlier.from != request.from);
@@ -154,7 +155,7 @@ async fn serve_bind(ctx: &mut Context<RenderArtifactKind>, request: Request) -> 
         Ok(None) => {
             let registry = registry.clone();
             ctx.memory().waiting.push(request);
-            background::check_tag_for_bind(ctx, registry);
+            check::for_bind(ctx, registry);
             return Ok(());
         }
         // The namespace is being deleted, and the Target with it, so this will never be allowed.
@@ -162,7 +163,7 @@ async fn serve_bind(ctx: &mut Context<RenderArtifactKind>, request: Request) -> 
             return Err(Unserved { error, request: None });
         }
         Err(error) => match error.refusal() {
-            Some(cause) => BindAnswer::Refused { retry_after: RETRY_AFTER_REFUSAL, cause },
+            Some(cause) => BindAnswer::Refused { retry_after: retry::AFTER_REFUSAL, cause },
             None => return Err(Unserved { error, request: Some(request) }),
         },
     };
@@ -386,9 +387,7 @@ async fn create(
         Ok(created) => {
             keep_artifact(ctx, &created);
             let now = ctx.app.now();
-            let mut memory = ctx.memory();
-            memory.core.trusted = true;
-            memory.core.created(created.metadata.uid.as_deref().unwrap_or_default(), now);
+            ctx.memory().core.created(created.metadata.uid.as_deref().unwrap_or_default(), now);
             Ok(None)
         }
         Err(ApiError { problem: Problem::AlreadyExists, .. }) => {
@@ -440,7 +439,7 @@ async fn open_push(
 
 /// Returns the artifact that the open ticket was issued for, unless it was replaced.
 fn artifact_of(ctx: &Context<RenderArtifactKind>, ticket: u64) -> Option<Arc<CachedRenderArtifact>> {
-    let open = ctx.memory().core.ticket.clone().filter(|open| open.id == ticket)?;
+    let open = ctx.memory().core.ticket().cloned().filter(|open| open.id == ticket)?;
     known(ctx).filter(|artifact| Some(&artifact.meta.uid) == open.artifact_uid.as_ref())
 }
 
@@ -457,7 +456,7 @@ async fn pushed(ctx: &Context<RenderArtifactKind>, ticket: u64, digest: &str) ->
         // The tag is in use again, so the progress of an earlier cleanup is obsolete.
         memory.progress = Arc::default();
         if artifact.meta.terminating {
-            memory.core.checked = Some(artifact.meta.uid.clone());
+            memory.core.tag_seen(&artifact.meta.uid);
         }
     }
     ctx.memory().core.close_ticket(ticket, Written::Answered);

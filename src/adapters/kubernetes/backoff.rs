@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use solar_core::backoff;
+use solar_core::retry;
 
 /// A doubling delay with jitter from a seeded generator. It is reset when the watch works again.
 #[derive(Debug)]
@@ -12,9 +12,6 @@ pub struct WatchBackoff {
 }
 
 impl WatchBackoff {
-    const BASE: Duration = Duration::from_millis(800);
-    const CAP: Duration = Duration::from_secs(30);
-
     /// Starts with the shortest delay.
     pub fn new(rng: fastrand::Rng) -> Self {
         Self { rng, failures: 0 }
@@ -22,7 +19,7 @@ impl WatchBackoff {
 
     /// Returns the delay after one more failure.
     pub fn wait(&mut self) -> Duration {
-        let wait = backoff::delay(self.failures, Self::BASE, Self::CAP, self.rng.f64());
+        let wait = retry::WATCH.delay(self.failures, self.rng.f64());
         self.failures = self.failures.saturating_add(1);
         wait
     }

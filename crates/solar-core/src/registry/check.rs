@@ -13,21 +13,12 @@ use crate::condition::Wanted;
 use crate::grant;
 use crate::layout;
 use crate::moment::Moment;
+use crate::retry;
 use crate::summary::Summary;
 use crate::table::IndexKey;
 
-/// First delay after a failed check.
-const RETRY_BASE: Duration = Duration::from_secs(5);
-/// Longest delay after a failed check.
-pub const RETRY_CAP: Duration = Duration::from_mins(5);
 /// How often the Secret is read, because Secrets are not watched. A changed Secret causes a check at once.
 const SECRET_INTERVAL: Duration = Duration::from_mins(5);
-
-/// The shortest time between two checks that pushes cause. It is doubled as long as these checks come to the same
-/// result, because the registry may refuse only some repositories.
-const RECHECK_AFTER: Duration = Duration::from_secs(10);
-/// The longest of these times.
-const RECHECK_CAP: Duration = Duration::from_hours(1);
 
 /// The event when a Registry can be used.
 pub const READY_EVENT: &str = "RegistryReady";
@@ -228,7 +219,7 @@ impl Memory {
     /// Processes the result of a check. `jitter` is in 0..1.
     pub fn checked(&mut self, checked: Checked, now: Moment, interval: Duration, jitter: f64) {
         let delay = if let Some(failed) = &checked.failed {
-            let delay = failed.delay(self.failures, RETRY_BASE, RETRY_CAP, jitter);
+            let delay = failed.delay(self.failures, retry::REGISTRY_CHECK, jitter);
             self.failures += 1;
             delay
         } else {
@@ -255,7 +246,7 @@ impl Memory {
 
     /// Records that a check ended without a result. `jitter` is in 0..1.
     pub fn died(&mut self, now: Moment, jitter: f64) {
-        self.not_before = now + backoff::delay(self.failures, RETRY_BASE, RETRY_CAP, jitter);
+        self.not_before = now + retry::REGISTRY_CHECK.delay(self.failures, jitter);
         self.failures += 1;
     }
 
@@ -264,7 +255,7 @@ impl Memory {
     pub fn used(&mut self, work: bool, now: Moment) {
         self.has_push_failed = !work;
         if let Some(last) = self.last.as_mut().filter(|last| work != last.checked.can_push) {
-            let earliest = last.ended + backoff::delay(self.rechecks, RECHECK_AFTER, RECHECK_CAP, 0.0);
+            let earliest = last.ended + retry::REGISTRY_RECHECK.delay(self.rechecks, 0.0);
             last.due = last.due.min(earliest.max(now));
             last.is_doubted = true;
         }

@@ -6,10 +6,13 @@
 //! [`ArtifactStep::Wait`].
 
 mod cached;
+mod cleanup;
 mod earlier_versions;
+mod events;
 mod former_hosts;
 mod memory;
 mod next;
+mod options;
 mod pruning;
 mod requests;
 mod same_tag;
@@ -18,11 +21,11 @@ mod view;
 
 pub(crate) use cached::PULLABLE;
 pub use cached::{CachedRenderArtifact, RENDER_ARTIFACT};
+pub use cleanup::{CleanupProblem, Delay};
 pub use former_hosts::{Comparison, FormerHosts};
-pub use memory::{
-    ArtifactMemory, ArtifactOptions, Cleanup, CleanupProblem, TagCheck, Ticket, UNANSWERED_WRITE, Written,
-};
+pub use memory::{ArtifactMemory, BackgroundTask, TagCheck, Ticket, UNANSWERED_WRITE, Written};
 pub use next::{ArtifactStep, next};
+pub use options::ArtifactOptions;
 pub use requests::{
     BindDecision, BindingChange, Owner, PushDecision, PushRequest, UnbindDecision, bind, not_marked_replaced,
     open_push, pin, release, unbind,

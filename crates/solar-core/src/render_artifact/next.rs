@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::cleanup::Cleanup;
 use super::earlier_versions::{earlier_version, unreported_failure};
-use super::memory::{ArtifactMemory, ArtifactOptions};
+use super::memory::ArtifactMemory;
+use super::options::ArtifactOptions;
 use super::pruning::{remember_binding, wait_for_owner};
 use super::requests::pin;
 use super::same_tag::{duplicate, is_deleted_elsewhere};
@@ -73,8 +75,8 @@ pub fn next(
 ) -> ArtifactStep {
     memory.notice(view.artifact.as_deref(), now);
     // A binding without a Target does not count: a restored backup may contain it before its owner.
-    memory.seen_bound =
-        memory.seen_bound || view.bindings.values().any(|binding| !cache.is_orphaned(binding));
+    memory.life.seen_bound =
+        memory.life.seen_bound || view.bindings.values().any(|binding| !cache.is_orphaned(binding));
     remember_binding(cache, view, memory);
     // This comes first, because the tag may only be deleted if no other client has pushed to it.
     if let Some(is_overwritten) = unrecorded_overwrite(view, memory) {
@@ -99,14 +101,12 @@ pub fn next(
     };
     match step {
         // Before the artifact is deleted, its bindings are read again, because a new one may appear in between.
-        ArtifactStep::DeleteSelf => memory.confirmed = false,
+        ArtifactStep::DeleteSelf => memory.bindings_may_change(),
         ArtifactStep::DeleteTag => {
-            memory.cleaning = true;
             // Whatever the result is, the earlier content of the tag proves nothing any more.
-            memory.checked = None;
+            memory.life.checks.is_seen = false;
             memory.tag_check = None;
         }
-        ArtifactStep::CheckTag => memory.cleaning = false,
         _ => {}
     }
     match (step, earlier(lag_deadline(memory), lost_until)) {
@@ -122,13 +122,13 @@ pub fn next(
 
 /// Returns whether another client has pushed to the tag, if the status says otherwise.
 fn unrecorded_overwrite(view: &View<'_>, memory: &mut ArtifactMemory) -> Option<bool> {
-    let (uid, is_overwritten) = memory.overwritten.take()?;
+    let (uid, is_overwritten) = memory.writes.overwritten.take()?;
     let artifact = view.artifact.as_ref().filter(|artifact| artifact.meta.uid == uid)?;
     if artifact.is_overwritten() == is_overwritten {
         return None;
     }
     // It is kept in case the status write fails.
-    memory.overwritten = Some((uid, is_overwritten));
+    memory.writes.overwritten = Some((uid, is_overwritten));
     Some(is_overwritten)
 }
 
@@ -139,7 +139,7 @@ fn owed_address(view: &View<'_>, memory: &ArtifactMemory) -> Option<(Moment, Art
         !artifact.meta.terminating && artifact.meta.has_finalizer(RENDER_ARTIFACT_FINALIZER)
     })?;
     let is_pushed = artifact.status.get().digest.is_some();
-    let since = memory.known_since.as_ref().filter(|_| !is_pushed).map(|(_, since)| *since);
+    let since = memory.life.known_since.as_ref().filter(|_| !is_pushed).map(|(_, since)| *since);
     let due = since.map_or(Moment::default(), |since| since + ADDRESS_DELAY);
     (!artifact.is_reported()).then(|| (due, ArtifactStep::SetChartUrl(artifact.address())))
 }
@@ -197,15 +197,15 @@ fn plan_live(
     if let Some(until) = wait_for_owner(cache, artifact, memory, now) {
         return ArtifactStep::Wait(Some(until));
     }
-    let since = memory.known_since.as_ref().map_or(now, |(_, since)| *since);
+    let since = memory.life.known_since.as_ref().map_or(now, |(_, since)| *since);
     // Some backups lack the status, and may take a while to restore the bindings.
     let is_restored = artifact.status.get().digest.is_none();
     let grace = if is_restored { options.restore_grace() } else { options.unbound_grace };
     let deadline = since + grace;
-    if !memory.seen_bound && now < deadline {
+    if !memory.life.seen_bound && now < deadline {
         return ArtifactStep::Wait(Some(deadline));
     }
-    if memory.confirmed { ArtifactStep::DeleteSelf } else { ArtifactStep::Read }
+    if memory.is_confirmed() { ArtifactStep::DeleteSelf } else { ArtifactStep::Read }
 }
 
 /// Checks the tag periodically, and after a cleanup that may have deleted it. There is no check while a write is
@@ -218,7 +218,7 @@ fn check(
     now: Moment,
 ) -> ArtifactStep {
     let due = next_check(cache, artifact, memory, options, now);
-    if memory.background_task {
+    if memory.task.is_some() {
         return ArtifactStep::Wait(None);
     }
     check_when_due(memory, due, now)
@@ -235,13 +235,13 @@ fn next_check(
 ) -> Option<Moment> {
     let goes_on = is_deleted_elsewhere(cache, artifact);
     memory.in_doubt |= goes_on;
-    if artifact.status.get().digest.is_none() && memory.missed.is_none() {
+    if artifact.status.get().digest.is_none() && memory.life.checks.missed.is_none() {
         return None;
     }
     if memory.in_doubt && !goes_on {
         return Some(now);
     }
-    memory.check_at.filter(|_| options.check_interval.is_some())
+    memory.life.checks.due.filter(|_| options.check_interval.is_some())
 }
 
 fn check_when_due(memory: &ArtifactMemory, due: Option<Moment>, now: Moment) -> ArtifactStep {
@@ -249,7 +249,7 @@ fn check_when_due(memory: &ArtifactMemory, due: Option<Moment>, now: Moment) -> 
     if let Some(wait) = wait_for_writes(memory, now) {
         return wait;
     }
-    let earliest = memory.check_not_before.unwrap_or_default().max(due);
+    let earliest = memory.life.checks.not_before.unwrap_or_default().max(due);
     if now < earliest { ArtifactStep::Wait(Some(earliest)) } else { ArtifactStep::CheckTag }
 }
 
@@ -264,11 +264,11 @@ fn terminating(
     if !artifact.meta.has_finalizer(RENDER_ARTIFACT_FINALIZER) {
         return ArtifactStep::Wait(None);
     }
-    if memory.cleanup.done {
+    if memory.life.cleanup == Cleanup::Done {
         // A deletion without a response may still take effect. It must not hit a tag that is pushed for a new artifact.
         return wait_for_writes(memory, now).unwrap_or(ArtifactStep::RemoveFinalizer);
     }
-    if memory.background_task {
+    if memory.task.is_some() {
         return ArtifactStep::Wait(None);
     }
     // Waiting is safe without an API read.
@@ -277,7 +277,7 @@ fn terminating(
     {
         return ArtifactStep::Wait(Some(until));
     }
-    if !memory.confirmed {
+    if !memory.is_confirmed() {
         return ArtifactStep::Read;
     }
     if !view.bindings.is_empty() {
@@ -329,22 +329,26 @@ fn kept(
     {
         return ArtifactStep::Repin(wanted);
     }
-    let is_checked = memory.checked.as_ref() == uid;
+    let is_checked = memory.life.checks.is_seen;
     let regular = next_check(cache, artifact, memory, options, now);
-    let due = if is_checked { regular } else { Some(memory.quiet_until) };
+    let due = if is_checked { regular } else { Some(memory.writes.quiet_until) };
     check_when_due(memory, due, now)
 }
 
 /// Returns the wait while a ticket is in use or a write is pending. Nothing is deleted before.
 fn wait_for_writes(memory: &ArtifactMemory, now: Moment) -> Option<ArtifactStep> {
-    if memory.ticket.is_some() {
+    if memory.writes.ticket.is_some() {
         return Some(ArtifactStep::Wait(None));
     }
-    memory.under_way_until.filter(|until| now < *until).map(|until| ArtifactStep::Wait(Some(until)))
+    memory.writes.under_way_until.filter(|until| now < *until).map(|until| ArtifactStep::Wait(Some(until)))
 }
 
 fn earlier_of_waits(memory: &ArtifactMemory, now: Moment) -> Option<Moment> {
-    let earliest = memory.cleanup.retry_at.unwrap_or_default().max(memory.quiet_until);
+    let earliest = memory
+        .attempts()
+        .and_then(|attempts| attempts.retry_at)
+        .unwrap_or_default()
+        .max(memory.writes.quiet_until);
     (now < earliest).then_some(earliest)
 }
 

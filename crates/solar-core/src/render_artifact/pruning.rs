@@ -21,8 +21,8 @@ const MAX_SEARCHED: usize = 16;
 pub(super) fn remember_binding(cache: &Cache, view: &View<'_>, memory: &mut ArtifactMemory) {
     let mut bindings = view.bindings.values().take(MAX_SEARCHED);
     if let Some(binding) = bindings.find(|it| !it.meta.terminating && live_owner(cache, it).is_some()) {
-        memory.last_binding = Some(binding.clone());
-        memory.rebind_until = None;
+        memory.life.last_binding = Some(binding.clone());
+        memory.life.rebind_until = None;
     }
 }
 
@@ -36,17 +36,17 @@ pub(super) fn wait_for_owner(
     memory: &mut ArtifactMemory,
     now: Moment,
 ) -> Option<Moment> {
-    let binding = memory.last_binding.take()?;
+    let binding = memory.life.last_binding.take()?;
     let target = live_owner(cache, &binding)?;
     // A suspended Target binds nothing, and a failing one does not bind its last bootstrap chart.
     let is_needed = || target.suspended || target.status.get().chart_url == Some(artifact.address());
-    let until = match memory.rebind_until {
+    let until = match memory.life.rebind_until {
         Some(until) if now < until => until,
         Some(_) if !is_needed() => return None,
         _ => now + REBIND_WITHIN,
     };
-    memory.last_binding = Some(binding);
-    memory.rebind_until = Some(until);
+    memory.life.last_binding = Some(binding);
+    memory.life.rebind_until = Some(until);
     let waited = now.duration_since(until - REBIND_WITHIN);
     Some(until.min(now + waited.max(CHECK_OWNER_AFTER)))
 }

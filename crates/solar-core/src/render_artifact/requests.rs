@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::memory::{ArtifactMemory, CleanupProblem, Ticket};
+use super::cleanup::{Cleanup, CleanupProblem};
+use super::memory::{ArtifactMemory, BackgroundTask, Reads, Start, Ticket};
 use super::view::{Bindings, View};
 use crate::coordinates::Coordinates;
 use crate::moment::Moment;
@@ -79,8 +80,8 @@ pub fn bind(
             return BindDecision::Collision { with };
         }
         // A binding that another client has just deleted still counts: no cleanup has begun since.
-        let is_held =
-            memory.last_binding.is_some() || view.bindings.values().any(|binding| !binding.meta.terminating);
+        let is_held = memory.life.last_binding.is_some()
+            || view.bindings.values().any(|binding| !binding.meta.terminating);
         if existing.meta.terminating
             && (!is_held || memory.is_cleaning_up())
             && let Some(wait) = cleaned_up(existing, memory, registry, now)
@@ -115,11 +116,14 @@ fn cleaned_up(
     registry: &ObjectName,
     now: Moment,
 ) -> Option<BindDecision> {
-    let mut cause = memory.cleanup.cause.clone().unwrap_or_else(|| "the old tag is being deleted".to_owned());
+    let (problem, cause) = memory.attempts().and_then(|attempts| attempts.problem.clone()).unzip();
+    let mut cause = cause.unwrap_or_else(|| "the old tag is being deleted".to_owned());
     let mut retry_after = ASK_AGAIN;
-    match memory.cleanup.problem {
+    match problem {
         Some(CleanupProblem::NoCredentials) => {
-            memory.cleanup.other_registries.insert(registry.clone());
+            if let Cleanup::Open(attempts) = &mut memory.life.cleanup {
+                attempts.other_registries.insert(registry.clone());
+            }
         }
         Some(CleanupProblem::Refused) if may_stay(artifact, memory, now) => {
             let tag_check = memory
@@ -129,7 +133,7 @@ fn cleaned_up(
             match tag_check.map(|seen| &seen.found) {
                 None => return Some(BindDecision::CheckTagFirst),
                 Some(Ok(found)) if *found == artifact.status.get().digest => {
-                    memory.checked = Some(artifact.meta.uid.clone());
+                    memory.tag_seen(&artifact.meta.uid);
                     return None;
                 }
                 Some(Ok(found)) => {
@@ -153,7 +157,7 @@ fn may_stay(artifact: &CachedRenderArtifact, memory: &ArtifactMemory, now: Momen
     artifact.status.get().digest.is_some()
         && !memory.is_cleaning_up()
         && !memory.write_under_way(now)
-        && now >= memory.quiet_until
+        && now >= memory.writes.quiet_until
 }
 
 /// Returns the bindings of `owner` that are not marked with `replaced`, or have lost their owner reference.
@@ -185,12 +189,12 @@ pub struct UnbindDecision {
 /// none is left. Bindings that another uid controls stay.
 pub fn unbind(view: &View<'_>, memory: &mut ArtifactMemory, owner: &Owner, now: Moment) -> UnbindDecision {
     memory.notice(view.artifact.as_deref(), now);
-    memory.last_binding.take_if(|binding| belongs_to(binding, owner));
+    memory.life.last_binding.take_if(|binding| belongs_to(binding, owner));
     let leaving = view.bindings.of_owner(&owner.target);
     let leaving = leaving.filter(|binding| belongs_to(binding, owner) || has_no_owner(binding));
     let decision = release(view, leaving.cloned().collect());
     // The reconcile may end without another view of these bindings.
-    memory.seen_bound |= !decision.delete.is_empty();
+    memory.life.seen_bound |= !decision.delete.is_empty();
     decision
 }
 
@@ -253,17 +257,17 @@ pub fn open_push(
     now: Moment,
 ) -> PushDecision {
     memory.notice(view.artifact.as_deref(), now);
-    let busy = memory.ticket.is_some();
-    if !busy && !memory.trusted {
+    let busy = memory.writes.ticket.is_some();
+    if !busy && memory.reads == Reads::None {
         return PushDecision::ReadFirst;
     }
     let terminating = view.artifact.as_ref().is_some_and(|artifact| artifact.meta.terminating);
-    let early = now < memory.quiet_until && (terminating || memory.terminating_at_start);
+    let early = now < memory.writes.quiet_until && (terminating || memory.start == Start::Terminating);
     let under_way = terminating && memory.write_under_way(now);
     let going = terminating && (view.bindings.is_empty() || memory.is_cleaning_up());
     // A check of a live artifact's tag does not interfere, and its result is ignored after a push.
-    let harmless = !terminating && !memory.cleaning;
-    if early || under_way || (memory.background_task && !harmless) || going {
+    let is_in_the_way = memory.task.is_some_and(|task| terminating || task == BackgroundTask::Cleanup);
+    if early || under_way || is_in_the_way || going {
         return if busy { PushDecision::Busy } else { PushDecision::Terminating };
     }
     if !holds(view, request) {
@@ -275,12 +279,7 @@ pub fn open_push(
     if busy {
         return PushDecision::Busy;
     }
-    memory.last_ticket += 1;
-    let ticket = Ticket {
-        id: memory.last_ticket,
-        artifact_uid: view.artifact.as_ref().map(|artifact| artifact.meta.uid.clone()),
-    };
-    memory.ticket = Some(ticket.clone());
+    let ticket = memory.issue_ticket(view.artifact.as_ref().map(|artifact| artifact.meta.uid.clone()));
     PushDecision::Granted { ticket, known_digest: known_digest(view, memory) }
 }
 
@@ -301,7 +300,7 @@ fn holds(view: &View<'_>, request: &PushRequest) -> bool {
 /// Returns the digest in the status, unless the artifact is terminating and its tag has not been checked since.
 fn known_digest(view: &View<'_>, memory: &ArtifactMemory) -> Option<String> {
     let artifact = view.artifact.as_ref()?;
-    if artifact.meta.terminating && memory.checked.as_ref() != Some(&artifact.meta.uid) {
+    if artifact.meta.terminating && !memory.has_seen_tag(&artifact.meta.uid) {
         return None;
     }
     artifact.status.get().digest

@@ -3,8 +3,14 @@
 mod admission;
 mod cached;
 mod decide;
+mod memory;
+mod outcome;
+mod status;
 mod triggers;
 
 pub use admission::{Admissions, Origin};
 pub use cached::{CachedRenderTask, InstalledRelease, RENDER_TASK};
 pub use decide::*;
+pub use memory::TaskMemory;
+pub use outcome::{Fault, JobOutcome};
+pub use status::{JOB_FAILED_EVENT, failure, has_failed_finally};

@@ -1,22 +1,16 @@
 //! Sends the condition `Accepted` to ReleaseBindings.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use crate::backoff;
 use crate::condition::{self, Status, Wanted};
 use crate::event::NewEvent;
 use crate::moment::Moment;
 use crate::object::ObjectName;
 use crate::release_binding::CachedReleaseBinding;
-
-/// The delay before a condition is sent for the second time.
-const RETRY_BASE: Duration = Duration::from_secs(1);
-/// The longest delay before a condition is sent again. After the same time without need the backoff starts again.
-const RETRY_CAP: Duration = Duration::from_secs(300);
+use crate::retry;
 
 /// The condition `Accepted` that a ReleaseBinding should have.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,7 +67,7 @@ impl SentAcceptances {
         now: Moment,
         jitter: f64,
     ) -> (Vec<(&'v Acceptance, bool)>, Option<Moment>) {
-        self.0.retain(|_, sent| now < sent.again + RETRY_CAP);
+        self.0.retain(|_, sent| now < sent.again + retry::ACCEPTANCE.longest);
         let (mut due, mut next) = (Vec::new(), None);
         for acceptance in acceptances {
             // The cache may not show yet that another condition was sent last.
@@ -87,7 +81,7 @@ impl SentAcceptances {
             }
             if now >= sent.again {
                 due.push((acceptance, sent.times == 0));
-                sent.again = now + backoff::delay(sent.times, RETRY_BASE, RETRY_CAP, jitter);
+                sent.again = now + retry::ACCEPTANCE.delay(sent.times, jitter);
                 sent.times = sent.times.saturating_add(1);
             }
             next = next.into_iter().chain([sent.again]).min();

@@ -24,6 +24,7 @@ use crate::object::ObjectName;
 use crate::payload::Excess;
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
+use crate::retry;
 
 /// A removed release waits at most this many removal delays, even if others are removed meanwhile.
 const MAX_DELAYS: u32 = 5;
@@ -146,7 +147,7 @@ impl BootstrapState {
     pub(super) fn ask_again(&self) -> Option<Duration> {
         match self {
             Self::Removes { after, .. } => Some(*after),
-            Self::NoVersionLeft { .. } => Some(chart::RETRY_AFTER_REFUSAL),
+            Self::NoVersionLeft { .. } => Some(retry::AFTER_REFUSAL),
             _ => self.wanted().and_then(|bootstrap| bootstrap.state.ask_again()),
         }
     }

@@ -18,6 +18,7 @@ use crate::object::ObjectName;
 use crate::payload::Excess;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_task::{self, CachedRenderTask};
+use crate::retry;
 
 /// A chart that the Target needs.
 #[derive(Clone)]
@@ -38,9 +39,6 @@ impl Chart {
         view.name().sibling(names::artifact_at(namespace, &self.coordinates))
     }
 }
-
-/// How long to wait after the API server has refused a request. Usually a person has to fix the cause.
-pub const RETRY_AFTER_REFUSAL: Duration = Duration::from_secs(30);
 
 /// The progress of a chart.
 #[derive(Clone, Debug, PartialEq)]
@@ -164,7 +162,7 @@ pub(super) fn oversized(view: &View<'_>, chart: Chart, excess: Excess) -> ChartS
 fn refused(view: &View<'_>, chart: &Chart) -> Option<(Stage, bool)> {
     let refused = view.memory.refused.get(&chart.task)?;
     let left = left_until(view, refused.until);
-    let retry_after = left.unwrap_or(RETRY_AFTER_REFUSAL);
+    let retry_after = left.unwrap_or(retry::AFTER_REFUSAL);
     Some((Stage::Refused { retry_after, message: refused.cause.clone() }, left.is_none()))
 }
 

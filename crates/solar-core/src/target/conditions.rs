@@ -17,11 +17,7 @@ use crate::backoff;
 use crate::condition::{self, Status, Wanted};
 use crate::hash;
 use crate::layout::MAX_BOOTSTRAP_VERSION;
-
-/// The first interval between checks for a missing object.
-const RECHECK_BASE: Duration = Duration::from_secs(5);
-/// The longest interval between checks for a missing object.
-const RECHECK_CAP: Duration = Duration::from_mins(5);
+use crate::retry;
 
 /// `ReleasesRendered`.
 pub(super) struct ReleasesRendered {
@@ -233,5 +229,5 @@ pub(super) fn next_check(view: &View<'_>, status: &api::TargetStatus) -> Option<
     let since = registry.or_else(releases)?.last_transition_time.0;
     // Targets do not all check at the same time.
     let spread = hash::fraction(&view.target.meta.uid);
-    Some(backoff::until_next_check(since, view.now, RECHECK_BASE, RECHECK_CAP, spread))
+    Some(backoff::until_next_check(since, view.now, retry::MISSING.first, retry::MISSING.longest, spread))
 }

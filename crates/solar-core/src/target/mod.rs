@@ -53,7 +53,6 @@ mod workloads;
 pub use acceptance::{Acceptance, SentAcceptances};
 pub use begun::Begun;
 pub use cached::{CachedTarget, TARGET};
-pub use chart::RETRY_AFTER_REFUSAL;
 pub use confirm::{StillBound, has_dependents, still_bound, unwatched_registry_binding};
 pub use decide::{debounce, decide};
 pub use grace::GracePeriods;

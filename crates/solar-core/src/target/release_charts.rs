@@ -21,9 +21,10 @@ use crate::hash::{ContentHash, PayloadHash};
 use crate::hostname::{host_of, is_within};
 use crate::layout;
 use crate::names;
-use crate::object::{Meta, ObjectName};
+use crate::object::ObjectName;
 use crate::pull_access::PullAccess;
 use crate::registry::CachedRegistry;
+use crate::release::CachedRelease;
 use crate::render_task::CachedRenderTask;
 use crate::table::IndexKey;
 
@@ -243,7 +244,7 @@ fn release_chart(
         pull_secrets: &secrets,
     };
     let release = &bound.release.meta.name;
-    let state_of = |content| chart_state(view, owned, tasks, registry, &bound.release.meta, content);
+    let state_of = |content| chart_state(view, owned, tasks, registry, &bound.release, content);
     let newest = state_of(content.hash());
     let begun = view.memory.begun.content(release, &assigned.identity);
     let begun = begun.filter(|begun| *begun != newest.chart.content && !newest.stage.is_begun());
@@ -264,18 +265,18 @@ fn chart_state(
     owned: &Owned,
     tasks: &TasksByRepository<'_>,
     registry: &CachedRegistry,
-    release: &Meta,
+    release: &CachedRelease,
     content: PayloadHash,
 ) -> ChartState {
-    let repository = layout::release_repository(&view.name().namespace, &release.name);
+    let repository = layout::release_repository(&view.name().namespace, &release.meta.name);
     let generation = existing_generation(view, owned, tasks, &repository, content);
-    let generation = generation.unwrap_or(release.generation);
+    let generation = generation.unwrap_or(release.meta.generation);
     let state_at = |generation| {
         let coordinates =
             registry.coordinates(&repository, &layout::release_tag(generation, &ContentHash::of(content)));
-        let task = task_name(view, owned, &release.name, &coordinates);
+        let task = task_name(view, owned, &release.meta.name, &coordinates);
         let chart = Chart { coordinates, registry: registry.meta.name.clone(), task, content };
-        match bound.release.excess {
+        match release.excess {
             Some(excess) => chart::oversized(view, chart, excess),
             None => chart::examine(view, owned, chart),
         }

@@ -10,7 +10,6 @@ use solar_api::names::REGISTRY_REF_FINALIZER;
 use super::acceptance::SentAcceptances;
 use super::begun::Begun;
 use super::cached::CachedTarget;
-use super::chart::RETRY_AFTER_REFUSAL;
 use super::decide::decide;
 use super::grace::GracePeriods;
 use super::history::HistoryLookUp;
@@ -29,13 +28,12 @@ use crate::moment::Moment;
 use crate::object::ObjectName;
 use crate::pending::PostponedWrite;
 use crate::quota;
-use crate::render_task::{CachedRenderTask, RETRY_BASE, RETRY_CAP};
+use crate::render_task::CachedRenderTask;
+use crate::retry;
 use crate::table::IndexKey;
 
 /// How long to wait before repeating an action whose effect is not visible yet.
 pub const REPEAT_AFTER: Duration = Duration::from_secs(10);
-/// The first delay after a quota has refused a RenderTask.
-const RETRY_UNDER_QUOTA: Duration = Duration::from_secs(2);
 /// How long a RenderArtifact may need for each message in its inbox.
 const WAIT_PER_MESSAGE: Duration = Duration::from_millis(200);
 /// The longest wait for a RenderArtifact before a request is repeated.
@@ -347,12 +345,12 @@ impl TargetState {
     /// Notes that the API server refused the RenderTask `task`. Returns whether the cause is a new one.
     pub fn refused(&mut self, task: &Arc<str>, cause: &str, now: Moment) -> bool {
         let since = self.refused.get(task).map_or(now, |before| before.since);
-        let mut wait = RETRY_AFTER_REFUSAL;
+        let mut wait = retry::AFTER_REFUSAL;
         if quota::exceeded_in(cause).is_some() {
             // Other Targets make room soon. Their attempts are spread, so that the room is used at once.
             wait = now
                 .duration_since(since)
-                .clamp(RETRY_UNDER_QUOTA, wait)
+                .clamp(retry::UNDER_QUOTA, wait)
                 .mul_f64(1.0 - hash::fraction(task) / 2.0);
         }
         let refused = Refused { cause: cause.to_owned(), since, retry_at: now + wait };
@@ -378,7 +376,7 @@ impl TargetState {
                 self.failed_lookup = None;
             }
             Some(Err(failed)) => {
-                let retry_at = now + failed.delay(failures, RETRY_BASE, RETRY_CAP, jitter);
+                let retry_at = now + failed.delay(failures, retry::JOB, jitter);
                 let (cause, failures) = (failed.cause, failures.saturating_add(1));
                 self.failed_lookup = Some(FailedLookUp { cause, failures, retry_at, fingerprint });
             }

@@ -11,6 +11,7 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use solar_api::names::RENDER_ARTIFACT_FINALIZER;
+use solar_core::backoff::FailedCheck;
 use solar_core::cache::Cache;
 use solar_core::moment::Moment;
 use solar_core::names;
@@ -19,7 +20,7 @@ use solar_core::packed::Packed;
 use solar_core::pending::PendingWrite;
 use solar_core::render_artifact::{
     self, ArtifactMemory, ArtifactStep, BindDecision, BindingChange, CachedRenderArtifact, CleanupProblem,
-    Owner, PushDecision, PushRequest, TagCheck, UNANSWERED_WRITE, View, Written,
+    Delay, Owner, PushDecision, PushRequest, TagCheck, UNANSWERED_WRITE, View, Written,
 };
 use solar_core::render_binding::CachedRenderBinding;
 use solar_core::target::CachedTarget;
@@ -343,8 +344,7 @@ impl Model {
         for binding in bindings.into_values() {
             self.keep_binding(binding);
         }
-        self.memory.trusted = true;
-        self.memory.confirmed = true;
+        self.memory.read(true);
         Ok(())
     }
 
@@ -353,7 +353,7 @@ impl Model {
     }
 
     fn reconcile(&mut self) -> Result<(), Failed> {
-        self.memory.confirmed = false;
+        self.memory.bindings_may_change();
         self.take_in_attempt()?;
         if self.background_task.is_none() {
             for request in std::mem::take(&mut self.waiting) {
@@ -361,14 +361,14 @@ impl Model {
             }
         }
         let served = self.serve_all();
-        self.memory.tag_check = None;
+        self.memory.requests_served();
         served?;
         self.settle_steps()
     }
 
     fn serve_all(&mut self) -> Result<(), Failed> {
         while let Some(request) = self.requests.pop_front() {
-            self.memory.confirmed = false;
+            self.memory.bindings_may_change();
             if let Err(failed) = self.serve(&request) {
                 self.requests.push_front(request);
                 return Err(failed);
@@ -483,7 +483,6 @@ impl Model {
             Some(created) => {
                 let uid = created.meta.uid.clone();
                 self.keep_artifact(created);
-                self.memory.trusted = true;
                 self.memory.created(&uid, self.now);
                 Ok(())
             }
@@ -529,7 +528,9 @@ impl Model {
     }
 
     fn pushed(&mut self, ticket: u64) -> Result<(), Failed> {
-        let Some(open) = self.memory.ticket.clone().filter(|open| open.id == ticket) else { return Ok(()) };
+        let Some(open) = self.memory.ticket().cloned().filter(|open| open.id == ticket) else {
+            return Ok(());
+        };
         let artifact =
             self.artifact_known().filter(|artifact| Some(&artifact.meta.uid) == open.artifact_uid.as_ref());
         if let Some(artifact) = artifact {
@@ -537,7 +538,7 @@ impl Model {
                 edit(&mut artifact.status, |status| status.digest = Some(DIGEST.into()));
             })?;
             if artifact.meta.terminating {
-                self.memory.checked = Some(artifact.meta.uid.clone());
+                self.memory.tag_seen(&artifact.meta.uid);
             }
         }
         self.memory.close_ticket(ticket, Written::Answered);
@@ -563,7 +564,7 @@ impl Model {
             ArtifactStep::CheckOwner(binding) => self.check_owner(&binding),
             ArtifactStep::DeleteSelf => self.patch(&uid, |artifact| artifact.meta.terminating = true),
             ArtifactStep::AnnounceKept => {
-                self.memory.announced = Some(uid);
+                self.memory.announced(&uid);
                 Ok(())
             }
             ArtifactStep::CheckTag => {
@@ -590,7 +591,10 @@ impl Model {
 
     fn send(&mut self, background_task: BackgroundTask) {
         assert!(self.background_task.is_none(), "two background tasks at once");
-        self.memory.background_task = true;
+        match background_task {
+            BackgroundTask::CleanUp => self.memory.cleanup_began(String::new()),
+            BackgroundTask::Look | BackgroundTask::Sight => self.memory.check_began(),
+        }
         self.background_task = Some(background_task);
     }
 
@@ -654,8 +658,7 @@ impl Model {
     fn take_in_attempt(&mut self) -> Result<(), Failed> {
         let Some(attempt) = self.attempt.take() else { return Ok(()) };
         let Some(background_task) = self.background_task.take() else { return Ok(()) };
-        self.memory.background_task = false;
-        let later = self.now + Duration::from_secs(1);
+        self.memory.task_ended();
         match (background_task, attempt) {
             (BackgroundTask::Look, Attempt::Deleted | Attempt::DeletedTwice) => {
                 let Some(artifact) = self.artifact_known() else { return Ok(()) };
@@ -664,45 +667,47 @@ impl Model {
                         edit(&mut artifact.status, |status| status.digest = None);
                     })?;
                 }
-                self.memory.checked = Some(artifact.meta.uid.clone());
+                self.memory.tag_seen(&artifact.meta.uid);
             }
-            (BackgroundTask::Look, _) => self.memory.check_not_before = Some(later),
+            (BackgroundTask::Look, _) => {
+                drop(self.memory.check_failed(&FailedCheck::default(), self.now, 0.0))
+            }
             (BackgroundTask::Sight, attempt) => {
                 let Some(artifact) = self.artifact_known() else { return Ok(()) };
                 let found = match attempt {
                     Attempt::Deleted | Attempt::DeletedTwice => Ok(self.tag.then(|| DIGEST.to_owned())),
                     _ => Err("no answer".to_owned().into()),
                 };
-                self.memory.tag_check =
-                    Some(TagCheck { uid: artifact.meta.uid.clone(), registry: registry("charts"), found });
+                self.memory.checked_for_bind(
+                    TagCheck { uid: artifact.meta.uid.clone(), registry: registry("charts"), found },
+                    0.0,
+                );
             }
             (BackgroundTask::CleanUp, Attempt::NoCredentials) => {
                 let Some(artifact) = self.artifact_known() else { return Ok(()) };
                 if self.memory.has_nothing_to_delete(&artifact) {
-                    self.memory.cleanup.done = true;
+                    self.memory.cleanup_ended();
                 } else {
-                    self.memory.cleanup.retry_at = Some(later);
-                    self.memory.cleanup.problem = Some(CleanupProblem::NoCredentials);
+                    self.cleanup_failed(CleanupProblem::NoCredentials);
                 }
             }
-            (BackgroundTask::CleanUp, Attempt::Refused) => {
-                self.memory.untouched = None;
-                self.memory.cleanup.retry_at = Some(later);
-                self.memory.cleanup.problem = Some(CleanupProblem::Refused);
-            }
+            (BackgroundTask::CleanUp, Attempt::Refused) => self.cleanup_failed(CleanupProblem::Refused),
             (BackgroundTask::CleanUp, Attempt::Unanswered | Attempt::Cut) => {
-                self.memory.untouched = None;
-                self.memory.cleanup.problem = Some(CleanupProblem::Other);
-                self.memory.under_way_until = Some(self.now + UNANSWERED_WRITE);
-                self.memory.cleanup.retry_at = Some(later);
+                self.memory.write_may_land(self.now + UNANSWERED_WRITE);
+                self.cleanup_failed(CleanupProblem::Other);
             }
-            (BackgroundTask::CleanUp, Attempt::Deleted) => self.memory.cleanup.done = true,
+            (BackgroundTask::CleanUp, Attempt::Deleted) => self.memory.cleanup_ended(),
             (BackgroundTask::CleanUp, Attempt::DeletedTwice) => {
-                self.memory.under_way_until = Some(self.now + UNANSWERED_WRITE);
-                self.memory.cleanup.done = true;
+                self.memory.write_may_land(self.now + UNANSWERED_WRITE);
+                self.memory.cleanup_ended();
             }
         }
         Ok(())
+    }
+
+    fn cleanup_failed(&mut self, problem: CleanupProblem) {
+        let delay = Delay { longest: Duration::from_secs(1), ..Delay::usual(0.0) };
+        self.memory.cleanup_failed(problem, "failed".to_owned(), delay, self.now);
     }
 
     // ---- The rest of the cache ----
@@ -760,9 +765,7 @@ impl Model {
             && self.memory.own_bindings.is_empty()
             && self.requests.is_empty();
         if idle {
-            let last_ticket = self.memory.last_ticket;
             self.memory = ArtifactMemory::new(self.started + UNANSWERED_WRITE);
-            self.memory.last_ticket = last_ticket;
         }
     }
 
@@ -824,7 +827,7 @@ impl Model {
         let Some(artifact) = artifact.filter(|artifact| artifact.status.get().digest.is_some()) else {
             return;
         };
-        let counts = !artifact.meta.terminating || self.memory.checked.as_ref() == Some(&artifact.meta.uid);
+        let counts = !artifact.meta.terminating || self.memory.has_seen_tag(&artifact.meta.uid);
         assert!(!counts || self.tag, "a chart that counts as pushed is gone");
     }
 

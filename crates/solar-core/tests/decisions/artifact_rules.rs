@@ -11,14 +11,14 @@ use solar_core::object::ObjectName;
 use solar_core::pending::{PendingWrite, is_overdue, settle};
 use solar_core::render_artifact::{
     self, ArtifactMemory, ArtifactOptions, ArtifactStep, BindDecision, BindingChange, CachedRenderArtifact,
-    CleanupProblem, Owner, PushDecision, TagCheck, Ticket, Written,
+    CleanupProblem, Delay, Owner, PushDecision, TagCheck, Written,
 };
 use solar_core::render_binding::CachedRenderBinding;
 use solar_core::target::CachedTarget;
 
 use crate::artifacts::{
-    OPTIONS, a_binding, an_artifact, cache, coordinates, next, owner, push, registry, seconds, summarized,
-    terminating, trusting, view,
+    OPTIONS, a_binding, an_artifact, cache, confirmed, coordinates, next, owner, push, registry, seconds,
+    summarized, terminating, trusting, trusting_after, view,
 };
 use crate::support::{at, edit, target};
 
@@ -31,9 +31,11 @@ fn uid() -> Option<Box<str>> {
     an_artifact().metadata.uid.map(Into::into)
 }
 
-/// The bindings were read from the API server in this reconcile.
-fn confirmed() -> ArtifactMemory {
-    ArtifactMemory { confirmed: true, ..ArtifactMemory::default() }
+/// The bindings were read, and an event has said that the tag is kept.
+fn announced() -> ArtifactMemory {
+    let mut memory = confirmed();
+    memory.announced(&uid().unwrap());
+    memory
 }
 
 fn uncontrolled(target: &str) -> api::RenderBinding {
@@ -90,7 +92,12 @@ fn every_different_coordinate_is_a_collision() {
 fn the_answer_terminating_says_what_the_cleanup_waits_for() {
     let cache = cache(Some(&terminating()), &[]);
     let mut memory = ArtifactMemory::default();
-    memory.cleanup.cause = Some("Registry edge/charts does not exist".into());
+    memory.cleanup_failed(
+        CleanupProblem::Other,
+        "Registry edge/charts does not exist".into(),
+        Delay::usual(0.0),
+        seconds(0),
+    );
     let BindDecision::Terminating { cause, .. } = bind_with(&cache, &mut memory, &owner("berlin")) else {
         panic!("not told to wait");
     };
@@ -100,13 +107,15 @@ fn the_answer_terminating_says_what_the_cleanup_waits_for() {
 #[test]
 fn a_binding_that_another_client_creates_during_a_cleanup_permits_no_bind_and_no_push() {
     let unbound = cache(Some(&terminating()), &[]);
-    let mut memory = ArtifactMemory { trusted: true, ..confirmed() };
+    let mut memory = confirmed();
     assert_eq!(next(&unbound, &mut memory, seconds(0)), ArtifactStep::DeleteTag);
-    memory.background_task = true;
+    memory.cleanup_began(String::new());
     let bound = cache(Some(&terminating()), &[a_binding("hamburg", "charts")]);
     for done in [false, true] {
-        memory.background_task = !done;
-        memory.cleanup.done = done;
+        if done {
+            memory.task_ended();
+            memory.cleanup_ended();
+        }
         let decision = bind_with(&bound, &mut memory, &owner("berlin"));
         assert!(matches!(decision, BindDecision::Terminating { .. }), "done {done}: {decision:?}");
         let decision = push(&bound, &mut memory, Some(owner("hamburg")), seconds(60));
@@ -117,9 +126,9 @@ fn a_binding_that_another_client_creates_during_a_cleanup_permits_no_bind_and_no
 #[test]
 fn further_owners_can_bind_while_a_kept_tag_is_checked() {
     let cache = cache(Some(&terminating()), &[a_binding("hamburg", "charts")]);
-    let mut memory = ArtifactMemory { announced: uid(), ..confirmed() };
+    let mut memory = announced();
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::CheckTag);
-    memory.background_task = true;
+    memory.check_began();
     let decision = bind_with(&cache, &mut memory, &owner("berlin"));
     assert!(matches!(decision, BindDecision::Proceed { .. }), "{decision:?}");
 }
@@ -129,8 +138,13 @@ fn further_owners_can_bind_while_a_kept_tag_is_checked() {
 /// A memory whose last attempt to delete the tag failed in this way.
 fn failed(problem: CleanupProblem) -> ArtifactMemory {
     let mut memory = confirmed();
-    memory.cleanup.problem = Some(problem);
-    memory.cleanup.cause = Some("registry does not support deletion".into());
+    memory.notice(Some(&CachedRenderArtifact::from(&terminating())), seconds(0));
+    memory.cleanup_failed(
+        problem,
+        "registry does not support deletion".into(),
+        Delay::usual(0.0),
+        seconds(0),
+    );
     memory
 }
 
@@ -154,7 +168,7 @@ fn a_tag_that_cannot_be_deleted_is_bound_again_if_it_has_the_known_digest() {
     let cache = cache(Some(&terminating()), &[]);
     let mut memory = failed(CleanupProblem::Refused);
     assert_eq!(bind_with(&cache, &mut memory, &owner("berlin")), BindDecision::CheckTagFirst);
-    memory.tag_check = Some(tag_check("charts", Ok(Some("sha256:aa"))));
+    memory.checked_for_bind(tag_check("charts", Ok(Some("sha256:aa"))), 0.0);
     let wanted = BindDecision::Proceed { binding: BindingChange::Create, create_artifact: false };
     assert_eq!(bind_with(&cache, &mut memory, &owner("berlin")), wanted);
 }
@@ -169,7 +183,7 @@ fn a_tag_with_other_content_or_that_cannot_be_read_is_not_bound() {
     ];
     for (found, said, wait) in rows {
         let mut memory = failed(CleanupProblem::Refused);
-        memory.tag_check = Some(tag_check("charts", found));
+        memory.checked_for_bind(tag_check("charts", found), 0.0);
         let cause = format!("registry does not support deletion; {said}");
         let wanted = BindDecision::Terminating { retry_after: Duration::from_secs(wait), cause };
         assert_eq!(bind_with(&cache, &mut memory, &owner("berlin")), wanted);
@@ -180,10 +194,12 @@ fn a_tag_with_other_content_or_that_cannot_be_read_is_not_bound() {
 fn a_tag_check_counts_for_one_registry_and_one_artifact_only() {
     let cache = cache(Some(&terminating()), &[]);
     let mut memory = failed(CleanupProblem::Refused);
-    memory.tag_check = Some(tag_check("other", Ok(Some("sha256:aa"))));
+    memory.checked_for_bind(tag_check("other", Ok(Some("sha256:aa"))), 0.0);
     assert_eq!(bind_with(&cache, &mut memory, &owner("berlin")), BindDecision::CheckTagFirst);
-    memory.tag_check = Some(tag_check("charts", Ok(Some("sha256:aa"))));
-    memory.tag_check.as_mut().unwrap().uid = "an earlier one".into();
+    memory.checked_for_bind(
+        TagCheck { uid: "an earlier one".into(), ..tag_check("charts", Ok(Some("sha256:aa"))) },
+        0.0,
+    );
     assert_eq!(bind_with(&cache, &mut memory, &owner("berlin")), BindDecision::CheckTagFirst);
 }
 
@@ -191,9 +207,8 @@ fn a_tag_check_counts_for_one_registry_and_one_artifact_only() {
 fn only_a_definite_refusal_lets_a_tag_stay() {
     let cache = cache(Some(&terminating()), &[]);
     for problem in [None, Some(CleanupProblem::Other), Some(CleanupProblem::NoCredentials)] {
-        let mut memory = failed(CleanupProblem::Other);
-        memory.cleanup.problem = problem;
-        memory.tag_check = Some(tag_check("charts", Ok(Some("sha256:aa"))));
+        let mut memory = problem.map_or_else(confirmed, failed);
+        memory.checked_for_bind(tag_check("charts", Ok(Some("sha256:aa"))), 0.0);
         told(bind_with(&cache, &mut memory, &owner("berlin")));
     }
 }
@@ -207,14 +222,14 @@ fn a_tag_cannot_stay_during_a_write_or_a_cleanup_or_without_a_digest() {
     without_digest.status.as_mut().unwrap().digest = None;
     let rows: [Obstacle; 5] = [
         ("no digest", without_digest, |_| {}),
-        ("earlier incarnation", terminating(), |memory| memory.quiet_until = seconds(61)),
-        ("unanswered write", terminating(), |memory| memory.under_way_until = Some(seconds(61))),
-        ("cleanup", terminating(), |memory| (memory.background_task, memory.cleaning) = (true, true)),
-        ("finalizer", terminating(), |memory| memory.cleanup.done = true),
+        ("earlier incarnation", terminating(), |memory| memory.reconcile_begins(seconds(61))),
+        ("unanswered write", terminating(), |memory| memory.write_may_land(seconds(61))),
+        ("cleanup", terminating(), |memory| memory.cleanup_began(String::new())),
+        ("finalizer", terminating(), |memory| memory.cleanup_ended()),
     ];
     for (row, artifact, change) in rows {
         let mut memory = failed(CleanupProblem::Refused);
-        memory.tag_check = Some(tag_check("charts", Ok(Some("sha256:aa"))));
+        memory.checked_for_bind(tag_check("charts", Ok(Some("sha256:aa"))), 0.0);
         change(&mut memory);
         let decision = bind_with(&cache(Some(&artifact), &[]), &mut memory, &owner("berlin"));
         assert!(matches!(decision, BindDecision::Terminating { .. }), "{row}: {decision:?}");
@@ -225,9 +240,9 @@ fn a_tag_cannot_stay_during_a_write_or_a_cleanup_or_without_a_digest() {
 fn a_new_cleanup_invalidates_the_tag_check() {
     let unbound = cache(Some(&terminating()), &[]);
     let mut memory = failed(CleanupProblem::Refused);
-    memory.tag_check = Some(tag_check("charts", Ok(Some("sha256:aa"))));
+    memory.checked_for_bind(tag_check("charts", Ok(Some("sha256:aa"))), 0.0);
     assert_eq!(next(&unbound, &mut memory, seconds(60)), ArtifactStep::DeleteTag);
-    assert_eq!(memory.tag_check, None);
+    assert_eq!(bind_with(&unbound, &mut memory, &owner("berlin")), BindDecision::CheckTagFirst);
 }
 
 #[test]
@@ -235,11 +250,11 @@ fn a_cleanup_without_credentials_can_use_those_of_a_target_that_wants_to_bind() 
     let cache = cache(Some(&terminating()), &[]);
     let mut memory = failed(CleanupProblem::NoCredentials);
     told(bind_with(&cache, &mut memory, &owner("berlin")));
-    assert_eq!(memory.cleanup.other_registries, [registry("charts")].into());
+    assert_eq!(memory.offered_registries(), [registry("charts")].into());
     for problem in [CleanupProblem::Refused, CleanupProblem::Other] {
         let mut memory = failed(problem);
         bind_with(&cache, &mut memory, &owner("berlin"));
-        assert!(memory.cleanup.other_registries.is_empty(), "{problem:?}");
+        assert!(memory.offered_registries().is_empty(), "{problem:?}");
     }
 }
 
@@ -413,7 +428,7 @@ fn an_artifact_that_was_terminating_at_the_start_blocks_pushes_until_the_wait_is
     let mut memory = ArtifactMemory::new(seconds(30));
     let seen = push(&cache(Some(&terminating()), &[]), &mut memory, None, seconds(1));
     assert_eq!(seen, PushDecision::ReadFirst);
-    memory.trusted = true;
+    memory.read(false);
     let gone = cache(None, &[]);
     assert_eq!(push(&gone, &mut memory, None, seconds(29)), PushDecision::Terminating);
     assert!(!memory.is_idle(seconds(29)), "without this rule the push starts too early");
@@ -423,7 +438,7 @@ fn an_artifact_that_was_terminating_at_the_start_blocks_pushes_until_the_wait_is
 #[test]
 fn an_artifact_deleted_during_the_initial_wait_blocks_pushes_until_the_wait_is_over() {
     let bound = [a_binding("berlin", "charts")];
-    let mut memory = ArtifactMemory { trusted: true, ..ArtifactMemory::new(seconds(30)) };
+    let mut memory = trusting_after(seconds(30));
     next(&cache(Some(&an_artifact()), &bound), &mut memory, seconds(1));
     let cache = cache(Some(&terminating()), &bound);
     let early = push(&cache, &mut memory, Some(owner("berlin")), seconds(29));
@@ -435,18 +450,18 @@ fn an_artifact_deleted_during_the_initial_wait_blocks_pushes_until_the_wait_is_o
 #[test]
 fn no_job_pushes_while_a_kept_tag_is_checked() {
     let cache = cache(Some(&terminating()), &[a_binding("berlin", "charts")]);
-    let mut memory = ArtifactMemory { announced: uid(), trusted: true, ..confirmed() };
+    let mut memory = announced();
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::CheckTag);
-    memory.background_task = true;
+    memory.check_began();
     let decision = push(&cache, &mut memory, Some(owner("berlin")), seconds(60));
     assert_eq!(decision, PushDecision::Terminating);
 }
 
 #[test]
 fn after_a_failed_cleanup_a_bound_tag_is_checked_again() {
-    let mut memory = ArtifactMemory { announced: uid(), trusted: true, ..confirmed() };
+    let mut memory = announced();
     next(&cache(Some(&terminating()), &[]), &mut memory, seconds(0));
-    let mut memory = ArtifactMemory { checked: uid(), background_task: false, ..memory };
+    memory.tag_seen(&uid().unwrap());
     assert_eq!(next(&cache(Some(&terminating()), &[]), &mut memory, seconds(1)), ArtifactStep::DeleteTag);
     let bound = cache(Some(&terminating()), &[a_binding("berlin", "charts")]);
     let decision = push(&bound, &mut memory, Some(owner("berlin")), seconds(60));
@@ -456,7 +471,7 @@ fn after_a_failed_cleanup_a_bound_tag_is_checked_again() {
 #[test]
 fn an_artifact_that_was_not_terminating_at_the_start_accepts_pushes_at_once() {
     let cache = cache(Some(&an_artifact()), &[a_binding("berlin", "charts")]);
-    let mut memory = ArtifactMemory { trusted: true, ..ArtifactMemory::new(seconds(30)) };
+    let mut memory = trusting_after(seconds(30));
     let decision = push(&cache, &mut memory, Some(owner("berlin")), seconds(1));
     assert!(matches!(decision, PushDecision::Granted { .. }), "{decision:?}");
 }
@@ -466,7 +481,7 @@ fn a_write_without_a_response_blocks_pushes_to_terminating_artifacts_only() {
     for (artifact, granted_at) in [(an_artifact(), 11), (terminating(), 40)] {
         let cache = cache(Some(&artifact), &[a_binding("berlin", "charts")]);
         let mut memory = trusting();
-        memory.ticket = Some(Ticket { id: 1, artifact_uid: uid() });
+        memory.issue_ticket(uid());
         memory.close_ticket(1, Written::Unanswered(seconds(10)));
         let granted = |now| {
             let mut memory = memory.clone();
@@ -489,7 +504,9 @@ fn the_digest_of_a_terminating_artifact_counts_only_after_a_check() {
         let mut memory = trusting();
         // The uid must be known, because observations of an earlier artifact are dropped.
         next(&cache, &mut memory, seconds(0));
-        memory.checked = looked;
+        if let Some(uid) = looked {
+            memory.tag_seen(&uid);
+        }
         let decision = push(&cache, &mut memory, Some(owner("berlin")), seconds(60));
         let PushDecision::Granted { known_digest, .. } = decision else { panic!("{decision:?}") };
         assert_eq!(known_digest, wanted);
@@ -498,10 +515,10 @@ fn the_digest_of_a_terminating_artifact_counts_only_after_a_check() {
 
 #[test]
 fn a_later_write_without_a_response_never_shortens_the_wait() {
-    let mut memory = ArtifactMemory { under_way_until: Some(seconds(50)), ..ArtifactMemory::default() };
-    memory.ticket = Some(Ticket { id: 1, artifact_uid: None });
+    let mut memory = ArtifactMemory::default();
+    memory.write_may_land(seconds(50));
+    memory.issue_ticket(None);
     memory.close_ticket(1, Written::Unanswered(seconds(10)));
-    assert_eq!(memory.under_way_until, Some(seconds(50)));
     assert!(memory.write_under_way(seconds(49)) && !memory.write_under_way(seconds(50)));
 }
 
@@ -551,10 +568,10 @@ fn an_artifact_waits_for_a_live_target_whose_binding_another_client_has_deleted(
 
 #[test]
 fn bindings_are_read_again_between_deleting_the_artifact_and_deleting_the_tag() {
-    let mut memory = ArtifactMemory { seen_bound: true, ..ArtifactMemory::default() };
+    let mut memory = ArtifactMemory::default();
     let live = cache(Some(&an_artifact()), &[a_binding("berlin", "charts")]);
     next(&live, &mut memory, seconds(0));
-    memory.confirmed = true;
+    memory.read(true);
     assert_eq!(next(&cache(Some(&an_artifact()), &[]), &mut memory, seconds(0)), ArtifactStep::DeleteSelf);
     assert_eq!(next(&cache(Some(&terminating()), &[]), &mut memory, seconds(0)), ArtifactStep::Read);
 }
@@ -569,13 +586,15 @@ fn a_ticket_or_pending_write_blocks_deletion_check_and_cleanup() {
     ];
     for (artifact, bindings, wanted) in rows {
         let cache = cache(Some(&artifact), bindings);
-        let mut memory = ArtifactMemory { announced: uid(), ..confirmed() };
-        next(&cache, &mut memory, seconds(0));
-        memory = ArtifactMemory { seen_bound: true, confirmed: true, ..memory };
-        let ticket = Some(Ticket { id: 1, artifact_uid: uid() });
-        let mut open = ArtifactMemory { ticket, ..memory.clone() };
+        let mut memory = announced();
+        let before = self::cache(Some(&artifact), &bound);
+        let seen = view(&before, &mut memory);
+        render_artifact::unbind(&seen, &mut memory, &owner("berlin"), seconds(0));
+        let mut open = memory.clone();
+        open.issue_ticket(uid());
         assert_eq!(next(&cache, &mut open, seconds(60)), ArtifactStep::Wait(None), "before {wanted:?}");
-        let mut sent = ArtifactMemory { under_way_until: Some(seconds(61)), ..memory.clone() };
+        let mut sent = memory.clone();
+        sent.write_may_land(seconds(61));
         let until = ArtifactStep::Wait(Some(seconds(61)));
         assert_eq!(next(&cache, &mut sent, seconds(60)), until, "before {wanted:?}");
         assert_eq!(next(&cache, &mut memory, seconds(60)), wanted);
@@ -587,9 +606,9 @@ fn the_finalizer_stays_while_a_deletion_without_a_response_may_take_effect() {
     let cache = cache(Some(&terminating()), &[]);
     let mut memory = confirmed();
     next(&cache, &mut memory, seconds(0));
-    memory.background_task = false;
-    memory.cleanup.done = true;
-    memory.under_way_until = Some(seconds(30));
+    memory.task_ended();
+    memory.cleanup_ended();
+    memory.write_may_land(seconds(30));
     assert_eq!(next(&cache, &mut memory, seconds(29)), ArtifactStep::Wait(Some(seconds(30))));
     assert_eq!(next(&cache, &mut memory, seconds(30)), ArtifactStep::RemoveFinalizer);
 }
@@ -599,7 +618,7 @@ fn a_failed_cleanup_is_retried_after_its_delay() {
     let cache = cache(Some(&terminating()), &[]);
     let mut memory = confirmed();
     next(&cache, &mut memory, seconds(0));
-    memory.cleanup.retry_at = Some(seconds(9));
+    memory.cleanup_postponed(Delay::usual(0.0), seconds(8));
     assert_eq!(next(&cache, &mut memory, seconds(8)), ArtifactStep::Wait(Some(seconds(9))));
     assert_eq!(next(&cache, &mut memory, seconds(9)), ArtifactStep::DeleteTag);
 }
@@ -607,9 +626,9 @@ fn a_failed_cleanup_is_retried_after_its_delay() {
 #[test]
 fn a_failed_check_is_retried_after_its_delay() {
     let cache = cache(Some(&terminating()), &[a_binding("berlin", "charts")]);
-    let mut memory = ArtifactMemory { announced: uid(), ..confirmed() };
+    let mut memory = announced();
     next(&cache, &mut memory, seconds(0));
-    memory.check_not_before = Some(seconds(9));
+    memory.check_failed(&FailedCheck::default(), seconds(8), 0.0);
     assert_eq!(next(&cache, &mut memory, seconds(8)), ArtifactStep::Wait(Some(seconds(9))));
     assert_eq!(next(&cache, &mut memory, seconds(9)), ArtifactStep::CheckTag);
 }
@@ -617,7 +636,9 @@ fn a_failed_check_is_retried_after_its_delay() {
 #[test]
 fn a_kept_tag_is_checked_only_after_the_initial_wait() {
     let cache = cache(Some(&terminating()), &[a_binding("berlin", "charts")]);
-    let mut memory = ArtifactMemory { announced: uid(), confirmed: true, ..ArtifactMemory::new(seconds(30)) };
+    let mut memory = announced();
+    memory.reconcile_begins(seconds(30));
+    memory.read(true);
     assert_eq!(next(&cache, &mut memory, seconds(29)), ArtifactStep::Wait(Some(seconds(30))));
     assert_eq!(next(&cache, &mut memory, seconds(30)), ArtifactStep::CheckTag);
 }
@@ -625,7 +646,7 @@ fn a_kept_tag_is_checked_only_after_the_initial_wait() {
 #[test]
 fn a_kept_tag_gets_the_registry_of_a_binding_before_it_is_checked() {
     let cache = cache(Some(&terminating()), &[a_binding("berlin", "other")]);
-    let mut memory = ArtifactMemory { announced: uid(), ..confirmed() };
+    let mut memory = announced();
     assert_eq!(next(&cache, &mut memory, seconds(60)), ArtifactStep::Repin(registry("other")));
 }
 
@@ -644,10 +665,10 @@ fn the_address_is_written_although_an_owner_is_missing_in_the_cache() {
 #[test]
 fn each_kept_tag_is_announced_once() {
     let bound = cache(Some(&terminating()), &[a_binding("berlin", "charts")]);
-    let mut memory = ArtifactMemory { checked: uid(), ..confirmed() };
+    let mut memory = confirmed();
     next(&bound, &mut memory, seconds(0));
-    memory.announced = uid();
-    memory.checked = uid();
+    memory.announced(&uid().unwrap());
+    memory.tag_seen(&uid().unwrap());
     assert_eq!(next(&bound, &mut memory, seconds(1)), ArtifactStep::Wait(None));
     assert_eq!(next(&cache(Some(&terminating()), &[]), &mut memory, seconds(2)), ArtifactStep::DeleteTag);
     assert_eq!(next(&bound, &mut memory, seconds(3)), ArtifactStep::AnnounceKept, "another stay");
@@ -657,14 +678,14 @@ fn each_kept_tag_is_announced_once() {
 fn a_new_artifact_of_the_same_name_starts_without_earlier_observations() {
     let mut memory = confirmed();
     next(&cache(Some(&an_artifact()), &[a_binding("berlin", "charts")]), &mut memory, seconds(0));
-    memory.cleanup.done = true;
-    memory.checked = uid();
-    memory.check_not_before = Some(seconds(900));
+    memory.cleanup_ended();
+    memory.tag_seen(&uid().unwrap());
+    memory.check_failed(&FailedCheck::default(), seconds(900), 0.0);
     let mut other = an_artifact();
     other.metadata.uid = Some("another".into());
     let step = next(&cache(Some(&other), &[]), &mut memory, seconds(100));
     assert_eq!(step, ArtifactStep::Wait(Some(seconds(400))), "it waits for its own grace period");
-    assert!(!memory.cleanup.done && memory.checked.is_none() && memory.check_not_before.is_none());
+    assert!(!memory.is_cleaning_up() && !memory.has_seen_tag("another") && !memory.is_check_scheduled());
 }
 
 #[test]
@@ -772,7 +793,8 @@ fn an_overdue_write_makes_the_artifact_read_the_api_server() {
     let record = Arc::new(CachedRenderArtifact::from(&an_artifact()));
     let cache = cache(None, &[]);
     let own_artifact = Some(PendingWrite::Present { object: record, since: seconds(10) });
-    let mut memory = ArtifactMemory { own_artifact, ..ArtifactMemory::default() };
+    let mut memory = ArtifactMemory::default();
+    memory.own_artifact = own_artifact;
     // The artifact was never bound, so the grace period would end later.
     assert_eq!(next(&cache, &mut memory, seconds(11)), ArtifactStep::Wait(Some(seconds(40))));
     assert_eq!(next(&cache, &mut memory, seconds(40)), ArtifactStep::Read);
@@ -801,9 +823,9 @@ fn a_pushed_tag_is_checked_periodically_but_not_during_a_write() {
     let mut memory = ArtifactMemory::default();
     let step = |memory: &mut ArtifactMemory, at: u64| next(&cache, memory, seconds(at));
     assert_eq!(step(&mut memory, 0), ArtifactStep::Wait(None), "its time is not set yet");
-    memory.check_at = Some(seconds(100));
+    memory.schedule_check(Some(seconds(100)));
     assert_eq!(step(&mut memory, 99), ArtifactStep::Wait(Some(seconds(100))));
-    memory.ticket = Some(Ticket { id: 1, artifact_uid: None });
+    memory.issue_ticket(None);
     assert_eq!(step(&mut memory, 100), ArtifactStep::Wait(None), "it is being pushed");
     memory.close_ticket(1, Written::Unanswered(seconds(100)));
     assert_eq!(
@@ -812,10 +834,14 @@ fn a_pushed_tag_is_checked_periodically_but_not_during_a_write() {
         "a push may still take effect"
     );
     assert_eq!(step(&mut memory, 130), ArtifactStep::CheckTag);
-    memory.background_task = true;
+    memory.check_began();
     assert_eq!(step(&mut memory, 131), ArtifactStep::Wait(None), "the check is running");
-    memory.background_task = false;
-    memory.check_not_before = Some(seconds(140));
+    memory.task_ended();
+    memory.check_failed(
+        &FailedCheck { retry_after: Some(Duration::from_secs(9)), ..FailedCheck::default() },
+        seconds(131),
+        0.0,
+    );
     assert_eq!(step(&mut memory, 131), ArtifactStep::Wait(Some(seconds(140))), "the last check failed");
     assert_eq!(step(&mut memory, 140), ArtifactStep::CheckTag);
 }
@@ -824,9 +850,10 @@ fn a_pushed_tag_is_checked_periodically_but_not_during_a_write() {
 #[test]
 fn the_tag_of_a_terminating_artifact_is_checked_periodically_while_it_is_bound() {
     let cache = cache(Some(&terminating()), &[a_binding("berlin", "charts")]);
-    let mut memory = ArtifactMemory { announced: uid(), ..confirmed() };
+    let mut memory = announced();
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::CheckTag, "the first check");
-    (memory.checked, memory.check_at) = (uid(), Some(seconds(100)));
+    memory.tag_seen(&uid().unwrap());
+    memory.schedule_check(Some(seconds(100)));
     assert_eq!(next(&cache, &mut memory, seconds(99)), ArtifactStep::Wait(Some(seconds(100))));
     assert_eq!(next(&cache, &mut memory, seconds(100)), ArtifactStep::CheckTag);
 }
@@ -836,9 +863,9 @@ fn the_tag_of_a_terminating_artifact_is_checked_periodically_while_it_is_bound()
 fn a_bound_tag_is_checked_after_a_cleanup_on_another_host() {
     for artifact in [an_artifact(), terminating()] {
         let mut cache = cache(Some(&artifact), &[a_binding("berlin", "charts")]);
-        let mut memory = ArtifactMemory { announced: uid(), ..confirmed() };
+        let mut memory = announced();
         next(&cache, &mut memory, seconds(0));
-        memory.checked = uid();
+        memory.tag_seen(&uid().unwrap());
         assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::Wait(None));
         let mut other = terminating();
         other.metadata.name = Some("render-art-other".into());
@@ -895,7 +922,7 @@ fn the_end_of_a_ticket_decides_whether_the_chart_counts_as_one_of_another_client
     ] {
         let context = format!("{was_overwritten} {written:?}");
         let mut memory = confirmed();
-        memory.ticket = Some(Ticket { id: 1, artifact_uid: uid() });
+        memory.issue_ticket(uid());
         memory.close_ticket(1, written);
         let before = cache(Some(&status(was_overwritten)), &[]);
         if let Some(is_overwritten) = change {
@@ -908,14 +935,18 @@ fn the_end_of_a_ticket_decides_whether_the_chart_counts_as_one_of_another_client
         let step = next(&cache(Some(&status(is_overwritten)), &[]), &mut memory, seconds(60));
         assert_eq!(matches!(step, ArtifactStep::SkipTag(_)), is_overwritten, "{context}: {step:?}");
         assert_eq!(step == ArtifactStep::DeleteTag, !is_overwritten, "{context}: {step:?}");
-        assert_eq!(memory.overwritten, None, "{context}: a later check of the tag counts");
+        let step = next(&cache(Some(&status(!is_overwritten)), &[]), &mut memory, seconds(60));
+        assert!(
+            !matches!(step, ArtifactStep::SetOverwritten(_)),
+            "{context}: a later check of the tag counts"
+        );
     }
 }
 
 #[test]
 fn the_end_of_a_ticket_says_nothing_about_the_tag_of_another_artifact() {
     let mut memory = confirmed();
-    memory.ticket = Some(Ticket { id: 1, artifact_uid: Some("replaced".into()) });
+    memory.issue_ticket(Some("replaced".into()));
     memory.close_ticket(1, Written::TagTaken);
     assert_eq!(next(&cache(Some(&terminating()), &[]), &mut memory, seconds(0)), ArtifactStep::DeleteTag);
 }
@@ -925,10 +956,12 @@ fn there_are_no_checks_without_a_digest_or_without_an_interval() {
     let mut unpushed = an_artifact();
     unpushed.status.as_mut().unwrap().digest = None;
     let unpushed = summarized(unpushed);
-    let mut memory = ArtifactMemory { check_at: Some(seconds(0)), ..ArtifactMemory::default() };
+    let mut memory = ArtifactMemory::default();
+    memory.notice(Some(&CachedRenderArtifact::from(&unpushed)), seconds(0));
+    memory.schedule_check(Some(seconds(0)));
     let unpushed = cache(Some(&unpushed), &[a_binding("berlin", "charts")]);
     assert_eq!(next(&unpushed, &mut memory, seconds(10)), ArtifactStep::Wait(None), "its tasks check it");
-    (memory.check_at, memory.missed) = (Some(seconds(10)), Some("sha256:aa".into()));
+    memory.check_succeeded(&uid().unwrap(), Some("sha256:aa".into()));
     assert_eq!(next(&unpushed, &mut memory, seconds(10)), ArtifactStep::CheckTag, "it was lost");
     let pushed = cache(Some(&an_artifact()), &[a_binding("berlin", "charts")]);
     let off = ArtifactOptions { check_interval: None, ..OPTIONS };
@@ -971,9 +1004,9 @@ fn only_the_actor_that_created_the_artifact_knows_that_nothing_was_pushed() {
     let unpushed = CachedRenderArtifact::from(&unpushed);
     let uid = &unpushed.meta.uid;
     let job = |memory: &mut ArtifactMemory, written: Option<Written>| {
-        memory.ticket = Some(Ticket { id: 1, artifact_uid: Some(uid.clone()) });
+        let ticket = memory.issue_ticket(Some(uid.clone()));
         if let Some(written) = written {
-            memory.close_ticket(1, written);
+            memory.close_ticket(ticket.id, written);
         }
     };
     let made = || {

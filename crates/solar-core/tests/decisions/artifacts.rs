@@ -263,7 +263,11 @@ fn unbinding_an_unbound_artifact_does_nothing() {
     let view = view(&cache, &mut memory);
     let decision = render_artifact::unbind(&view, &mut memory, &owner("berlin"), seconds(0));
     assert_eq!(decision, render_artifact::UnbindDecision::default());
-    assert!(!memory.seen_bound, "by nobody");
+    assert_eq!(
+        next(&cache, &mut memory, seconds(0)),
+        ArtifactStep::Wait(Some(seconds(300))),
+        "it was never bound"
+    );
 }
 
 #[test]
@@ -285,7 +289,21 @@ pub fn push(cache: &Cache, memory: &mut ArtifactMemory, owner: Option<Owner>, no
 }
 
 pub fn trusting() -> ArtifactMemory {
-    ArtifactMemory { trusted: true, ..ArtifactMemory::default() }
+    trusting_after(Moment::default())
+}
+
+/// The memory of an actor that has read the artifact before. Requests of an earlier one end at `quiet_until`.
+pub fn trusting_after(quiet_until: Moment) -> ArtifactMemory {
+    let mut memory = ArtifactMemory::new(quiet_until);
+    memory.read(false);
+    memory
+}
+
+/// The bindings were read from the API server in this reconcile.
+pub fn confirmed() -> ArtifactMemory {
+    let mut memory = ArtifactMemory::default();
+    memory.read(true);
+    memory
 }
 
 #[test]
@@ -293,7 +311,7 @@ fn a_push_needs_an_api_read_and_not_only_the_watch() {
     let cache = cache(Some(&an_artifact()), &[a_binding("berlin", "charts")]);
     let mut memory = ArtifactMemory::default();
     assert_eq!(push(&cache, &mut memory, Some(owner("berlin")), seconds(0)), PushDecision::ReadFirst);
-    assert_eq!(memory.ticket, None);
+    assert_eq!(memory.ticket(), None);
 }
 
 #[test]
@@ -322,7 +340,7 @@ fn a_known_digest_needs_no_ticket_even_while_another_job_has_it() {
     };
     let mut memory = trusting();
     assert_eq!(ask(&mut memory, "berlin", "sha256:aa"), PushDecision::Known);
-    assert_eq!(memory.ticket, None);
+    assert_eq!(memory.ticket(), None);
     assert_eq!(
         ask(&mut memory, "hamburg", "sha256:aa"),
         PushDecision::NotBound,
@@ -345,7 +363,7 @@ fn a_push_is_refused_without_a_binding() {
 #[test]
 fn a_push_waits_until_requests_of_an_earlier_actor_have_ended() {
     let cache = cache(Some(&terminating()), &[a_binding("berlin", "charts")]);
-    let mut memory = ArtifactMemory { trusted: true, ..ArtifactMemory::new(seconds(30)) };
+    let mut memory = trusting_after(seconds(30));
     let early = push(&cache, &mut memory, Some(owner("berlin")), seconds(29));
     assert_eq!(early, PushDecision::Terminating);
     let later = push(&cache, &mut memory, Some(owner("berlin")), seconds(30));
@@ -358,11 +376,11 @@ fn a_push_waits_until_requests_of_an_earlier_actor_have_ended() {
 #[test]
 fn a_write_without_a_response_is_pending_for_thirty_seconds() {
     let cache = cache(Some(&terminating()), &[]);
-    let mut memory = ArtifactMemory { trusted: true, confirmed: true, ..ArtifactMemory::default() };
-    memory.ticket = Some(render_artifact::Ticket { id: 1, artifact_uid: None });
+    let mut memory = confirmed();
+    memory.issue_ticket(None);
     assert_eq!(next(&cache, &mut memory, seconds(5)), ArtifactStep::Wait(None), "a ticket is open");
     memory.close_ticket(7, Written::Answered);
-    assert!(memory.ticket.is_some(), "the end of another ticket does not matter");
+    assert!(memory.ticket().is_some(), "the end of another ticket does not matter");
     memory.close_ticket(1, Written::Unanswered(seconds(10)));
     assert_eq!(next(&cache, &mut memory, seconds(39)), ArtifactStep::Wait(Some(seconds(40))));
     assert_eq!(next(&cache, &mut memory, seconds(40)), ArtifactStep::DeleteTag);
@@ -398,7 +416,7 @@ fn an_artifact_that_was_never_bound_is_deleted_after_the_grace_period_and_an_api
         let mut memory = ArtifactMemory::default();
         assert_eq!(next(&cache, &mut memory, seconds(10)), ArtifactStep::Wait(Some(seconds(end))));
         assert_eq!(next(&cache, &mut memory, seconds(end)), ArtifactStep::Read);
-        memory.confirmed = true;
+        memory.read(true);
         assert_eq!(next(&cache, &mut memory, seconds(end)), ArtifactStep::DeleteSelf);
     }
 }
@@ -429,7 +447,9 @@ fn an_artifact_without_bindings_checks_its_live_target_at_growing_intervals_with
 #[test]
 fn no_cleanup_starts_while_requests_of_an_earlier_actor_may_take_effect() {
     let cache = cache(Some(&terminating()), &[]);
-    let mut memory = ArtifactMemory { confirmed: true, ..ArtifactMemory::new(seconds(30)) };
+    let mut memory = confirmed();
+    memory.reconcile_begins(seconds(30));
+    memory.read(true);
     assert_eq!(next(&cache, &mut memory, seconds(29)), ArtifactStep::Wait(Some(seconds(30))));
     assert_eq!(next(&cache, &mut memory, seconds(30)), ArtifactStep::DeleteTag);
 }
@@ -439,12 +459,12 @@ fn a_bound_terminating_artifact_keeps_and_checks_its_tag_and_announces_it_once()
     let cache = cache(Some(&terminating()), &[a_binding("berlin", "charts")]);
     let mut memory = ArtifactMemory::default();
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::Read, "the API read decides");
-    memory.confirmed = true;
+    memory.read(true);
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::AnnounceKept);
-    let uid = Some(terminating().metadata.uid.unwrap().into_boxed_str());
-    memory.announced.clone_from(&uid);
+    let uid = terminating().metadata.uid.unwrap();
+    memory.announced(&uid);
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::CheckTag);
-    memory.checked = uid;
+    memory.tag_seen(&uid);
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::Wait(None));
 }
 
@@ -458,7 +478,7 @@ fn the_condition_about_a_failed_cleanup_is_removed_once_the_tag_is_in_use() {
     let bound = [a_binding("berlin", "charts")];
     let step =
         |artifact: api::RenderArtifact, bindings: &[api::RenderBinding], change: fn(&mut ArtifactMemory)| {
-            let mut memory = ArtifactMemory { confirmed: true, ..ArtifactMemory::default() };
+            let mut memory = confirmed();
             change(&mut memory);
             next(&cache(Some(&failed(artifact)), bindings), &mut memory, seconds(0))
         };
@@ -467,8 +487,9 @@ fn the_condition_about_a_failed_cleanup_is_removed_once_the_tag_is_in_use() {
     assert_eq!(step(an_artifact(), &[], |_| {}), forget, "it is live, and there was no cleanup");
     let seen = |memory: &mut ArtifactMemory| {
         let uid = CachedRenderArtifact::from(&terminating()).meta.uid;
-        memory.known_since = Some((uid.clone(), seconds(0)));
-        (memory.announced, memory.checked) = (Some(uid.clone()), Some(uid));
+        memory.notice(Some(&CachedRenderArtifact::from(&terminating())), seconds(0));
+        memory.announced(&uid);
+        memory.tag_seen(&uid);
     };
     assert_eq!(step(terminating(), &bound, |_| {}), ArtifactStep::AnnounceKept, "nothing waits for it");
     assert_eq!(step(terminating(), &bound, seen), forget, "it is bound again");
@@ -477,7 +498,7 @@ fn the_condition_about_a_failed_cleanup_is_removed_once_the_tag_is_in_use() {
         ArtifactStep::DeleteTag,
         "the condition stays until the tag is deleted"
     );
-    let cleaning = |memory: &mut ArtifactMemory| (memory.background_task, memory.cleaning) = (true, true);
+    let cleaning = |memory: &mut ArtifactMemory| memory.cleanup_began(String::new());
     assert_eq!(
         step(terminating(), &bound, cleaning),
         ArtifactStep::Wait(None),
@@ -503,7 +524,7 @@ fn a_tag_is_kept_if_another_artifact_refers_to_it() {
             binding.spec.render_artifact_ref.name = "duplicate".into();
             cache.insert(CachedRenderBinding::from(&binding));
         }
-        next(&cache, &mut ArtifactMemory { confirmed: true, ..ArtifactMemory::default() }, seconds(0))
+        next(&cache, &mut confirmed(), seconds(0))
     };
     let yields = ArtifactStep::LeaveTagTo(registry("duplicate"));
     assert_eq!(step(duplicate("OCI://Registry.Example.com:443/", TAG, false), false), yields);
@@ -516,12 +537,12 @@ fn a_tag_is_kept_if_another_artifact_refers_to_it() {
 #[test]
 fn the_finalizer_is_removed_only_after_the_tag_is_deleted() {
     let cache = cache(Some(&terminating()), &[]);
-    let mut memory = ArtifactMemory { confirmed: true, ..ArtifactMemory::default() };
+    let mut memory = confirmed();
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::DeleteTag);
-    memory.background_task = true;
+    memory.cleanup_began(String::new());
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::Wait(None), "a ticket is in use");
-    memory.background_task = false;
-    memory.cleanup.done = true;
+    memory.task_ended();
+    memory.cleanup_ended();
     assert_eq!(next(&cache, &mut memory, seconds(0)), ArtifactStep::RemoveFinalizer);
 }
 
@@ -563,20 +584,20 @@ fn a_pending_write_counts_until_the_watch_is_newer() {
 
 #[test]
 fn a_memory_is_compacted_only_if_nothing_is_lost() {
-    let idle = || ArtifactMemory {
-        last_ticket: 2,
-        started: true,
-        trusted: true,
-        known_since: Some(("uid".into(), moment(1))),
-        seen_bound: true,
-        check_at: Some(moment(900)),
-        ..ArtifactMemory::new(moment(30))
-    };
-    for (memory, expected) in [
-        (idle(), Some(idle())),
-        (ArtifactMemory { under_way_until: Some(moment(40)), ..idle() }, None),
-        (ArtifactMemory { in_doubt: true, ..idle() }, None),
-    ] {
+    let mut bound = cache(Some(&an_artifact()), &[a_binding("berlin", "charts")]);
+    let mut idle = trusting_after(moment(30));
+    next(&bound, &mut idle, moment(1));
+    let ticket = idle.issue_ticket(None);
+    idle.close_ticket(ticket.id, Written::Nothing);
+    idle.schedule_check(Some(moment(900)));
+    let (mut writing, mut in_doubt) = (idle.clone(), idle.clone());
+    writing.write_may_land(moment(40));
+    let mut other = terminating();
+    other.metadata.name = Some("render-art-other".into());
+    other.spec.base_url = "outside.example.com".into();
+    bound.insert(CachedRenderArtifact::from(&other));
+    next(&bound, &mut in_doubt, moment(2));
+    for (memory, expected) in [(idle.clone(), Some(idle)), (writing, None), (in_doubt, None)] {
         assert_eq!(memory.compact().map(|restore| restore()), expected);
     }
 }

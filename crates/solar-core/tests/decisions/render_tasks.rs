@@ -43,7 +43,33 @@ fn fresh() -> CachedRenderTask {
 }
 
 fn next(task: &CachedRenderTask, view: &TaskView<'_>, memory: &mut TaskMemory, now: Moment) -> TaskStep {
-    render_task::next(task, view, memory, now, at(100), 0.0)
+    render_task::next(task, view, memory, now, at(100))
+}
+
+/// The step after the job has ended with `outcome`.
+fn step_after(
+    outcome: JobOutcome,
+    task: &CachedRenderTask,
+    view: &TaskView<'_>,
+    memory: &mut TaskMemory,
+    now: Moment,
+) -> TaskStep {
+    memory.job_ended(view, outcome, now, 0.0);
+    next(task, view, memory, now)
+}
+
+fn with_slot() -> TaskMemory {
+    let mut memory = TaskMemory::default();
+    memory.slot_reserved();
+    memory
+}
+
+/// The memory of a fresh task that has submitted its job at `now`.
+fn submitted_at(now: Moment) -> TaskMemory {
+    let mut memory = TaskMemory::default();
+    assert_eq!(next(&fresh(), &VIEW, &mut memory, now), TaskStep::Submit);
+    memory.submitted(now);
+    memory
 }
 
 fn written(step: TaskStep) -> api::RenderTaskStatus {
@@ -55,8 +81,8 @@ fn written(step: TaskStep) -> api::RenderTaskStatus {
 
 /// The task and its memory after its job has ended with this outcome.
 fn after(outcome: JobOutcome) -> (CachedRenderTask, TaskMemory) {
-    let mut memory = TaskMemory { outcome: Some(outcome), ..TaskMemory::default() };
-    let status = written(next(&fresh(), &VIEW, &mut memory, seconds(10)));
+    let mut memory = TaskMemory::default();
+    let status = written(step_after(outcome, &fresh(), &VIEW, &mut memory, seconds(10)));
     (task(status), memory)
 }
 
@@ -77,7 +103,7 @@ fn attempts_of_other_tasks_are_counted_and_limited_to_three() {
     for at in [0, 1, 60] {
         assert_eq!(next(&fresh(), &view, &mut memory, seconds(at)), TaskStep::Reserve);
     }
-    memory.has_slot = true;
+    memory.slot_reserved();
     let counted = written(next(&fresh(), &view, &mut memory, seconds(60)));
     assert_eq!(counted.attempts, Some(1));
     assert_eq!(next(&task(counted), &view, &mut memory, seconds(60)), TaskStep::Submit);
@@ -93,7 +119,7 @@ fn attempts_of_other_tasks_are_counted_and_limited_to_three() {
 fn a_submission_without_an_answer_is_repeated() {
     let mut memory = TaskMemory::default();
     assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(0)), TaskStep::Submit);
-    memory.submitted = true;
+    memory.submitted(seconds(0));
     let scheduled = task(written(next(&fresh(), &VIEW, &mut memory, seconds(2))));
     assert_eq!(next(&scheduled, &VIEW, &mut memory, seconds(29)), TaskStep::Wait(Some(seconds(30))));
     assert_eq!(next(&scheduled, &VIEW, &mut memory, seconds(30)), TaskStep::Submit);
@@ -142,8 +168,7 @@ fn a_lost_task_waits_for_its_target_for_the_grace_period() {
 
 #[test]
 fn job_scheduled_is_set_only_after_two_seconds() {
-    let mut memory =
-        TaskMemory { submitted: true, waiting_since: Some(seconds(10)), ..TaskMemory::default() };
+    let mut memory = submitted_at(seconds(10));
     assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(11)), TaskStep::Wait(Some(seconds(12))));
     let status = written(next(&fresh(), &VIEW, &mut memory, seconds(12)));
     assert!(condition::is_true(&status.conditions, "JobScheduled"));
@@ -213,10 +238,11 @@ fn a_taken_tag_is_checked_again_every_five_minutes_without_a_status_write() {
     assert_eq!(said(&failed.status.get()), ["JobFailed True TagTaken"]);
     assert_eq!(next(&failed, &VIEW, &mut memory, seconds(11)), TaskStep::Wait(Some(seconds(310))));
     assert_eq!(next(&failed, &VIEW, &mut memory, seconds(310)), TaskStep::Submit);
-    memory.outcome = Some(taken());
-    assert_eq!(next(&failed, &VIEW, &mut memory, seconds(311)), TaskStep::Wait(Some(seconds(611))));
-    memory.outcome = Some(succeeded());
-    let recovered = written(next(&failed, &VIEW, &mut memory, seconds(612)));
+    assert_eq!(
+        step_after(taken(), &failed, &VIEW, &mut memory, seconds(311)),
+        TaskStep::Wait(Some(seconds(611)))
+    );
+    let recovered = written(step_after(succeeded(), &failed, &VIEW, &mut memory, seconds(612)));
     assert_eq!(said(&recovered), ["JobSucceeded True JobSucceeded"]);
 }
 
@@ -229,7 +255,8 @@ fn the_delay_that_the_registry_asks_for_is_respected() {
 
 #[test]
 fn a_full_pool_is_asked_again_after_its_delay() {
-    let mut memory = TaskMemory { refused_until: Some(seconds(3)), ..TaskMemory::default() };
+    let mut memory = TaskMemory::default();
+    memory.refused(seconds(3));
     assert!(matches!(next(&fresh(), &VIEW, &mut memory, seconds(1)), TaskStep::Wait(Some(_))));
     assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(3)), TaskStep::Submit);
 }
@@ -266,15 +293,16 @@ fn artifact_with(digest: Option<&str>) -> CachedRenderArtifact {
 #[test]
 fn a_failed_status_write_is_repeated_and_counts_one_failure() {
     for outcome in [succeeded(), input_fault(), external_fault("registry away")] {
-        let mut memory = TaskMemory { outcome: Some(outcome), ..TaskMemory::default() };
-        let first = next(&fresh(), &VIEW, &mut memory, seconds(10));
-        let retry_at = memory.retry_at;
+        let mut memory = TaskMemory::default();
+        let first = step_after(outcome, &fresh(), &VIEW, &mut memory, seconds(10));
+        let after_first = format!("{memory:?}");
         let second = next(&fresh(), &VIEW, &mut memory, seconds(11));
         assert_eq!(first, second);
-        assert_eq!(memory.retry_at, retry_at);
+        assert_eq!(format!("{memory:?}"), after_first);
         let done = task(written(second));
         assert!(matches!(next(&done, &VIEW, &mut memory, seconds(12)), TaskStep::Wait(_)));
-        assert_eq!(memory.result, None);
+        let later = next(&fresh(), &TaskView { bound: false, ..VIEW }, &mut memory, seconds(13));
+        assert_eq!(later, TaskStep::Wait(None), "a result that the status has shown is forgotten");
     }
 }
 
@@ -284,7 +312,7 @@ fn no_attempt_starts_before_its_count_is_written() {
     // A negative number counts as zero.
     for (before, after) in [(None, 1), (Some(1), 2), (Some(2), 3), (Some(-3), 1), (Some(i32::MIN), 1)] {
         let task_before = task(api::RenderTaskStatus { attempts: before, ..Default::default() });
-        let mut memory = TaskMemory { has_slot: true, ..TaskMemory::default() };
+        let mut memory = with_slot();
         for _ in 0..2 {
             let counted = written(next(&task_before, &view, &mut memory, seconds(0)));
             assert_eq!(counted.attempts, Some(after));
@@ -302,27 +330,32 @@ fn no_attempt_starts_before_its_count_is_written() {
 
 #[test]
 fn conditions_have_the_order_that_the_status_column_needs() {
-    let mut memory = TaskMemory { submitted: true, waiting_since: Some(seconds(0)), ..TaskMemory::default() };
+    let mut memory = submitted_at(seconds(0));
     let scheduled = written(next(&fresh(), &VIEW, &mut memory, seconds(2)));
     assert_eq!(said(&scheduled), ["JobScheduled True JobScheduled"]);
 
-    memory = TaskMemory { outcome: Some(external_fault("registry away")), ..TaskMemory::default() };
-    let failed = written(next(&task(scheduled), &VIEW, &mut memory, seconds(3)));
+    memory = TaskMemory::default();
+    let failed = written(step_after(
+        external_fault("registry away"),
+        &task(scheduled),
+        &VIEW,
+        &mut memory,
+        seconds(3),
+    ));
     assert_eq!(said(&failed), ["JobFailed True JobFailed", "JobScheduled True JobScheduled"]);
 
     let retrying = written(next(&task(failed), &VIEW, &mut memory, seconds(900)));
     assert_eq!(said(&retrying), ["JobFailed False Retrying", "JobScheduled True JobScheduled"]);
 
-    memory.outcome = Some(succeeded());
-    let done = written(next(&task(retrying), &VIEW, &mut memory, seconds(901)));
+    let done = written(step_after(succeeded(), &task(retrying), &VIEW, &mut memory, seconds(901)));
     assert_eq!(said(&done), ["JobSucceeded True JobSucceeded", "JobScheduled True JobScheduled"]);
 }
 
 #[test]
 fn a_failure_removes_the_results_of_an_earlier_success() {
     let (done, _) = after(succeeded());
-    let mut memory = TaskMemory { outcome: Some(input_fault()), ..TaskMemory::default() };
-    let failed = written(next(&done, &VIEW, &mut memory, seconds(20)));
+    let mut memory = TaskMemory::default();
+    let failed = written(step_after(input_fault(), &done, &VIEW, &mut memory, seconds(20)));
     assert_eq!(said(&failed), ["JobFailed True JobFailed"]);
     assert_eq!((failed.digest, failed.chart_url, failed.attempts), (None, None, Some(MAX_ATTEMPTS)));
 }
@@ -337,8 +370,9 @@ fn failures_and_recoveries_are_recorded_as_events() {
         (failed, succeeded(), Some((false, "JobSucceeded"))),
     ];
     for (task, outcome, expected) in rows {
-        let mut memory = TaskMemory { outcome: Some(outcome), ..TaskMemory::default() };
-        let TaskStep::WriteStatus(_, event) = next(&task, &VIEW, &mut memory, seconds(0)) else {
+        let mut memory = TaskMemory::default();
+        let TaskStep::WriteStatus(_, event) = step_after(outcome, &task, &VIEW, &mut memory, seconds(0))
+        else {
             panic!("no status");
         };
         assert_eq!(event.map(|event| (event.warning, event.reason)), expected);
@@ -349,7 +383,7 @@ fn failures_and_recoveries_are_recorded_as_events() {
 fn a_long_wait_for_a_slot_is_shown_as_well() {
     let mut memory = TaskMemory::default();
     assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(0)), TaskStep::Submit);
-    memory.refused_until = Some(seconds(30));
+    memory.refused(seconds(30));
     assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(1)), TaskStep::Wait(Some(seconds(2))));
     let status = written(next(&fresh(), &VIEW, &mut memory, seconds(2)));
     assert_eq!(said(&status), ["JobScheduled True JobScheduled"]);
@@ -364,8 +398,8 @@ fn delays_after_temporary_failures_double_from_five_seconds_to_five_minutes() {
     let mut task_now = fresh();
     let mut now = seconds(0);
     for wait in [5, 10, 20, 40, 80, 160, 300, 300] {
-        memory.outcome = Some(external_fault("registry away"));
-        task_now = task(written(next(&task_now, &VIEW, &mut memory, now)));
+        task_now =
+            task(written(step_after(external_fault("registry away"), &task_now, &VIEW, &mut memory, now)));
         let due = now + Duration::from_secs(wait);
         assert_eq!(next(&task_now, &VIEW, &mut memory, now), TaskStep::Wait(Some(due)));
         now = due;
@@ -378,9 +412,9 @@ fn delays_after_temporary_failures_double_from_five_seconds_to_five_minutes() {
 fn a_change_of_the_surroundings_during_the_job_causes_another_attempt_at_once() {
     let mut memory = TaskMemory::default();
     assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(0)), TaskStep::Submit);
-    memory.outcome = Some(external_fault("registry away"));
     let fixed = TaskView { fingerprint: "registry moved", ..VIEW };
-    let failed = task(written(next(&fresh(), &fixed, &mut memory, seconds(1))));
+    let failed =
+        task(written(step_after(external_fault("registry away"), &fresh(), &fixed, &mut memory, seconds(1))));
     assert!(matches!(next(&failed, &fixed, &mut memory, seconds(1)), TaskStep::WriteStatus(..)));
 }
 
@@ -397,7 +431,7 @@ fn an_attempt_that_ends_with_the_process_is_counted_by_the_next_process() {
     let (failed, mut memory) = after(external_fault("registry away"));
     let retrying = task(written(next(&failed, &VIEW, &mut memory, seconds(900))));
     let view = TaskView { seen_created: false, ..VIEW };
-    let mut memory = TaskMemory { has_slot: true, ..TaskMemory::default() };
+    let mut memory = with_slot();
     let counted = written(next(&retrying, &view, &mut memory, seconds(0)));
     assert_eq!(counted.attempts, Some(1));
 }
@@ -429,8 +463,7 @@ fn a_person_can_request_to_render_an_existing_chart_once_more() {
     let mut noted = task(noted);
     noted.render_request = Some("check".into());
     assert_eq!(next(&noted, &view, &mut memory, seconds(60)), TaskStep::Submit);
-    memory.outcome = Some(succeeded());
-    assert_eq!(next(&noted, &view, &mut memory, seconds(61)), TaskStep::Wait(None));
+    assert_eq!(step_after(succeeded(), &noted, &view, &mut memory, seconds(61)), TaskStep::Wait(None));
 }
 
 // ---- Existing and missing charts ----
@@ -480,8 +513,16 @@ fn an_unbound_task_waits_for_a_change_but_not_forever() {
     let held = || {
         let mut memory = TaskMemory::default();
         assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(0)), TaskStep::Submit);
-        memory.outcome = Some(JobOutcome::PushDenied { retry_after: None });
-        assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(1)), TaskStep::Wait(Some(seconds(31))));
+        assert_eq!(
+            step_after(
+                JobOutcome::PushDenied { retry_after: None },
+                &fresh(),
+                &VIEW,
+                &mut memory,
+                seconds(1)
+            ),
+            TaskStep::Wait(Some(seconds(31)))
+        );
         memory
     };
     assert_eq!(next(&fresh(), &changed, &mut held(), seconds(2)), TaskStep::Submit, "another artifact");
@@ -495,36 +536,50 @@ fn an_unbound_task_waits_for_a_change_but_not_forever() {
 fn a_change_during_the_job_ends_the_wait_for_a_change() {
     let mut memory = TaskMemory::default();
     assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(0)), TaskStep::Submit);
-    memory.outcome = Some(JobOutcome::PushDenied { retry_after: None });
     let came = artifact_with(None);
     let changed = TaskView { artifact: Some(&came), ..VIEW };
-    assert_eq!(next(&fresh(), &changed, &mut memory, seconds(1)), TaskStep::Submit);
+    assert_eq!(
+        step_after(JobOutcome::PushDenied { retry_after: None }, &fresh(), &changed, &mut memory, seconds(1)),
+        TaskStep::Submit
+    );
 }
 
 #[test]
 fn a_task_with_a_busy_artifact_asks_again_after_the_given_delay() {
-    let mut memory = TaskMemory {
-        outcome: Some(JobOutcome::PushDenied { retry_after: Some(Duration::from_secs(1)) }),
-        ..TaskMemory::default()
-    };
-    assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(10)), TaskStep::Wait(Some(seconds(11))));
+    let mut memory = TaskMemory::default();
+    assert_eq!(
+        step_after(
+            JobOutcome::PushDenied { retry_after: Some(Duration::from_secs(1)) },
+            &fresh(),
+            &VIEW,
+            &mut memory,
+            seconds(10)
+        ),
+        TaskStep::Wait(Some(seconds(11)))
+    );
     assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(11)), TaskStep::Submit);
 }
 
 #[test]
 fn an_outdated_chart_is_rendered_again_at_once_and_then_with_backoff() {
     let mut memory = TaskMemory::default();
-    let mut stale = |now: Moment| {
-        memory.outcome = Some(JobOutcome::Stale);
-        next(&fresh(), &VIEW, &mut memory, now)
-    };
+    let mut stale = |now: Moment| step_after(JobOutcome::Stale, &fresh(), &VIEW, &mut memory, now);
     assert_eq!(stale(seconds(10)), TaskStep::Submit);
     let millis = |millis| TaskStep::Wait(Some(seconds(10) + Duration::from_millis(millis)));
     assert_eq!(stale(seconds(10)), millis(100));
     assert_eq!(stale(seconds(10)), millis(200));
-    memory.outcome = Some(JobOutcome::PushDenied { retry_after: Some(Duration::from_secs(0)) });
-    assert_eq!(next(&fresh(), &VIEW, &mut memory, seconds(20)), TaskStep::Submit);
-    assert_eq!(memory.stale, 0, "another result resets the backoff");
+    assert_eq!(
+        step_after(
+            JobOutcome::PushDenied { retry_after: Some(Duration::from_secs(0)) },
+            &fresh(),
+            &VIEW,
+            &mut memory,
+            seconds(20)
+        ),
+        TaskStep::Submit
+    );
+    let step = step_after(JobOutcome::Stale, &fresh(), &VIEW, &mut memory, seconds(20));
+    assert_eq!(step, TaskStep::Submit, "another result resets the backoff");
 }
 
 // ---- Dropping the memory ----
@@ -555,19 +610,37 @@ fn the_memory_is_needed_before_and_during_an_attempt() {
     let now = seconds(100);
     let (waiting, retries) = after(external_fault("registry away"));
     assert!(!retries.is_dispensable(&waiting, now), "a wait after a failure");
-    let counted = TaskMemory { counted: Some(1), ..TaskMemory::default() };
+    let mut counted = with_slot();
+    written(next(&fresh(), &TaskView { seen_created: false, ..VIEW }, &mut counted, now));
     assert!(!counted.is_dispensable(&fresh(), now), "the attempt would be counted twice");
-    let needed: [Need; 10] = [
-        ("submitted", |memory| memory.submitted = true),
-        ("outcome", |memory| memory.outcome = Some(JobOutcome::Stale)),
-        ("again", |memory| memory.again = true),
-        ("denied", |memory| memory.denied = Some((String::new(), moment(1)))),
-        ("retry_at", |memory| memory.retry_at = Some(moment(1))),
-        ("refused_until", |memory| memory.refused_until = Some(moment(101))),
-        ("waiting_since", |memory| memory.waiting_since = Some(moment(1))),
-        ("failures", |memory| memory.failures = 1),
-        ("stale", |memory| memory.stale = 1),
-        ("lost_since", |memory| memory.lost_since = Some(moment(1))),
+    fn ended(memory: &mut TaskMemory, outcome: JobOutcome) {
+        memory.job_ended(&VIEW, outcome, moment(1), 0.0);
+    }
+    let needed: [Need; 9] = [
+        ("submitted", |memory| memory.submitted(moment(1))),
+        ("result", |memory| ended(memory, input_fault())),
+        ("outdated", |memory| ended(memory, JobOutcome::Stale)),
+        ("denied", |memory| ended(memory, JobOutcome::PushDenied { retry_after: None })),
+        ("refused", |memory| memory.refused(moment(101))),
+        ("waiting", |memory| drop(next(&fresh(), &VIEW, memory, moment(1)))),
+        ("failures", |memory| {
+            let (failed, after_failure) = after(external_fault("registry away"));
+            *memory = after_failure;
+            written(next(&failed, &VIEW, memory, moment(90)));
+        }),
+        ("requested", |memory| {
+            let (mut done, _) = after(succeeded());
+            done.render_request = Some("again".into());
+            written(next(&done, &VIEW, memory, moment(1)));
+        }),
+        ("lost", |memory| {
+            next(
+                &fresh(),
+                &TaskView { lost_grace: Some(Duration::from_secs(300)), ..VIEW },
+                memory,
+                moment(1),
+            );
+        }),
     ];
     for (what, set) in needed {
         let mut memory = TaskMemory::default();
@@ -581,6 +654,6 @@ fn the_memory_is_needed_before_and_during_an_attempt() {
 fn a_terminating_task_needs_nothing() {
     let mut going = fresh();
     going.meta.terminating = true;
-    let mut memory = TaskMemory { outcome: Some(succeeded()), ..TaskMemory::default() };
-    assert_eq!(next(&going, &VIEW, &mut memory, seconds(0)), TaskStep::Wait(None));
+    let mut memory = TaskMemory::default();
+    assert_eq!(step_after(succeeded(), &going, &VIEW, &mut memory, seconds(0)), TaskStep::Wait(None));
 }

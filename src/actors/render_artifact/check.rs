@@ -1,0 +1,177 @@
+//! Checks in a background task whether the tag exists.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_actors::Context;
+use oci_registry::{Endpoint, Reference, chart_layer, is_placeholder_manifest};
+use solar_core::backoff::FailedCheck;
+use solar_core::event::NewEvent;
+use solar_core::moment::Moment;
+use solar_core::object::ObjectName;
+use solar_core::render_artifact::{CachedRenderArtifact, TagCheck};
+use solar_core::{layout, schedule, target};
+
+use super::credentials::{any_endpoint, endpoint, other_registries};
+use super::memory::{Finding, RenderArtifactKind};
+use super::own::{known, write_status};
+use crate::actors::app::App;
+use crate::actors::error::{ReconcileError, failed_check};
+use crate::adapters::kubernetes::Regarding;
+
+/// Returns when to check the tag of `artifact`, `interval` from now at the latest.
+pub(super) fn next_time(app: &App, artifact: &CachedRenderArtifact, interval: Duration) -> Moment {
+    let wall = app.clock.wall_exact();
+    let next = schedule::next_time(&artifact.meta.uid, wall, interval);
+    app.now() + next.duration_since(wall).unsigned_abs()
+}
+
+/// Starts a check of the tag.
+pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedRenderArtifact>) {
+    let interval = ctx.app.options.artifact.check_interval;
+    let (last_ticket, other_registries) = {
+        let cache = ctx.app.cache.read();
+        let mut memory = ctx.memory();
+        memory.core.check_began();
+        memory.core.schedule_check(interval.map(|interval| next_time(&ctx.app, &artifact, interval)));
+        (memory.core.last_ticket(), other_registries(&cache, &artifact, &memory.core.offered_registries()))
+    };
+    let app = ctx.app.clone();
+    ctx.run_in_background(&artifact.coordinates.base_url.clone(), async move {
+        let uid = artifact.meta.uid.clone();
+        // The Registry may have another hostname by now, while clusters still use this chart.
+        let found = match any_endpoint(&app, &artifact, &other_registries).await {
+            Ok(endpoint) => {
+                let found = see_complete(&app, &artifact, &endpoint).await;
+                if found.is_ok() {
+                    warn_of_later_bootstrap(&app, &artifact, &endpoint).await;
+                }
+                found
+            }
+            Err(error) => Err(error.to_string().into()),
+        };
+        Finding::TagChecked { uid, last_ticket, found }
+    });
+}
+
+/// Starts a check of the tag with the credentials of the Registry named by a Target that wants to bind. If another
+/// background task is running, the waiting requests are reconsidered when it ends.
+pub(super) fn for_bind(ctx: &mut Context<RenderArtifactKind>, registry: ObjectName) {
+    let Some(artifact) = known(ctx) else { return };
+    {
+        let mut memory = ctx.memory();
+        if memory.core.task().is_some() {
+            return;
+        }
+        memory.core.check_began();
+    }
+    let app = ctx.app.clone();
+    ctx.run_in_background(&artifact.coordinates.base_url.clone(), async move {
+        let uid = artifact.meta.uid.clone();
+        let found = see(&app, "Target", &artifact, Some(&registry)).await;
+        Finding::TagForBind(TagCheck { uid, registry, found })
+    });
+}
+
+/// Returns the digest in the tag if the registry has the chart's layer, too. A garbage collection during the push may have
+/// deleted it. The placeholder manifest of an interrupted cleanup does not count.
+async fn see_complete(
+    app: &App,
+    artifact: &CachedRenderArtifact,
+    endpoint: &Endpoint,
+) -> Result<Option<String>, FailedCheck> {
+    let repository = &artifact.coordinates.repository;
+    let tag = Reference::tag(artifact.coordinates.tag.to_string());
+    let manifest = app.registry.manifest(endpoint, repository, &tag).await;
+    let manifest = manifest.map_err(|error| failed_check(&error))?;
+    let Some(manifest) = manifest.filter(|manifest| !is_placeholder_manifest(&manifest.bytes)) else {
+        return Ok(None);
+    };
+    if let Some((layer, _)) = chart_layer(&manifest.bytes) {
+        let has_layer = app.registry.has_blob(endpoint, repository, &layer).await;
+        if !has_layer.map_err(|error| failed_check(&error))? {
+            return Ok(None);
+        }
+    }
+    Ok(Some(manifest.digest.as_str().to_owned()))
+}
+
+/// Warns if `artifact` is the latest known bootstrap chart of a Target, and the registry has a later one. The API server was
+/// probably restored from a backup, and clusters install the later chart.
+async fn warn_of_later_bootstrap(app: &App, artifact: &CachedRenderArtifact, endpoint: &Endpoint) {
+    let latest = || target::latest_bootstrap(&app.cache.read(), artifact);
+    if latest().is_none() {
+        return;
+    }
+    let repository = &artifact.coordinates.repository;
+    // Some accounts may not list tags.
+    let tags = app.registry.tags(endpoint, repository).await.unwrap_or_default();
+    let highest = tags.iter().filter_map(|tag| layout::parse_bootstrap_tag(tag)).max();
+    // The Target may have got its next chart meanwhile.
+    let (Some(highest), Some((target, version))) = (highest, latest()) else { return };
+    if highest <= version.max(target.status.get().bootstrap_version) {
+        return;
+    }
+    let (namespace, name) = (&target.meta.name.namespace, &target.meta.name.name);
+    let note = format!(
+        "The registry has {repository}:{}, which is later than the bootstrap chart of this Target, probably because the API \
+         server was restored from a backup. The cluster installs the later chart. Check the Releases of this Target, then let \
+         it continue after that version: kubectl patch target {name} -n {namespace} --subresource=status --type=merge \
+         -p '{{\"status\":{{\"bootstrapVersion\":{highest}}}}}'",
+        layout::bootstrap_tag(highest)
+    );
+    tracing::warn!(target = %target.meta.name, note, "the registry has a later bootstrap chart");
+    let event = NewEvent { warning: true, reason: "LaterBootstrap", note };
+    app.events.emit(Regarding::new("Target", &target.meta), event);
+}
+
+/// Returns the digest in the tag, using the credentials of `registry` and the permissions of an object of `kind`.
+async fn see(
+    app: &App,
+    kind: &'static str,
+    artifact: &CachedRenderArtifact,
+    registry: Option<&ObjectName>,
+) -> Result<Option<String>, FailedCheck> {
+    let endpoint = endpoint(app, kind, artifact, registry).await.map_err(|error| error.to_string())?;
+    let tag = Reference::tag(artifact.coordinates.tag.to_string());
+    let found = app.registry.head(&endpoint, &artifact.coordinates.repository, &tag).await;
+    found.map(|digest| digest.map(|digest| digest.as_str().to_owned())).map_err(|error| failed_check(&error))
+}
+
+/// Records what a check has found.
+pub(super) async fn tag_checked(
+    ctx: &mut Context<RenderArtifactKind>,
+    artifact: &CachedRenderArtifact,
+    found: Result<Option<String>, FailedCheck>,
+) -> Result<(), ReconcileError> {
+    match found {
+        Ok(found) => {
+            let pushed = artifact.status.get().digest;
+            let missed = ctx.memory().core.missed().map(str::to_owned);
+            let wanted = artifact.after_check(found.as_deref(), missed.as_deref(), ctx.app.clock.wall());
+            if wanted.digest != pushed {
+                if let Some(pushed) = &pushed {
+                    let found = found.as_deref().unwrap_or("nothing");
+                    let chart = artifact.address();
+                    tracing::warn!(artifact = %artifact.meta.name, chart, found, pushed, "a tag does not hold the chart that was pushed");
+                }
+                // The check counts only once this is written, because it tells the owners that their chart has to be
+                // pushed again.
+                if let Err(error) = write_status(ctx, artifact, &wanted).await {
+                    let (now, jitter) = (ctx.app.now(), ctx.rng.f64());
+                    ctx.memory().core.check_failed(&FailedCheck::default(), now, jitter);
+                    return Err(error);
+                }
+            }
+            let missed = if found.is_none() { pushed.or(missed) } else { None };
+            ctx.memory().core.check_succeeded(&artifact.meta.uid, missed);
+        }
+        Err(failed) => {
+            let (now, jitter) = (ctx.app.now(), ctx.rng.f64());
+            if ctx.memory().core.check_failed(&failed, now, jitter) == 1 {
+                tracing::info!(artifact = %artifact.meta.name, error = failed.cause, "a tag cannot be checked; retrying");
+            }
+        }
+    }
+    Ok(())
+}

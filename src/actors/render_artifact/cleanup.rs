@@ -1,0 +1,244 @@
+//! Deletes the tag in a background task, and reports how that went.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+
+use object_actors::Context;
+use oci_registry::{Digest, UntagOutcome, UntagProgress, UntagRequest, untag};
+use solar_api::RenderArtifact;
+use solar_api::conditions::oci_cleanup;
+use solar_core::condition::{self, Wanted};
+use solar_core::event::NewEvent;
+use solar_core::object::{Meta, ObjectName};
+use solar_core::render_artifact::{self, CachedRenderArtifact, CleanupProblem, Delay};
+
+use super::api::{bindings_of, stays};
+use super::credentials::{any_endpoint, cleanup_fingerprint, other_registries};
+use super::memory::{CLEANUP_TIMEOUT, Cleaned, Finding, RenderArtifactKind};
+use super::other_hosts;
+use super::own::{emit, event, lock, log_cleanup, with_view, write_status};
+use crate::actors::access;
+use crate::actors::app::App;
+use crate::actors::error::{CleanupFailure, Consequence, Failed, ReconcileError, consequence};
+use crate::adapters::kubernetes::ApiError;
+
+/// Starts an attempt to delete the tag.
+pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedRenderArtifact>) {
+    let (fingerprint, other_registries) = {
+        let cache = ctx.app.cache.read();
+        let other_registries = other_registries(&cache, &artifact, &ctx.memory().core.offered_registries());
+        (cleanup_fingerprint(&cache, &artifact, &other_registries), other_registries)
+    };
+    let progress = {
+        let mut memory = ctx.memory();
+        memory.core.cleanup_began(fingerprint);
+        if memory.progress_uid != artifact.meta.uid {
+            memory.progress_uid = artifact.meta.uid.clone();
+            memory.progress = Arc::default();
+        }
+        memory.progress.clone()
+    };
+    let app = ctx.app.clone();
+    ctx.run_in_background(&artifact.coordinates.base_url.clone(), async move {
+        clean_up(&app, &artifact, &other_registries, progress).await.unwrap_or_else(Finding::NotConfirmed)
+    });
+}
+
+async fn clean_up(
+    app: &App,
+    artifact: &CachedRenderArtifact,
+    other_registries: &BTreeSet<ObjectName>,
+    progress: Arc<Mutex<UntagProgress>>,
+) -> Result<Finding, ReconcileError> {
+    // This task may have waited a long time for a slow registry, so the earlier reads are no longer valid.
+    let Some(artifact) = still_unbound(app, &artifact.meta).await? else { return Ok(Finding::NotTried) };
+    // The progress of earlier attempts is written back even if this task is dropped midway.
+    let known = lock(&progress).clone();
+    let mut carried = Carried { progress: known, home: progress };
+    let attempt = delete_tag(app, &artifact, other_registries, &mut carried.progress);
+    let result = match tokio::time::timeout(CLEANUP_TIMEOUT, attempt).await {
+        Ok(result) => result,
+        Err(_) => Err(CleanupFailure::TimedOut(CLEANUP_TIMEOUT)),
+    };
+    if let Ok(Cleaned::KeptFor(other)) = &result {
+        if !stays(app, other).await? {
+            return Err(ReconcileError::Outdated(other.clone()));
+        }
+        // If both were bound again meanwhile, for example by a restored backup, each could leave the tag to the other.
+        if still_unbound(app, &artifact.meta).await?.is_none() {
+            return Ok(Finding::NotTried);
+        }
+    }
+    Ok(Finding::CleanedUp { uid: artifact.meta.uid, result })
+}
+
+/// Returns the current artifact if API reads confirm that its tag should still be deleted.
+async fn still_unbound(app: &App, meta: &Meta) -> Result<Option<CachedRenderArtifact>, ApiError> {
+    let found = app.api.get::<RenderArtifact>(&meta.name).await?;
+    let found = found.as_ref().map(CachedRenderArtifact::from);
+    let Some(artifact) = found.filter(|found| found.meta.uid == meta.uid && found.meta.terminating) else {
+        return Ok(None);
+    };
+    // Read the bindings last, because a binding is created before its artifact.
+    let bindings = bindings_of(app, &meta.name).await?;
+    let has_twin = || render_artifact::duplicate(&app.cache.read(), &artifact).is_some();
+    Ok((bindings.is_empty() && !has_twin()).then_some(artifact))
+}
+
+struct Carried {
+    progress: UntagProgress,
+    home: Arc<Mutex<UntagProgress>>,
+}
+
+impl Drop for Carried {
+    fn drop(&mut self) {
+        *lock(&self.home) = self.progress.clone();
+    }
+}
+
+async fn delete_tag(
+    app: &App,
+    artifact: &CachedRenderArtifact,
+    other_registries: &BTreeSet<ObjectName>,
+    progress: &mut UntagProgress,
+) -> Result<Cleaned, CleanupFailure> {
+    let endpoint = any_endpoint(app, artifact, other_registries).await?;
+    if let Some(other) = other_hosts::needed_by(app, artifact, &endpoint).await? {
+        return Ok(Cleaned::KeptFor(other));
+    }
+    // An invalid digest in the status is treated like an absent one.
+    let expected = artifact.status.get().digest.as_deref().and_then(|digest| digest.parse::<Digest>().ok());
+    let request = UntagRequest {
+        endpoint: &endpoint,
+        repository: &artifact.coordinates.repository,
+        tag: &artifact.coordinates.tag,
+        expected: expected.as_ref(),
+    };
+    Ok(Cleaned::Untagged(untag(&app.registry, &request, progress).await?))
+}
+
+/// Records how an attempt has ended.
+pub(super) fn cleaned_up(
+    ctx: &mut Context<RenderArtifactKind>,
+    artifact: &CachedRenderArtifact,
+    result: Result<Cleaned, CleanupFailure>,
+) {
+    let failure = match result {
+        Ok(Cleaned::Untagged(outcome)) => return succeeded(ctx, artifact, &outcome),
+        Ok(Cleaned::KeptFor(other)) => {
+            let note = format!(
+                "the tag is kept: RenderArtifact {other} needs it, on another host of the same registry"
+            );
+            return end(ctx, artifact, event("OCICleanupSkipped", &note));
+        }
+        Err(failure) => failure,
+    };
+    if failure.problem() == CleanupProblem::NoCredentials && ctx.memory().core.has_nothing_to_delete(artifact)
+    {
+        let note = format!("no tag is deleted, because nothing was pushed: {failure}");
+        return end(ctx, artifact, event("OCICleanupSkipped", &note));
+    }
+    let Consequence { label, reason, event, retry } = consequence(Failed::Cleanup(&failure));
+    metrics::counter!("solar_tag_deletions_total", "result" => label).increment(1);
+    let jitter = ctx.rng.f64();
+    let now = ctx.app.now();
+    let message = message(ctx, artifact, &failure);
+    if let Some(reason) = event {
+        emit(ctx, artifact, NewEvent { warning: true, reason, note: message.clone() });
+    }
+    let mut memory = ctx.memory();
+    let delay = retry.map_or(Delay::usual(jitter), |retry| Delay {
+        shortest: retry.not_before.unwrap_or_default(),
+        longest: retry.longest,
+        jitter,
+    });
+    memory.core.cleanup_failed(failure.problem(), message.clone(), delay, now);
+    memory.owed_condition =
+        reason.map(|reason| (artifact.meta.uid.clone(), Wanted::no(oci_cleanup::TYPE, reason, message)));
+}
+
+/// Returns why the tag was not deleted, with advice if the registry rejected the credentials.
+fn message(
+    ctx: &Context<RenderArtifactKind>,
+    artifact: &CachedRenderArtifact,
+    failure: &CleanupFailure,
+) -> String {
+    let message = format!("{} was not deleted: {failure}", artifact.coordinates);
+    let refused = if let CleanupFailure::Untag(error) = failure { error.oci_error() } else { None };
+    match refused {
+        Some(error) => access::with_advice(&ctx.app, message, error, artifact.registry.as_ref()),
+        None => message,
+    }
+}
+
+fn succeeded(ctx: &Context<RenderArtifactKind>, artifact: &CachedRenderArtifact, outcome: &UntagOutcome) {
+    metrics::counter!("solar_tag_deletions_total", "result" => "success").increment(1);
+    let event = match outcome {
+        UntagOutcome::Deleted => event("OCICleanupSucceeded", "the tag was deleted"),
+        UntagOutcome::AlreadyGone => event("OCICleanupSucceeded", "the tag was already gone"),
+        UntagOutcome::Overwritten { found, expected } => NewEvent {
+            warning: true,
+            reason: "OCICleanupFailed",
+            note: format!(
+                "the tag holds {found}, not {expected} that was pushed for this artifact: another client pushed it, \
+                 so it is kept"
+            ),
+        },
+    };
+    end(ctx, artifact, event);
+    *lock(&ctx.memory().progress) = UntagProgress::default();
+}
+
+/// Marks the cleanup as complete, and reports it with `event`.
+fn end(ctx: &Context<RenderArtifactKind>, artifact: &CachedRenderArtifact, event: NewEvent) {
+    emit(ctx, artifact, event);
+    log_cleanup(artifact, &[]);
+    let mut memory = ctx.memory();
+    memory.core.cleanup_ended();
+    memory.owed_condition = None;
+}
+
+/// Ends the cleanup of an artifact whose tag is not deleted because of `cause`.
+pub(super) fn abandon(ctx: &Context<RenderArtifactKind>, artifact: &CachedRenderArtifact, cause: &str) {
+    let note = format!("no tag is deleted, because {cause}");
+    end(ctx, artifact, NewEvent { warning: true, reason: "OCICleanupFailed", note });
+}
+
+/// Ends the cleanup of an artifact whose tag `duplicate` still needs.
+pub(super) fn yield_to(
+    ctx: &Context<RenderArtifactKind>,
+    artifact: &CachedRenderArtifact,
+    duplicate: &ObjectName,
+) {
+    let note = format!("the tag is kept: RenderArtifact {duplicate} represents the same tag");
+    end(ctx, artifact, event("OCICleanupSkipped", &note));
+}
+
+/// Writes the condition about the last failed attempt to delete the tag. It is kept in memory until the write succeeds.
+pub(super) async fn write_owed_condition(ctx: &Context<RenderArtifactKind>) -> Result<(), ReconcileError> {
+    let Some((uid, wanted)) = ctx.memory().owed_condition.clone() else { return Ok(()) };
+    // If the artifact has bindings again, the earlier failure no longer matters.
+    let unheld = with_view(ctx, |view, _| view.artifact.clone().filter(|_| view.bindings.is_empty()));
+    let artifact = unheld.filter(|artifact| artifact.meta.uid == uid);
+    if let Some(artifact) = artifact {
+        let stored = artifact.status.get();
+        let mut status = stored.clone();
+        let now = ctx.app.clock.wall();
+        condition::set(&mut status.conditions, &wanted, artifact.meta.generation, now);
+        if !condition::same(&status.conditions, &stored.conditions) {
+            write_status(ctx, &artifact, &status).await?;
+        }
+    }
+    ctx.memory().owed_condition = None;
+    Ok(())
+}
+
+/// Records that an unanswered delete request may still take effect.
+pub(super) fn note_unanswered(ctx: &Context<RenderArtifactKind>) {
+    let now = ctx.app.now();
+    let mut memory = ctx.memory();
+    let unanswered = lock(&memory.progress).unanswered_write();
+    if let Some(at) = unanswered {
+        memory.core.write_may_land(now + render_artifact::UNANSWERED_WRITE - at.elapsed());
+    }
+}
