@@ -17,25 +17,24 @@ const SHOWN: usize = 128;
 
 /// A name that the distribution specification does not allow.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{what} {text:?} is not valid in an OCI registry{limit}")]
+#[error("{what} {text:?} is not valid in an OCI registry{}", if *is_too_long { ": it has more than 255 characters" } else { "" })]
 pub struct InvalidName {
     what: &'static str,
-    text: String,
-    /// The limit that the name exceeds, or nothing.
-    limit: &'static str,
+    text: Box<str>,
+    /// Whether a repository exceeds [`MAX_REPOSITORY`].
+    is_too_long: bool,
 }
 
 impl InvalidName {
     fn new(what: &'static str, text: &str) -> Self {
-        Self { what, text: text.chars().take(SHOWN).collect(), limit: "" }
+        Self { what, text: text.chars().take(SHOWN).collect(), is_too_long: false }
     }
 }
 
 /// Checks a repository path: lower-case segments joined by `/`, at most 255 bytes.
 pub fn check_repository(repository: &str) -> Result<(), InvalidName> {
     if repository.len() > MAX_REPOSITORY {
-        let limit = ": it has more than 255 characters";
-        return Err(InvalidName { limit, ..InvalidName::new("repository", repository) });
+        return Err(InvalidName { is_too_long: true, ..InvalidName::new("repository", repository) });
     }
     let valid = repository.split('/').all(is_repository_segment);
     if valid { Ok(()) } else { Err(InvalidName::new("repository", repository)) }

@@ -78,7 +78,8 @@ impl RegistryClient {
         Self { read_access: Access::Push, ..self.clone() }
     }
 
-    /// Wraps the transport of this client. With [`Self::over_http`], the content of downloaded blobs does not pass through it.
+    /// Wraps the transport of this client. With [`Self::over_http`], the content of downloaded blobs does not pass
+    /// through it.
     pub fn wrap_transport(mut self, wrap: impl FnOnce(Arc<dyn Transport>) -> Arc<dyn Transport>) -> Self {
         self.transport = wrap(self.transport);
         self

@@ -1,4 +1,5 @@
-//! Finds the pull secret that a target cluster needs for a repository. The other settings of [`PullAccess`] follow the same rules.
+//! Finds the pull secret that a target cluster needs for a repository. The other settings of [`PullAccess`] follow
+//! the same rules.
 
 use std::collections::BTreeMap;
 use std::fmt;
