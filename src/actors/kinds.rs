@@ -71,6 +71,12 @@ pub struct Controller(pub &'static str, pub &'static str);
 /// The value that stands for all others.
 pub const ALL: Controller = Controller("All", "All of the above");
 
+/// The actors that remove protection finalizers, for all kinds.
+const PROTECTION: Controller = Controller(
+    "Protection",
+    "Removes the finalizers of Registries, Releases, ComponentVersions and Components that are no longer in use",
+);
+
 /// All controllers. Each has the name of a kind of objects, except `Protection` and [`ALL`].
 pub const CONTROLLERS: &[Controller] = &[
     Controller("Target", "Targets; only with RenderTask and RenderArtifact"),
@@ -82,10 +88,7 @@ pub const CONTROLLERS: &[Controller] = &[
     Controller("ReleaseBinding", "ReleaseBindings"),
     Controller("RegistryBinding", "RegistryBindings"),
     Controller("Profile", "Profiles, and the ReleaseBindings that they create"),
-    Controller(
-        "Protection",
-        "Removes the finalizers of Registries, Releases, ComponentVersions and Components that are no longer in use",
-    ),
+    PROTECTION,
     Controller(
         "PackageRevision",
         "PackageRevisions of kpt packages. Only runs if it is named, because it needs the definitions in crds/packages/",
@@ -100,9 +103,11 @@ impl Controller {
             return all_actors();
         }
         let protections = BTreeSet::from(Protected::ALL.map(Protected::actor_kind));
-        let Some(kind) = kinds().iter().find(|kind| kind.name == self.0) else { return protections };
-        let actors = kind.actors.iter().map(|actors| actors.kind);
-        actors.filter(|actor| !protections.contains(actor)).collect()
+        if *self == PROTECTION {
+            return protections;
+        }
+        let actors = kinds().iter().filter(|kind| kind.name == self.0).flat_map(|kind| &kind.actors);
+        actors.map(|actors| actors.kind).filter(|actor| !protections.contains(actor)).collect()
     }
 }
 

@@ -1,11 +1,10 @@
-//! The state of the render pool, the registry actor, the watches and the leader election. They record it while they
+//! The state of the registry actor, the watches and the leader election. They record it while they
 //! work, so that the debug pages send no messages and also work if one of them hangs. Each lock is held only briefly.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
-use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_explain::{Object, UNWRITTEN_FOR, Unwritten};
 use tokio::sync::watch;
@@ -13,15 +12,13 @@ use tokio::time::Instant;
 
 use crate::adapters::bucket::{BURST, TokenBucket};
 use crate::adapters::kubernetes::Holder;
-use crate::messages::render_pool::{JobStep, RenderJob};
 
 /// Maximum number of refused statuses that are kept.
 const MAX_UNWRITTEN: usize = 1_000;
 
-/// The observable state of the render pool, the registry actor, the watches and the leader election.
+/// The observable state of the registry actor, the watches and the leader election.
 #[derive(Default)]
 pub struct Observed {
-    jobs: Mutex<Jobs>,
     checks: Mutex<Checks>,
     watches: Mutex<BTreeMap<WatchName, WatchState>>,
     /// The statuses that the API server has refused, with the time of the last attempt.
@@ -31,11 +28,6 @@ pub struct Observed {
 }
 
 impl Observed {
-    /// Returns the jobs of the render pool.
-    pub fn jobs(&self) -> MutexGuard<'_, Jobs> {
-        lock(&self.jobs)
-    }
-
     /// Returns the availability checks.
     pub fn checks(&self) -> MutexGuard<'_, Checks> {
         lock(&self.checks)
@@ -97,19 +89,6 @@ impl Observed {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// The jobs of the render pool. The pool itself uses these lists, too.
-#[derive(Default)]
-pub struct Jobs {
-    /// Running jobs with their start, by submitter.
-    pub running: BTreeMap<ActorKey, (Arc<dyn RenderJob>, Instant)>,
-    /// Refused jobs that wait for a slot.
-    pub refused: BTreeMap<ActorKey, Arc<dyn RenderJob>>,
-    /// The content key of each job that waits for a running job of equal content.
-    pub waits_for: BTreeMap<ActorKey, String>,
-    /// The submitter of the running job that others join, by content key.
-    pub leaders: BTreeMap<String, ActorKey>,
 }
 
 /// The state of the availability checks.
@@ -252,35 +231,6 @@ impl WatchState {
 /// Returns a resource version as a number, as all known API servers use them.
 fn number(version: &str) -> Option<u64> {
     version.parse().ok()
-}
-
-/// The state of a submitted job.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum JobState {
-    /// It runs.
-    Running {
-        /// When it started.
-        since: Instant,
-        /// What it is doing.
-        doing: Option<JobStep>,
-    },
-    /// Every slot is taken.
-    WaitsForSlot,
-    /// It waits for the job of this submitter, which renders equal content.
-    WaitsForEqual(ActorKey),
-}
-
-impl Jobs {
-    /// Returns the state of the job of `submitter`.
-    pub fn state(&self, submitter: &ActorKey) -> Option<JobState> {
-        if let Some((job, since)) = self.running.get(submitter) {
-            return Some(JobState::Running { since: *since, doing: job.doing() });
-        }
-        if let Some(leader) = self.waits_for.get(submitter).and_then(|content| self.leaders.get(content)) {
-            return Some(JobState::WaitsForEqual(leader.clone()));
-        }
-        self.refused.contains_key(submitter).then_some(JobState::WaitsForSlot)
-    }
 }
 
 #[cfg(test)]

@@ -8,8 +8,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use kube::api::Patch;
 use package_core::outcome;
 use solar_api::{PackageRevision, PackageRevisionResources, RenderStatus};
-use solar_core::actor::{ActorKey, ActorKind};
-use solar_core::object::ObjectName;
+use solar_core::actor::ActorKey;
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, NUMBERED_BEFORE, PACKAGE_REVISION,
@@ -58,12 +57,10 @@ impl PackageJob {
         }
     }
 
-    /// Sends a message to the PackageRevision's actor. `topic` is part of the sender, because an inbox keeps only the
-    /// last message of each sender.
-    fn tell(&self, topic: &str, message: PackageRevisionMessage) {
-        let from = ActorKey::new(ActorKind("RenderPool"), ObjectName::new("-", topic));
+    /// Sends a message to the PackageRevision's actor.
+    fn tell(&self, message: PackageRevisionMessage) {
         // Sending fails only during shutdown.
-        let _ = self.app.actors.send(&self.submitter, from, message);
+        let _ = self.app.actors.send(&self.submitter, self.submitter.clone(), message);
     }
 
     /// Remembers the content for the actor, whose watch may be behind.
@@ -302,7 +299,7 @@ impl RenderJob for PackageJob {
     }
 
     fn admission(&self, admission: Admission) {
-        self.tell("admissions", PackageRevisionMessage::Admission(admission));
+        self.tell(PackageRevisionMessage::Admission(admission));
     }
 
     fn ended(&self, outcome: Option<JobOutcome>) {
@@ -310,7 +307,7 @@ impl RenderJob for PackageJob {
             let content = self.content.lock().unwrap_or_else(PoisonError::into_inner).take();
             let uid = self.revision.meta.uid.clone();
             let answered = self.porch_request.get().unwrap_or(&self.started.request).clone();
-            self.tell("jobs", PackageRevisionMessage::JobEnded { uid, outcome, content, answered });
+            self.tell(PackageRevisionMessage::JobEnded { uid, outcome, content, answered });
         }
     }
 }

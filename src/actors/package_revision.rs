@@ -116,6 +116,11 @@ impl Reconciler for PackageRevisionKind {
         result.map_err(ReconcileError::redacted)
     }
 
+    /// A late answer of the pool must not replace the outcome of a job.
+    fn topic(message: &PackageRevisionMessage) -> &'static str {
+        if matches!(message, PackageRevisionMessage::Admission(_)) { "admission" } else { "" }
+    }
+
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         let uid = app.cache.read().package_revisions.get(&key.object).map(|cached| cached.meta.uid.clone());
         if uid.as_ref() != Some(&memory.uid) {

@@ -81,6 +81,11 @@ impl Reconciler for RenderTaskKind {
         Err(ReconcileError::Endless(MAX_STEPS))
     }
 
+    /// A late answer of the pool must not replace the outcome of a job.
+    fn topic(message: &RenderTaskMessage) -> &'static str {
+        if matches!(message, RenderTaskMessage::Admission(_)) { "admission" } else { "" }
+    }
+
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         let task = app.cache.read().render_tasks.get(&key.object).cloned();
         let has_caught_up = has_caught_up(app, &key.object, &mut memory.pending);

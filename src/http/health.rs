@@ -72,7 +72,7 @@ pub fn update_gauges(app: &App) {
     // On standby, the actors of all objects wait, but not for a slot.
     gauge!("solar_gate_queue").set(number(limiter.limited));
     let (refused, joined) = {
-        let jobs = app.observed.jobs();
+        let jobs = app.jobs();
         (jobs.refused.len(), jobs.waits_for.len())
     };
     gauge!("solar_render_queue", "waits_for" => "slot").set(number(refused));

@@ -1,6 +1,6 @@
 //! Messages to the actor of a RenderArtifact.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use solar_core::coordinates::Coordinates;
 use solar_core::object::ObjectName;
@@ -62,9 +62,16 @@ pub enum ArtifactMessage {
     },
 }
 
-/// The open ticket of a job. The render pool shares it, to return the ticket when the job is aborted, and so does the
-/// artifact's actor, to know what the job has written.
-pub type HeldTicket = Arc<Mutex<Option<OpenTicket>>>;
+impl ArtifactMessage {
+    /// Returns its topic in the inbox. The next request for a ticket must not replace the message that closes the last.
+    pub fn topic(&self) -> &'static str {
+        if matches!(self, Self::Pushed { .. } | Self::PushFailed { .. }) { "ticket" } else { "" }
+    }
+}
+
+/// The open ticket of a job. The artifact's actor subscribes to it, to learn what the job has written, and when the job
+/// is gone.
+pub type HeldTicket = tokio::sync::watch::Sender<Option<OpenTicket>>;
 
 /// A ticket that has not been returned.
 #[derive(Clone, Debug)]

@@ -54,8 +54,8 @@ pub struct JobStep {
 /// The rendered result of a job, for later jobs with the same content key.
 pub type Rendered = Arc<dyn Any + Send + Sync>;
 
-/// Held by CPU work that outlives its job.
-pub type SlotGuard = Arc<()>;
+/// Occupies a render slot. The slot is free once the job has ended and all its guards are dropped.
+pub type SlotGuard = tokio::sync::watch::Receiver<()>;
 
 /// A job's future. It returns the outcome and the rendered result.
 pub type RunningJob = Pin<Box<dyn Future<Output = (JobOutcome, Option<Rendered>)> + Send>>;

@@ -712,7 +712,7 @@ impl Story {
         let within = |busy: usize, cap: usize| cap == 0 || busy <= cap;
         let reconciles = running.app.actors.running();
         assert!(within(reconciles, self.plan.reconciles), "{reconciles} reconciles");
-        let renders = running.app.observed.jobs().running.len();
+        let renders = running.app.jobs().running.len();
         assert!(within(renders, self.plan.renders), "{renders} renders");
     }
 

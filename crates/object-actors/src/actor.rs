@@ -86,8 +86,8 @@ impl<R: Reconciler> Address<KeyOf<R>> for Handle<R> {
         let Some(message) = message.downcast_mut::<Option<R::Message>>().and_then(Option::take) else {
             return false;
         };
-        let is_urgent = R::is_urgent(&message);
-        self.cell.inbox().push(Received { from, at: Instant::now(), message }, is_urgent);
+        let (topic, is_urgent) = (R::topic(&message), R::is_urgent(&message));
+        self.cell.inbox().push(Received { from, at: Instant::now(), message }, topic, is_urgent);
         self.wake(ReconcileReason::Message, None);
         true
     }

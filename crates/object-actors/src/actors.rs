@@ -327,7 +327,7 @@ impl<A: Application> Actors<A> {
         Queued { reason, trace_parent: A::trace_parent(), position, gauge, since: Instant::now() }
     }
 
-    /// Adds a message to the inbox of the actor of `to`. It replaces an earlier message from the same sender.
+    /// Adds a message to the inbox of the actor of `to`. It replaces an earlier one with the same sender and topic.
     ///
     /// `from` can be a key without an actor, for messages that a task sends.
     ///

@@ -62,7 +62,7 @@ pub struct Received<K, M> {
     pub message: M,
 }
 
-/// The reasons and messages that an actor has not handled yet, with at most one message from each sender.
+/// The reasons and messages that an actor has not handled yet, with at most one message for each sender and topic.
 #[derive(Debug)]
 pub(crate) struct Inbox<K, M> {
     /// Whether a notification to the actor is in flight.
@@ -77,12 +77,15 @@ pub(crate) struct Inbox<K, M> {
     /// and background tasks, until the actor is passivated.
     pub trace_parent: Option<Arc<str>>,
     // The map has room for at least eleven entries, and most inboxes hold one message. So the messages are boxed.
-    messages: BTreeMap<Place, Box<Received<K, M>>>,
-    places: BTreeMap<K, Place>,
+    messages: BTreeMap<Place, (Topic, Box<Received<K, M>>)>,
+    places: BTreeMap<(K, Topic), Place>,
 }
 
 /// The place of a message: `false` for urgent ones, which come first, and its position among those.
 type Place = (bool, i64);
+
+/// See [`Reconciler::topic`](crate::Reconciler::topic).
+type Topic = &'static str;
 
 impl<K, M> Default for Inbox<K, M> {
     fn default() -> Self {
@@ -117,11 +120,11 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
         self.messages.is_empty() && self.reason.is_none() && !self.is_notified
     }
 
-    /// Adds a message. It replaces an earlier message from the same sender. Otherwise it goes to the end, but urgent
+    /// Adds a message. It replaces an earlier message with the same sender and topic. Otherwise it goes to the end, but urgent
     /// messages come before all others.
-    pub fn push(&mut self, received: Received<K, M>, is_urgent: bool) {
+    pub fn push(&mut self, received: Received<K, M>, topic: Topic, is_urgent: bool) {
         let last = self.places(is_urgent).next_back();
-        self.insert(received, (!is_urgent, last.map_or(0, |last| last + 1)));
+        self.insert(received, topic, (!is_urgent, last.map_or(0, |last| last + 1)));
     }
 
     /// Returns the positions of all messages that are urgent, or of all others.
@@ -130,16 +133,16 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
         self.messages.range(all).map(|((_, position), _)| *position)
     }
 
-    /// Adds a message at `place`, or at the place of an earlier message from the same sender.
-    fn insert(&mut self, received: Received<K, M>, place: Place) {
-        let place = *self.places.entry(received.from.clone()).or_insert(place);
-        self.messages.insert(place, Box::new(received));
+    /// Adds a message at `place`, or at the place of an earlier message with the same sender and topic.
+    fn insert(&mut self, received: Received<K, M>, topic: Topic, place: Place) {
+        let place = *self.places.entry((received.from.clone(), topic)).or_insert(place);
+        self.messages.insert(place, (topic, Box::new(received)));
     }
 
     /// Removes and returns the first message.
     pub fn pop(&mut self) -> Option<Received<K, M>> {
-        let (_, received) = self.messages.pop_first()?;
-        self.places.remove(&received.from);
+        let (_, (topic, received)) = self.messages.pop_first()?;
+        self.places.remove(&(received.from.clone(), topic));
         if self.messages.is_empty() {
             // An emptied map would keep its memory.
             (self.messages, self.places) = (BTreeMap::new(), BTreeMap::new());
@@ -149,10 +152,10 @@ impl<K: Clone + Ord, M> Inbox<K, M> {
 
     /// Puts a message back at the front, unless its sender has sent a later one. Urgent messages still come before all
     /// others.
-    pub fn put_back(&mut self, received: Received<K, M>, is_urgent: bool) {
-        if !self.places.contains_key(&received.from) {
+    pub fn put_back(&mut self, received: Received<K, M>, topic: Topic, is_urgent: bool) {
+        if !self.places.contains_key(&(received.from.clone(), topic)) {
             let first = self.places(is_urgent).next();
-            self.insert(received, (!is_urgent, first.map_or(0, |first| first - 1)));
+            self.insert(received, topic, (!is_urgent, first.map_or(0, |first| first - 1)));
         }
     }
 }
@@ -262,10 +265,10 @@ mod tests {
     fn a_later_message_takes_the_place_of_the_earlier_one_of_its_sender() {
         let mut inbox = Inbox::default();
         for (from, message) in [("a", 1), ("b", 2), ("c", 3), ("a", 4)] {
-            inbox.push(received(from, message), false);
+            inbox.push(received(from, message), "", false);
         }
-        inbox.push(received("b", 5), true);
-        inbox.push(received("urgent", 6), true);
+        inbox.push(received("b", 5), "", true);
+        inbox.push(received("urgent", 6), "", true);
         assert_eq!(inbox.len(), 4);
         assert_eq!(drain(&mut inbox), [6, 4, 5, 3]);
     }
@@ -274,25 +277,25 @@ mod tests {
     fn a_message_is_put_back_first_unless_its_sender_has_sent_a_later_one() {
         let mut inbox = Inbox::default();
         for (from, message) in [("a", 1), ("b", 2), ("c", 3)] {
-            inbox.push(received(from, message), false);
+            inbox.push(received(from, message), "", false);
         }
         let (first, second) = (inbox.pop().unwrap(), inbox.pop().unwrap());
-        inbox.push(received("a", 4), false);
-        inbox.put_back(second, false);
-        inbox.put_back(first, false);
+        inbox.push(received("a", 4), "", false);
+        inbox.put_back(second, "", false);
+        inbox.put_back(first, "", false);
         assert_eq!(drain(&mut inbox), [2, 3, 4]);
     }
 
     #[test]
     fn urgent_messages_keep_their_order_and_precede_those_that_are_put_back() {
         let mut inbox = Inbox::default();
-        inbox.push(received("a", 1), false);
-        inbox.push(received("b", 2), true);
-        inbox.push(received("c", 3), true);
+        inbox.push(received("a", 1), "", false);
+        inbox.push(received("b", 2), "", true);
+        inbox.push(received("c", 3), "", true);
         let urgent = inbox.pop().unwrap();
-        inbox.put_back(urgent, true);
-        inbox.put_back(received("d", 4), false);
-        inbox.push(received("e", 5), true);
+        inbox.put_back(urgent, "", true);
+        inbox.put_back(received("d", 4), "", false);
+        inbox.push(received("e", 5), "", true);
         assert_eq!(drain(&mut inbox), [2, 3, 5, 4, 1]);
     }
 }

@@ -54,6 +54,12 @@ pub trait Reconciler: Sized + Send + Sync + 'static {
         Box::new(|| memory)
     }
 
+    /// Returns the topic of `message`. A message replaces an unhandled one with the same sender and topic.
+    fn topic(message: &Self::Message) -> &'static str {
+        let _ = message;
+        ""
+    }
+
     /// Returns whether `message` is handled before all others.
     fn is_urgent(message: &Self::Message) -> bool {
         let _ = message;
@@ -137,8 +143,8 @@ impl<R: Reconciler> Context<R> {
 
     /// Puts back a message that cannot be handled yet. It is dropped if its sender has sent a later one.
     pub fn put_back(&self, received: Received<KeyOf<R>, R::Message>) {
-        let is_urgent = R::is_urgent(&received.message);
-        self.cell.inbox().put_back(received, is_urgent);
+        let (topic, is_urgent) = (R::topic(&received.message), R::is_urgent(&received.message));
+        self.cell.inbox().put_back(received, topic, is_urgent);
     }
 
     /// Sends a message to the actor of `to`.

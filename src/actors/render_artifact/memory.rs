@@ -12,9 +12,10 @@ use solar_core::backoff::FailedCheck;
 use solar_core::condition::Wanted;
 use solar_core::object::ObjectName;
 use solar_core::render_artifact::{ArtifactMemory, TagCheck};
+use tokio::sync::watch;
 
 use crate::actors::error::{CleanupFailure, ReconcileError};
-use crate::messages::render_artifact::{ArtifactMessage, HeldTicket};
+use crate::messages::render_artifact::{ArtifactMessage, OpenTicket};
 
 /// Time limit of one attempt to delete a tag.
 pub(super) const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,8 +31,8 @@ pub struct Memory {
     pub(super) progress: Arc<Mutex<UntagProgress>>,
     /// Uid of the artifact that `progress` belongs to.
     pub(super) progress_uid: Box<str>,
-    /// The last ticket, shared with its job and the render pool until the job has ended.
-    pub(super) held: HeldTicket,
+    /// What the job with the last ticket has written. The channel closes when the job is gone.
+    pub(super) held: Option<watch::Receiver<Option<OpenTicket>>>,
     /// Bind requests that wait for a check of the tag.
     pub(super) waiting: Vec<Received<ActorKey, ArtifactMessage>>,
     /// Requests that the current reconcile could not serve.

@@ -91,6 +91,10 @@ impl Reconciler for RenderArtifactKind {
         matches!(message, OpenPush { .. } | Pushed { .. } | PushFailed { .. })
     }
 
+    fn topic(message: &ArtifactMessage) -> &'static str {
+        message.topic()
+    }
+
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Memory) -> bool {
         let cache = app.cache.read();
         // Discards pending writes that the watch shows by now. The other state must be kept: no status records which
@@ -210,7 +214,11 @@ async fn protect_registry(ctx: &Context<RenderArtifactKind>) -> Result<(), Recon
 fn close_lost_ticket(ctx: &Context<RenderArtifactKind>) {
     let lost = {
         let memory = ctx.memory();
-        memory.core.ticket().map(|ticket| ticket.id).filter(|_| Arc::strong_count(&memory.held) == 1)
+        memory
+            .core
+            .ticket()
+            .map(|ticket| ticket.id)
+            .filter(|_| memory.held.as_ref().is_none_or(|held| held.has_changed().is_err()))
     };
     if let Some(id) = lost {
         requests::close_ticket(ctx, id);

@@ -1,7 +1,7 @@
 //! Serves the requests to an artifact's actor one by one: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, PoisonError};
+use std::sync::Arc;
 
 use kube::Resource as _;
 use kube::api::ObjectMeta;
@@ -28,7 +28,7 @@ use tokio::sync::oneshot;
 use super::api::{delete_binding, read, repin};
 use super::check;
 use super::memory::RenderArtifactKind;
-use super::own::{keep_artifact, keep_binding, known, lock, with_view, write_status};
+use super::own::{keep_artifact, keep_binding, known, with_view, write_status};
 use crate::actors::error::ReconcileError;
 use crate::actors::references::{controlled_by, refer_to_registry};
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
@@ -103,7 +103,8 @@ async fn serve(ctx: &mut Context<RenderArtifactKind>, request: Request) -> Resul
         memory.core.bindings_may_change();
         memory.waiting.retain(|earlier| earlier.from != request.from);
         // An earlier request of the same sender would be put back behind this one, and undo it.
-        memory.unserved.retain(|earlier| earlier.from != request.from);
+        let topic = request.message.topic();
+        memory.unserved.retain(|earlier| earlier.from != request.from || earlier.message.topic() != topic);
     }
     match &request.message {
         ArtifactMessage::Bind { .. } => serve_bind(ctx, request).await,
@@ -196,14 +197,14 @@ fn hand_over(
     reply: oneshot::Sender<PushDecision>,
     answer: PushDecision,
 ) {
-    let put = |open| *held.lock().unwrap_or_else(PoisonError::into_inner) = open;
+    let put = |open| drop(held.send_replace(open));
     if let PushDecision::Granted { ticket, .. } = &answer {
         put(Some(OpenTicket {
             artifact: ctx.key.object.clone(),
             ticket: ticket.id,
             written: Written::Nothing,
         }));
-        ctx.memory().held = held.clone();
+        ctx.memory().held = Some(held.subscribe());
     }
     if let Err(PushDecision::Granted { ticket, .. }) = reply.send(answer) {
         // The job has ended, and the pool may have checked for a ticket before it was stored.
@@ -467,7 +468,8 @@ async fn pushed(ctx: &Context<RenderArtifactKind>, ticket: u64, digest: &str) ->
 pub(super) fn close_ticket(ctx: &Context<RenderArtifactKind>, id: u64) {
     let now = ctx.app.now();
     let mut memory = ctx.memory();
-    let written = match lock(&memory.held).as_ref().map(|open| open.written) {
+    let written = match memory.held.as_ref().and_then(|held| held.borrow().as_ref().map(|open| open.written))
+    {
         // The last write may be more recent than noted, because of a quick retry.
         None | Some(Written::Unanswered(_)) => Written::Unanswered(now),
         Some(written) => written,

@@ -278,7 +278,7 @@ pub fn chain(view: &View<'_>, parts: &Parts, key: &ActorKey) -> Chain {
         parts,
         times: view.times,
         actor: &|key| app.actors.snapshot(key),
-        job: &|key| app.observed.jobs().state(key),
+        job: &|key| app.jobs().state(key),
     };
     sources.chain(key)
 }

@@ -285,7 +285,7 @@ impl Parts {
         let (app, times) = (view.app, &view.times);
         // The cache must not be read while the jobs are locked.
         let running: Vec<_> = {
-            let jobs = app.observed.jobs();
+            let jobs = app.jobs();
             self.renders.slots = Used { used: jobs.running.len(), limit: app.options.max_concurrent_renders };
             self.renders.queued = jobs.refused.len();
             self.renders.joined = jobs.waits_for.len();

@@ -14,7 +14,7 @@ use super::actors::hang;
 use super::parts::Parts;
 use super::times::Times;
 use crate::actors::kinds;
-use crate::actors::observed::JobState;
+use crate::actors::render_pool::JobState;
 use crate::messages::render_pool::JobStep;
 
 /// The longest chain of RenderTasks that wait for each other.

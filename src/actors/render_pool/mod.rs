@@ -4,6 +4,8 @@
 //! result, and so do later jobs as long as the pool keeps it. A free slot is reserved for a second for the next
 //! submitter in the queue. [`Admissions`] decides who is next.
 
+mod jobs;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::num::NonZeroUsize;
 use std::sync::{Arc, MutexGuard};
@@ -15,13 +17,14 @@ use lru::LruCache;
 use object_actors::{Died, guard};
 use solar_core::actor::ActorKey;
 use solar_core::render_task::{Admissions, Fault, JobOutcome};
+use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::Instant;
 
+pub use self::jobs::{JobState, Jobs};
 use super::app::App;
 use super::error::{Failed, consequence};
-use super::observed::Jobs;
-use crate::messages::render_pool::{Admission, PoolMessage, RenderJob, Rendered, SlotGuard, StopRendering};
+use crate::messages::render_pool::{Admission, PoolMessage, RenderJob, Rendered, StopRendering};
 
 /// Each submitter has only a few messages in flight, and tries again if the mailbox is full.
 pub const MAILBOX: usize = 1 << 17;
@@ -29,22 +32,20 @@ pub const MAILBOX: usize = 1 << 17;
 /// How many rendered results the pool keeps. Targets share few charts at a time.
 const KEPT_RESULTS: NonZeroUsize = NonZeroUsize::new(32).unwrap();
 
-/// How often the pool checks for CPU work that outlives its job.
-const LINGER: Duration = Duration::from_secs(1);
-
 const PART: &str = "the render pool";
 
 struct RunningJob {
     job: Arc<dyn RenderJob>,
     abort: AbortHandle,
-    slot_guard: SlotGuard,
+    /// Closes when the last [`SlotGuard`](crate::messages::render_pool::SlotGuard) of the job is dropped.
+    slot: watch::Sender<()>,
     /// The submitter has withdrawn: the job was aborted, and its outcome is not reported.
     is_withdrawn: bool,
     /// The next job of the same submitter, which starts after this one has ended.
     next: Option<Arc<dyn RenderJob>>,
 }
 
-/// The pool. Jobs that wait are listed in [`Observed::jobs`](super::observed::Observed::jobs).
+/// The pool. Its table of jobs is [`App::jobs`].
 pub struct RenderPool {
     app: Arc<App>,
     admissions: Admissions,
@@ -54,8 +55,6 @@ pub struct RenderPool {
     joined: BTreeMap<String, VecDeque<Arc<dyn RenderJob>>>,
     /// The last results by content key.
     rendered: LruCache<String, Rendered>,
-    /// Held by CPU work whose job has ended. Each occupies a slot.
-    lingering: Vec<SlotGuard>,
     rng: fastrand::Rng,
     is_stopped: bool,
 }
@@ -70,14 +69,13 @@ impl RenderPool {
             jobs: BTreeMap::new(),
             joined: BTreeMap::new(),
             rendered: LruCache::new(KEPT_RESULTS),
-            lingering: Vec::new(),
             is_stopped: false,
         }
     }
 
     /// Returns the lists of running and waiting jobs.
     fn lists(&self) -> MutexGuard<'_, Jobs> {
-        self.app.observed.jobs()
+        self.app.jobs()
     }
 
     fn guarded<T: Default>(
@@ -157,8 +155,8 @@ impl RenderPool {
     fn start(&mut self, ctx: &mut Context<Self>, job: Arc<dyn RenderJob>) {
         let submitter = job.submitter().clone();
         let rendered = self.rendered.get(job.content_key()).cloned();
-        let slot_guard = SlotGuard::default();
-        let running = job.clone().run(rendered, slot_guard.clone());
+        let (slot, slot_guard) = watch::channel(());
+        let running = job.clone().run(rendered, slot_guard);
         let timeout = self.app.options.render_timeout;
         let label = format!("job of {submitter}");
         let task = self.app.spawner.spawn(&label, tokio::time::timeout(timeout, running));
@@ -174,7 +172,7 @@ impl RenderPool {
         }));
         tracing::debug!(%submitter, "a job has started");
         self.lists().running.insert(submitter.clone(), (job.clone(), Instant::now()));
-        self.jobs.insert(submitter, RunningJob { job, abort, slot_guard, is_withdrawn: false, next: None });
+        self.jobs.insert(submitter, RunningJob { job, abort, slot, is_withdrawn: false, next: None });
     }
 
     fn ended(
@@ -184,7 +182,7 @@ impl RenderPool {
         outcome: JobOutcome,
         rendered: Option<Rendered>,
     ) {
-        let Some(RunningJob { job, slot_guard, is_withdrawn, next, .. }) = self.jobs.remove(submitter) else {
+        let Some(RunningJob { job, slot, is_withdrawn, next, .. }) = self.jobs.remove(submitter) else {
             return;
         };
         self.lists().running.remove(submitter);
@@ -195,12 +193,14 @@ impl RenderPool {
                 .increment(1);
         }
         job.ended((!is_withdrawn).then_some(outcome));
-        if Arc::strong_count(&slot_guard) > 1 {
-            tracing::warn!(%submitter, "a render continues although its job has ended; it keeps its slot");
-            self.lingering.push(slot_guard);
-            Self::check_lingering_later(ctx);
-        } else {
+        if slot.is_closed() {
             self.freed();
+        } else {
+            tracing::warn!(%submitter, "a render continues although its job has ended; it keeps its slot");
+            let closed = async move { slot.closed().await };
+            ctx.spawn(closed.into_actor(self).map(|(), pool, ctx| {
+                pool.guarded(ctx, "the end of a render without a job", |pool, _| pool.freed());
+            }));
         }
         if let Some(rendered) = rendered {
             self.rendered.put(job.content_key().to_owned(), rendered);
@@ -209,24 +209,6 @@ impl RenderPool {
         if let Some(next) = next {
             self.submit(ctx, next);
         }
-    }
-
-    /// Frees the slots of ended jobs whose CPU work has finished too.
-    fn check_lingering(&mut self, ctx: &mut Context<Self>) {
-        let before = self.lingering.len();
-        self.lingering.retain(|slot_guard| Arc::strong_count(slot_guard) > 1);
-        for _ in self.lingering.len()..before {
-            self.freed();
-        }
-        if !self.lingering.is_empty() {
-            Self::check_lingering_later(ctx);
-        }
-    }
-
-    fn check_lingering_later(ctx: &mut Context<Self>) {
-        ctx.run_later(LINGER, |pool, ctx| {
-            pool.guarded(ctx, "a check of renders without a job", Self::check_lingering);
-        });
     }
 
     /// Notifies the next submitter in the queue that a slot is free.

@@ -1,177 +1,37 @@
 //! The state that all actors share: options, ports, the cache, and the addresses of other actors.
 
-use std::collections::BTreeSet;
+mod options;
+mod ports;
+
 use std::fmt::Display;
-use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
 
 use actix::Recipient;
 use actix_rt::ArbiterHandle;
 use dashmap::DashMap;
 use krm::FunctionRunner;
 use object_actors::{Actors, Application, Kind, MetricNames, ReconcileReason, Settings, Spawner};
-use oci_registry::{HttpOptions, HttpOptionsError, RegistryClient};
-use solar_core::actor::{ActorKey, ActorKind};
-use solar_core::component_version::availability::AvailabilityOptions;
+use oci_registry::RegistryClient;
+use solar_core::actor::ActorKey;
 use solar_core::last_secrets::LastSecrets;
 use solar_core::moment::Moment;
-use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
-use solar_core::render_artifact::{ArtifactOptions, FormerHosts};
-use solar_core::target::TargetOptions;
+use solar_core::render_artifact::FormerHosts;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
 
+pub use self::options::Options;
+pub use self::ports::Ports;
 use super::observed::Observed;
+use super::render_pool::Jobs;
 use crate::adapters::clock::Clock;
 use crate::adapters::cpu::Cpu;
 use crate::adapters::kubernetes::{Api, EventSink, Payloads, SecretReads, SharedCache};
-use crate::adapters::leader_only::{LeaderOnly, Writes};
-use crate::adapters::leadership::Leadership;
 use crate::adapters::rng;
 use crate::adapters::traces;
 use crate::messages::registry_actor::CheckManifest;
 use crate::messages::render_pool::PoolMessage;
 use crate::messages::root::CriticalPartDied;
-
-/// The options of the controller, set once at startup.
-#[derive(Clone, Debug)]
-pub struct Options {
-    /// The kinds of actors that run; `None` means all except those for packages, whose CRDs are optional.
-    pub controllers: Option<BTreeSet<ActorKind>>,
-    /// Maximum number of concurrent reconciles; 0 means no limit.
-    pub max_concurrent_reconciles: usize,
-    /// Maximum number of concurrent render jobs; 0 means no limit.
-    pub max_concurrent_renders: usize,
-    /// Time limit of a render job.
-    pub render_timeout: Duration,
-    /// Delay before a refused job is submitted again.
-    pub render_requeue_delay: Duration,
-    /// Whether the process waits until it becomes the leader.
-    pub standby: bool,
-    /// How long nothing is cleaned up after a start or a change of leader.
-    pub takeover_wait: Duration,
-    /// How long running reconciles and jobs may take to finish at shutdown.
-    pub shutdown_grace: Duration,
-    /// Maximum number of concurrent background tasks for each registry.
-    pub max_background_tasks: usize,
-    /// The keys of the labels that created objects inherit.
-    pub inherit_labels: Vec<String>,
-    /// Options for Targets.
-    pub target: TargetOptions,
-    /// Options for RenderArtifacts.
-    pub artifact: ArtifactOptions,
-    /// Options for availability checks of ComponentVersions.
-    pub availability: AvailabilityOptions,
-    /// Interval at which each Registry is checked; `None` means never.
-    pub registry_check_interval: Option<Duration>,
-    /// How long an actor is idle before it is passivated.
-    pub passivate_after: Duration,
-    /// Threads that run actors; 0 means one for each core.
-    pub actor_threads: usize,
-    /// Seed of all random numbers.
-    pub seed: u64,
-}
-
-impl Options {
-    /// Returns whether actors of `kind` run.
-    pub fn runs(&self, kind: ActorKind) -> bool {
-        match &self.controllers {
-            Some(chosen) => chosen.contains(&kind),
-            None => kind != PACKAGE_REVISION && kind != PACKAGE,
-        }
-    }
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            controllers: None,
-            max_concurrent_reconciles: 50,
-            max_concurrent_renders: 20,
-            render_timeout: Duration::from_secs(300),
-            render_requeue_delay: Duration::from_secs(2),
-            standby: false,
-            takeover_wait: Duration::from_secs(30),
-            shutdown_grace: Duration::from_secs(20),
-            max_background_tasks: 20,
-            inherit_labels: Vec::new(),
-            target: TargetOptions {
-                strict: false,
-                stale_grace: Duration::from_secs(3_600),
-                keep_bootstraps: 3,
-                removal_delay: Duration::from_secs(120),
-                watched: None,
-            },
-            artifact: ArtifactOptions {
-                unbound_grace: Duration::from_secs(300),
-                check_interval: Some(Duration::from_secs(6 * 3_600)),
-            },
-            availability: AvailabilityOptions {
-                interval: Duration::from_secs(300),
-                grace: Duration::from_secs(900),
-            },
-            registry_check_interval: Some(Duration::from_hours(1)),
-            passivate_after: Duration::from_secs(10),
-            actor_threads: 0,
-            seed: 0,
-        }
-    }
-}
-
-/// The ports of one controller instance. They are created inside the runtime that runs the reconciles.
-#[derive(Clone)]
-pub struct Ports {
-    /// The API server.
-    pub api: Api,
-    /// The OCI registries.
-    pub registry: RegistryClient,
-    /// The clock.
-    pub clock: Clock,
-    /// The thread pool for CPU-bound work.
-    pub cpu: Cpu,
-    /// Runs package functions that are not built in.
-    pub functions: Option<Arc<dyn FunctionRunner>>,
-    /// Starts and tracks tasks.
-    pub spawner: Spawner,
-}
-
-impl Ports {
-    /// Creates the ports of a process that uses real registries and real time. The authorities in `ca_file` are trusted
-    /// for registries in addition to the system's.
-    ///
-    /// # Errors
-    /// Fails when the file cannot be used.
-    pub fn of_process(
-        api: Api,
-        options: &Options,
-        ca_file: Option<PathBuf>,
-        spawner: Spawner,
-    ) -> Result<Self, HttpOptionsError> {
-        let registry = RegistryClient::over_http(&HttpOptions { ca_file, ..HttpOptions::default() })?;
-        Ok(Self {
-            api,
-            registry: registry.with_retries(rng::seeded(options.seed, "registry")),
-            clock: Clock::machine(),
-            cpu: Cpu::Threads,
-            functions: None,
-            spawner,
-        })
-    }
-
-    /// Returns the same ports, restricted to write only while `lead` is valid. `writes` tracks the running writes to
-    /// registries.
-    pub fn leader_only(self, lead: &Leadership, writes: Arc<Writes>) -> Self {
-        Self {
-            api: self.api.leader_only(lead.clone()),
-            registry: self
-                .registry
-                .wrap_transport(|inner| Arc::new(LeaderOnly::new(inner, lead.clone(), writes))),
-            ..self
-        }
-    }
-}
 
 /// The finalizers that are being added, by uid and finalizer. Hundreds of referrers may need the same one at the same
 /// time. The first one adds it, and the others wait for the result: whether it succeeded.
@@ -211,7 +71,9 @@ pub struct App {
     pub(super) former_hosts: std::sync::Mutex<FormerHosts>,
     /// The actors of all objects.
     pub actors: Actors<Self>,
-    /// The state of the render pool, the registry actor, the watches and the leader election.
+    /// The table of the render pool.
+    jobs: std::sync::Mutex<Jobs>,
+    /// The state of the registry actor, the watches and the leader election.
     pub observed: Observed,
     /// The leadership of this process. Empty while it is on standby.
     pub(super) leadership: OnceLock<LeadershipTimes>,
@@ -328,12 +190,18 @@ impl App {
             secret_reads: SecretReads::default(),
             last_secrets: std::sync::Mutex::default(),
             former_hosts: std::sync::Mutex::default(),
+            jobs: std::sync::Mutex::default(),
             observed: Observed::default(),
             leadership,
             shut_out: watch::Sender::new(None),
             has_porch: AtomicBool::new(false),
             parts: OnceLock::new(),
         })
+    }
+
+    /// Returns the jobs of the render pool.
+    pub fn jobs(&self) -> std::sync::MutexGuard<'_, Jobs> {
+        self.jobs.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
     /// Returns the current moment.

@@ -1,202 +1,36 @@
-//! A watch: lists and watches one kind into the cache, and wakes the affected actors.
+//! One stream of a watch: stores its objects in the cache, and wakes the affected actors.
 
 use std::collections::BTreeSet;
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 use actix::fut::ActorFutureExt;
-use actix::prelude::SendError;
-use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Recipient, WrapFuture};
-use futures::future::BoxFuture;
+use actix::{AsyncContext, Recipient};
 use futures::{FutureExt as _, StreamExt as _};
 use kube::Client;
 use kube::api::ObjectMeta;
-use kube::core::PartialObjectMeta;
 use kube::runtime::watcher::{self, Event};
-use object_actors::{ReconcileReason, guard};
-use solar_api::PackageRevisionResources;
+use object_actors::ReconcileReason;
 use solar_api::names::TRACE_PARENT_ANNOTATION;
 use solar_core::actor::ActorKey;
 use solar_core::event::NewEvent;
-use solar_core::object::ObjectName;
-use solar_core::package_revision::CachedPackageContent;
-use solar_core::retry;
+use solar_core::object::{Meta, ObjectName};
 use solar_core::triggers::{Affected, Triggers, cause_of_work};
 use solar_core::unreadable::Unreadable;
-use tokio::time::Instant;
 use tracing::Span;
 
-use super::app::App;
-use super::observed::WatchState;
-use crate::adapters::kubernetes::{
-    Namespaced, Regarding, Seen, WatchBackoff, cause, chain, has_porch, kind_name, metadata_only,
-};
+use super::errors::{describe, is_ahead, is_not_found};
+use super::{Scopes, of_scope, tell_root};
+use crate::actors::app::App;
+use crate::actors::observed::WatchState;
+use crate::adapters::kubernetes::{Namespaced, Regarding, Seen, WatchBackoff, has_porch, kind_name};
 use crate::adapters::traces::{self, TRACES_ONLY};
 use crate::messages::root::KindSynced;
-use crate::messages::watch::WatchMessage;
 
-/// The process ends after more consecutive failures of a watch than this, counted over all namespaces: without a watch, the
-/// controller sees no changes.
-const RESTART_LIMIT: u32 = 5;
 /// Everything is listed again after this many consecutive "resource version too large" errors. A few are normal,
 /// because one of several API servers may be briefly behind the others.
 const AHEAD_LIMIT: u32 = 3;
-/// Delay before a message is sent again to the root if its mailbox was full.
-const ROOT_IS_FULL: Duration = Duration::from_millis(50);
-
-/// The namespaces that a watch follows, each with its own stream; a single `None` means all namespaces.
-struct Scopes {
-    all: Vec<Option<Arc<str>>>,
-    unlisted: Mutex<BTreeSet<Option<Arc<str>>>>,
-}
-
-impl Scopes {
-    fn new(watched: Option<&[Arc<str>]>) -> Self {
-        let all: Vec<_> = watched.map_or(vec![None], |some| some.iter().cloned().map(Some).collect());
-        Self { unlisted: Mutex::new(all.iter().cloned().collect()), all }
-    }
-
-    /// Marks `scope` as listed. Returns whether all scopes are.
-    fn listed(&self, scope: Option<&Arc<str>>) -> bool {
-        let mut unlisted = self.unlisted.lock().unwrap_or_else(PoisonError::into_inner);
-        unlisted.retain(|other| other.as_ref() != scope);
-        unlisted.is_empty()
-    }
-}
-
-/// Creates the watch of objects `K`, of which the cache keeps `R`. It notifies `root` when the objects are listed.
-pub fn start<K, R>(app: &Arc<App>, root: Recipient<KindSynced>) -> Recipient<WatchMessage>
-where
-    K: Namespaced,
-    R: Triggers + for<'a> From<&'a K>,
-{
-    Watch::new::<K, R>(app.clone(), root, app.api.client()).start().recipient()
-}
-
-/// Creates the watch of PackageRevisionResources. It only fetches their metadata, because the files can have megabytes.
-/// The files in Porch's API server cannot be watched.
-pub fn start_package_content(app: &Arc<App>, root: Recipient<KindSynced>) -> Recipient<WatchMessage> {
-    let client = metadata_only(app.api.client());
-    let watch = Watch::new::<PartialObjectMeta<PackageRevisionResources>, CachedPackageContent>(
-        app.clone(),
-        root,
-        client,
-    );
-    Watch { looks_for_porch: true, ..watch }.start().recipient()
-}
-
-/// The watch actor: keeps the objects of one kind in the cache.
-struct Watch {
-    app: Arc<App>,
-    kind: &'static str,
-    follow: fn(Stream) -> BoxFuture<'static, ()>,
-    client: Client,
-    root: Recipient<KindSynced>,
-    restarts: u32,
-    scopes: Arc<Scopes>,
-    /// Whether Porch may have the objects.
-    looks_for_porch: bool,
-}
-
-impl Watch {
-    /// Creates a watch of objects `K`, which are cached as `R`. It notifies `root` when they are listed.
-    fn new<K, R>(app: Arc<App>, root: Recipient<KindSynced>, client: Client) -> Self
-    where
-        K: Namespaced,
-        R: Triggers + for<'a> From<&'a K>,
-    {
-        let scopes = Arc::new(Scopes::new(app.options.target.watched.as_deref()));
-        let follow = |stream: Stream| stream.follow::<K, R>().boxed();
-        Self {
-            app,
-            kind: kind_name::<K>(),
-            follow,
-            client,
-            root,
-            restarts: 0,
-            scopes,
-            looks_for_porch: false,
-        }
-    }
-
-    fn run(&mut self, ctx: &mut Context<Self>, scope: Option<Arc<str>>) {
-        let label = of_scope(self.kind, scope.as_deref());
-        let began = Instant::now();
-        let stream = Stream {
-            app: self.app.clone(),
-            client: self.client.clone(),
-            root: self.root.clone(),
-            scopes: self.scopes.clone(),
-            scope: scope.clone(),
-        };
-        let (kind, follow, looks_for_porch) = (self.kind, self.follow, self.looks_for_porch);
-        let follow = async move {
-            if looks_for_porch && stream.finds_porch().await {
-                // Nothing is listed, and the actors can start.
-                tell_root(&stream.root, kind).await;
-                std::future::pending::<()>().await;
-            }
-            follow(stream).await;
-        };
-        let task = self.app.spawner.spawn(&label, follow);
-        ctx.spawn(task.into_actor(self).map(move |ended, watch, ctx| {
-            let reason = ended.err().map_or_else(|| "ended".to_owned(), |died| died.to_string());
-            if began.elapsed() > retry::FORGIVEN_AFTER {
-                watch.restarts = 0;
-            }
-            watch.guarded(ctx, "the end of its loop", |watch, ctx| watch.ended(ctx, scope, reason));
-        }));
-    }
-
-    fn ended(&mut self, ctx: &mut Context<Self>, scope: Option<Arc<str>>, reason: String) {
-        let part = format!("the {}", of_scope(self.kind, scope.as_deref()));
-        tracing::error!(part, reason, "a watch loop failed and is restarted");
-        metrics::counter!("solar_watch_restarts_total", "kind" => self.kind).increment(1);
-        self.app.observed.watch(&(self.kind, scope.clone()), |state| state.restarts += 1);
-        self.restarts += 1;
-        if self.restarts > RESTART_LIMIT {
-            self.app.report_death(&part, reason);
-            return;
-        }
-        let wait = retry::WATCH_RESTART.delay(self.restarts - 1, 0.5);
-        ctx.run_later(wait, |watch, ctx| {
-            watch.guarded(ctx, "a new loop", |watch, ctx| watch.run(ctx, scope));
-        });
-    }
-
-    fn guarded(
-        &mut self,
-        ctx: &mut Context<Self>,
-        message: &str,
-        handle: impl FnOnce(&mut Self, &mut Context<Self>),
-    ) {
-        let app = self.app.clone();
-        guard(&app.spawner, &"a watch", message, self, ctx, handle, |_, panic| {
-            app.report_death("a watch", format!("panicked: {panic}"));
-        });
-    }
-}
-
-impl Actor for Watch {
-    type Context = Context<Self>;
-}
-
-impl Handler<WatchMessage> for Watch {
-    type Result = ();
-
-    fn handle(&mut self, message: WatchMessage, ctx: &mut Context<Self>) {
-        match message {
-            WatchMessage::Start => self.guarded(ctx, "its start", |watch, ctx| {
-                for scope in watch.scopes.all.clone() {
-                    watch.run(ctx, scope);
-                }
-            }),
-            WatchMessage::Stop => ctx.stop(),
-        }
-    }
-}
 
 /// The actors that the objects of a list affect. They are woken even if the list fails: the next list does not report
 /// objects that are already in the cache as changed.
@@ -221,17 +55,17 @@ impl Drop for Unwoken<'_> {
 }
 
 /// One watch stream: a kind in one namespace, or in all.
-struct Stream {
-    app: Arc<App>,
-    client: Client,
-    root: Recipient<KindSynced>,
-    scopes: Arc<Scopes>,
-    scope: Option<Arc<str>>,
+pub(super) struct Stream {
+    pub(super) app: Arc<App>,
+    pub(super) client: Client,
+    pub(super) root: Recipient<KindSynced>,
+    pub(super) scopes: Arc<Scopes>,
+    pub(super) scope: Option<Arc<str>>,
 }
 
 impl Stream {
     /// Finds out whether Porch has the files of packages, as soon as the API server answers.
-    async fn finds_porch(&self) -> bool {
+    pub(super) async fn finds_porch(&self) -> bool {
         let mut backoff = WatchBackoff::new(self.app.seeded_rng("Porch"));
         loop {
             match has_porch(&self.app.api.client()).await {
@@ -252,7 +86,7 @@ impl Stream {
 
     /// Follows the stream forever. It never waits for an actor, because a slow consumer would let the list's continue
     /// token expire.
-    async fn follow<K, R>(self)
+    pub(super) async fn follow<K, R>(self)
     where
         K: Namespaced,
         R: Triggers + for<'a> From<&'a K>,
@@ -437,54 +271,4 @@ impl Stream {
             _ => tracing::debug!(watch, error = text, "a watch was interrupted and continues"),
         }
     }
-}
-
-/// Notifies the root that a kind is listed. Returns `false` if the root has ended.
-async fn tell_root(root: &Recipient<KindSynced>, kind: &'static str) -> bool {
-    loop {
-        match root.try_send(KindSynced { kind }) {
-            Ok(()) => return true,
-            Err(SendError::Closed(_)) => return false,
-            Err(SendError::Full(_)) => tokio::time::sleep(ROOT_IS_FULL).await,
-        }
-    }
-}
-
-fn is_not_found(error: &watcher::Error) -> bool {
-    use watcher::Error::{InitialListFailed, WatchError, WatchFailed, WatchStartFailed};
-    let (InitialListFailed(kube::Error::Api(status))
-    | WatchStartFailed(kube::Error::Api(status))
-    | WatchFailed(kube::Error::Api(status))
-    | WatchError(status)) = error
-    else {
-        return false;
-    };
-    status.code == 404
-}
-
-/// Returns whether the API server does not know the requested resource version yet.
-fn is_ahead(error: &watcher::Error) -> bool {
-    let (watcher::Error::WatchStartFailed(kube::Error::Api(status)) | watcher::Error::WatchError(status)) =
-        error
-    else {
-        return false;
-    };
-    let mut causes = status.details.iter().flat_map(|details| &details.causes);
-    causes.any(|cause| cause.reason == "ResourceVersionTooLarge")
-        || status.message.contains("Too large resource version")
-}
-
-/// Returns the cause. The texts of kube's own errors only repeat what was tried.
-fn describe(error: &watcher::Error) -> String {
-    match error {
-        watcher::Error::InitialListFailed(error)
-        | watcher::Error::WatchStartFailed(error)
-        | watcher::Error::WatchFailed(error) => cause(error),
-        error => chain(error),
-    }
-}
-
-fn of_scope(kind: &str, namespace: Option<&str>) -> String {
-    namespace
-        .map_or_else(|| format!("watch of {kind}"), |namespace| format!("watch of {kind} in {namespace}"))
 }

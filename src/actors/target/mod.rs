@@ -1,0 +1,330 @@
+//! The actor of a Target: takes the steps that the core plans.
+
+mod artifacts;
+mod explain;
+mod tasks;
+
+use std::mem::discriminant;
+use std::sync::Arc;
+use std::time::Duration;
+
+use object_actors::{Action, Context, Reconciler, Restore, Undelivered};
+use solar_api::names::{REGISTRY_REF_FINALIZER, TARGET_FINALIZER};
+use solar_api::{Registry, RenderBinding, RenderTask, Target};
+use solar_core::actor::ActorKey;
+use solar_core::backoff::FailedCheck;
+use solar_core::object::ObjectName;
+use solar_core::release_binding::RELEASE_BINDING;
+use solar_core::render_artifact::RENDER_ARTIFACT;
+use solar_core::target::{
+    self, Acceptance, CachedTarget, HistoryLookUp, RecentAction, TARGET, TargetPlan, TargetState, TargetStep,
+};
+
+use self::artifacts::{bind, mark_replaced, unbind};
+use self::tasks::{adopt_task, create_bootstrap_task, create_release_task, delete_task, request_render};
+use super::access;
+use super::app::App;
+use super::bootstrap_history;
+use super::error::ReconcileError;
+use super::failures::log_change;
+use super::finalizers::{ensure, protect, remove_own};
+use super::pending_writes::{self, ObjectMemory};
+use super::unreadable;
+use crate::adapters::kubernetes::{Expect, Regarding};
+use crate::messages::release_binding::ReleaseBindingMessage;
+use crate::messages::target::TargetMessage;
+
+/// The actors of Targets.
+pub struct TargetKind;
+
+impl Reconciler for TargetKind {
+    const KIND: &'static str = TARGET.0;
+    type App = App;
+    type Message = TargetMessage;
+    type Memory = ObjectMemory<CachedTarget, TargetState>;
+    type BackgroundResult = Result<HistoryLookUp, FailedCheck>;
+    type Error = ReconcileError;
+
+    async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
+        pending_writes::catch_up::<_, _, _, Target>(ctx).await?;
+        if unreadable::report::<_, Target>(ctx).await? {
+            // The requests are repeated once the Target is corrected.
+            while ctx.next_message().is_some() {}
+            return Ok(Action::await_change());
+        }
+        let Some(target) = current(ctx) else { return Ok(Action::await_change()) };
+        store_lookup_result(ctx, &target);
+        let plan = plan(ctx, &target);
+        let told = tell_bindings(ctx, &target, &plan.acceptances)?;
+        if take_steps(ctx, target, plan.steps).await? {
+            // The refusal has to be written to the status.
+            return Ok(Action::requeue(Duration::ZERO));
+        }
+        let next_check = next_check(ctx);
+        let action = Action::from([plan.wake_after, next_check, told].into_iter().flatten().min());
+        // The push of the bootstrap chart does not count. A slow registry would hold up the rollout, and the render pool
+        // has a limit of its own.
+        Ok(action.unfinished(plan.is_preparing || ctx.memory().core.awaits_effect()))
+    }
+
+    fn debounce(app: &App, key: &ActorKey) -> Duration {
+        target::debounce(&app.cache.read(), &key.object)
+    }
+
+    fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
+        let is_gone = app.cache.read().targets.get(&key.object).is_none();
+        is_gone
+            || (pending_writes::has_caught_up(app, &key.object, &mut memory.pending)
+                && memory.core.is_dispensable())
+    }
+
+    fn compact(memory: Self::Memory) -> Restore<Self::Memory> {
+        let Some(version) = memory.core.only_version().filter(|_| memory.pending.is_none()) else {
+            return Box::new(|| memory);
+        };
+        let (uid, graces) = (memory.uid, memory.core.graces);
+        Box::new(move || {
+            let mut core = TargetState::default();
+            core.assign_version(version);
+            core.graces = graces;
+            ObjectMemory { pending: None, uid, core }
+        })
+    }
+}
+
+/// Returns the current Target. If it is gone, or a new one of the same name, the messages to the earlier one are discarded.
+fn current(ctx: &Context<TargetKind>) -> Option<Arc<CachedTarget>> {
+    let earlier = ctx.memory().uid.clone();
+    let target = pending_writes::current(ctx);
+    if target.as_ref().is_none_or(|target| target.meta.uid != earlier) {
+        while ctx.next_message().is_some() {}
+    }
+    target
+}
+
+/// Returns when to check the effect of recent actions.
+fn next_check(ctx: &Context<TargetKind>) -> Option<Duration> {
+    let backlog = |artifact: &Arc<str>| {
+        let key = ActorKey::new(RENDER_ARTIFACT, ctx.key.object.sibling(artifact.clone()));
+        ctx.app.actors.snapshot(&key).map_or(0, |actor| actor.messages)
+    };
+    ctx.memory().core.next_check(ctx.app.now(), backlog)
+}
+
+/// Stores the result of a look-up of earlier bootstrap versions.
+fn store_lookup_result(ctx: &mut Context<TargetKind>, target: &CachedTarget) {
+    let fingerprint = {
+        let cache = ctx.app.cache.read();
+        access::fingerprint(&cache, "Target", &ctx.key.object.namespace, Some(&target.registry))
+    };
+    let (now, jitter, finding) = (ctx.app.now(), ctx.rng.f64(), ctx.found.take());
+    ctx.memory().core.looked_up(finding, fingerprint, now, jitter);
+}
+
+fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> TargetPlan {
+    let (now, wall) = (ctx.app.now(), ctx.app.clock.wall());
+    let cache = ctx.app.cache.read();
+    let state = &mut ctx.memory().core;
+    while let Some(received) = ctx.next_message() {
+        // An answer that concerns an earlier Registry is ignored.
+        if let TargetMessage::BindAnswered { registry, answer } = received.message
+            && registry == target.registry
+        {
+            state.answered(received.from.object.name.clone(), answer, ctx.app.clock.moment(received.at));
+        }
+    }
+    state.plan(&cache, target, &ctx.app.options.target, now, wall)
+}
+
+/// Reports to ReleaseBindings whether the Target accepted them, for their condition `Accepted`. Returns when to check
+/// that they show it.
+fn tell_bindings(
+    ctx: &mut Context<TargetKind>,
+    target: &CachedTarget,
+    acceptances: &[Acceptance],
+) -> Result<Option<Duration>, ReconcileError> {
+    let (now, jitter) = (ctx.app.now(), ctx.rng.f64());
+    let (due, next) = ctx.memory().core.acceptances.due(acceptances, now, jitter);
+    for (verdict, is_new) in due {
+        if let Some(event) = verdict.event().filter(|_| is_new) {
+            ctx.app.events.emit(Regarding::new("Target", &target.meta), event);
+        }
+        let to = ActorKey::new(RELEASE_BINDING, verdict.binding.clone());
+        let message = ReleaseBindingMessage::Acceptance(verdict.accepted.clone());
+        match ctx.send(&to, message) {
+            // `--controllers` can leave out the actors of ReleaseBindings.
+            Ok(()) | Err(Undelivered::NotRunning) => {}
+            Err(undelivered) => return Err(ReconcileError::Undelivered { to, undelivered }),
+        }
+    }
+    Ok(next.map(|next| next.duration_since(now)))
+}
+
+/// Returns whether `action` should be taken now, and records it if so.
+fn begin(ctx: &Context<TargetKind>, action: RecentAction) -> bool {
+    let now = ctx.app.now();
+    ctx.memory().core.begin(action, now)
+}
+
+/// The result of a step.
+enum Done {
+    /// The step was taken earlier, and the watch does not show it yet.
+    Before,
+    /// The step was taken.
+    Now,
+    /// The step was taken, and this is the changed Target.
+    Changed(Arc<CachedTarget>),
+    /// The API server refuses the step. The reason is kept for the status.
+    Refused,
+}
+
+/// Takes the steps one after the other. Returns whether the API server refused one. After a failure, steps that do not
+/// depend on the failed one still run. If the API server seems to be unavailable, only the status write is still
+/// attempted, so that users can see the progress.
+async fn take_steps(
+    ctx: &mut Context<TargetKind>,
+    mut target: Arc<CachedTarget>,
+    steps: Vec<TargetStep>,
+) -> Result<bool, ReconcileError> {
+    let mut first_error = Ok(());
+    let (mut is_api_unavailable, mut is_refused) = (false, false);
+    let mut failed: Vec<&TargetStep> = Vec::new();
+    let mut step_was_taken = false;
+    for step in &steps {
+        let needs_none = || failed.iter().all(|failed| step.is_independent_of(failed));
+        let may_go_on = match step {
+            // An event is emitted only once, when the step is taken.
+            TargetStep::Emit(_) => step_was_taken,
+            TargetStep::WriteStatus(_) => needs_none(),
+            _ => !is_api_unavailable && needs_none(),
+        };
+        step_was_taken = false;
+        if !may_go_on {
+            continue;
+        }
+        match perform(ctx, &target, step).await {
+            Ok(Done::Before) => {}
+            Ok(Done::Now) => step_was_taken = true,
+            Ok(Done::Changed(changed)) => {
+                target = changed;
+                step_was_taken = true;
+            }
+            Ok(Done::Refused) => is_refused = true,
+            Err(error) => {
+                // Which steps may still run depends only on the kind of the failed step.
+                let is_known = |known: &&TargetStep| discriminant(*known) == discriminant(step);
+                if !failed.iter().any(is_known) {
+                    failed.push(step);
+                }
+                is_api_unavailable |= error.is_api_unavailable();
+                first_error = first_error.and(Err(error));
+            }
+        }
+    }
+    first_error.map(|()| is_refused)
+}
+
+/// Takes one step.
+async fn perform(
+    ctx: &mut Context<TargetKind>,
+    target: &CachedTarget,
+    step: &TargetStep,
+) -> Result<Done, ReconcileError> {
+    match step {
+        TargetStep::AddFinalizer => {
+            let held = ensure::<Target>(&ctx.app, &target.meta, TARGET_FINALIZER).await?;
+            return Ok(held.map_or(Done::Now, |held| Done::Changed(keep(ctx, &held))));
+        }
+        TargetStep::WriteStatus(status) => {
+            let written = write_status(ctx, target, status).await?;
+            return Ok(written.map_or(Done::Now, Done::Changed));
+        }
+        TargetStep::ProtectRegistry(registry) => protect_registry(ctx, registry).await?,
+        TargetStep::Bind(request) => return bind(ctx, target, request),
+        TargetStep::Unbind { artifact } => unbind(ctx, target, artifact)?,
+        TargetStep::MarkReplaced { artifact, replaced } => mark_replaced(ctx, target, artifact, *replaced)?,
+        TargetStep::AdoptTask { name, uid } => return adopt_task(ctx, target, name, uid).await,
+        TargetStep::CreateReleaseTask(new_task) => return create_release_task(ctx, target, new_task).await,
+        TargetStep::CreateBootstrapTask(new_task) => {
+            return create_bootstrap_task(ctx, target, new_task).await;
+        }
+        TargetStep::LookUpBootstrapHistory { registry, up_to, .. } => {
+            let now = ctx.app.now();
+            if !ctx.is_background_running && ctx.memory().core.may_look_up(now) {
+                let host =
+                    ctx.app.cache.read().registries.get(registry).map(|found| found.hostname.host.clone());
+                let background_task =
+                    bootstrap_history::look_up(ctx.app.clone(), target.clone(), registry.clone(), *up_to);
+                ctx.run_in_background(host.as_deref().unwrap_or_default(), background_task);
+            }
+        }
+        TargetStep::RequestRender { name, uid, request } => {
+            return request_render(ctx, name, uid, request).await;
+        }
+        TargetStep::DeleteTask { name, uid } => return delete_task(ctx, name, uid).await,
+        TargetStep::RemoveFinalizer => remove_own_finalizer(ctx, target).await?,
+        TargetStep::Emit(event) => {
+            ctx.app.events.emit(Regarding::new("Target", &target.meta), event.clone());
+        }
+    }
+    Ok(Done::Now)
+}
+
+async fn write_status(
+    ctx: &Context<TargetKind>,
+    target: &CachedTarget,
+    status: &solar_api::TargetStatus,
+) -> Result<Option<Arc<CachedTarget>>, ReconcileError> {
+    let expect = Expect { uid: &target.meta.uid, resource_version: Some(&target.meta.resource_version) };
+    let stored = target.status.get();
+    let written = pending_writes::write_status::<_, Target, _>(ctx, expect, &stored, status).await?;
+    ctx.memory().core.status_written();
+    if written.is_some() {
+        let before = target::failure(&stored.conditions).map(|failure| failure.reason.as_str());
+        let (now, message) = target::failure(&status.conditions)
+            .map_or((None, ""), |failure| (Some(failure.reason.as_str()), failure.message.as_str()));
+        log_change("Target", &ctx.key.object, before, now, message);
+    }
+    Ok(written.map(|written| keep(ctx, &written)))
+}
+
+fn keep(ctx: &Context<TargetKind>, target: &Target) -> Arc<CachedTarget> {
+    if target.spec.userdata.is_some() {
+        // A bootstrap chart needs the userdata soon.
+        ctx.app.payloads.keep(target.clone());
+    }
+    pending_writes::keep(ctx, target)
+}
+
+async fn protect_registry(ctx: &Context<TargetKind>, registry: &ObjectName) -> Result<(), ReconcileError> {
+    let action = RecentAction::Protect(registry.clone());
+    if ctx.memory().core.is_recent(&action) {
+        return Ok(());
+    }
+    let meta = ctx.app.cache.read().registries.get(registry).map(|registry| registry.meta.clone());
+    let Some(meta) = meta else { return Err(ReconcileError::Outdated(registry.clone())) };
+    protect::<Registry>(&ctx.app, &meta, REGISTRY_REF_FINALIZER).await?;
+    begin(ctx, action);
+    Ok(())
+}
+
+/// Removes the Target's finalizer once API reads show that nothing of the Target is left.
+async fn remove_own_finalizer(
+    ctx: &Context<TargetKind>,
+    target: &CachedTarget,
+) -> Result<(), ReconcileError> {
+    let api = &ctx.app.api;
+    let (namespace, name) = (Some(&*ctx.key.object.namespace), &*ctx.key.object.name);
+    let tasks = api.list_by::<RenderTask>(namespace, "spec.ownerName", name).await;
+    let tasks = api.or_default_without_crd(tasks).await?;
+    let bindings = api.list_by::<RenderBinding>(namespace, "spec.ownerName", name).await;
+    let bindings = api.or_default_without_crd(bindings).await?;
+    if target::has_dependents(target, &tasks, &bindings) {
+        // The watch is behind the API server. Its next event wakes this actor.
+        return Err(ReconcileError::Outdated(ctx.key.object.clone()));
+    }
+    if let Some(updated) = remove_own::<Target>(&ctx.app, &target.meta, TARGET_FINALIZER).await? {
+        keep(ctx, &updated);
+    }
+    Ok(())
+}

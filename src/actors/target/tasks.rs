@@ -1,0 +1,268 @@
+//! Creates, changes and deletes a Target's RenderTasks.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use kube::api::ObjectMeta;
+use object_actors::Context;
+use serde_json::json;
+use solar_api::names::{RENDER_REQUEST_ANNOTATION, TRACE_PARENT_ANNOTATION};
+use solar_api::{
+    ComponentVersion, JsonObject, RegistryBinding, Release, ReleaseBinding, RenderTask, RenderTaskSpec,
+    Target,
+};
+use solar_core::labels;
+use solar_core::object::ObjectName;
+use solar_core::target::{
+    self, CachedTarget, NewBootstrapTask, NewReleaseTask, OutdatedInput, RecentAction, StillBound,
+};
+
+use super::{Done, TargetKind, begin};
+use crate::actors::app::App;
+use crate::actors::error::ReconcileError;
+use crate::actors::references::{adopt, controlled_by};
+use crate::adapters::kubernetes::{ApiError, Expect, Problem};
+use crate::adapters::traces;
+
+pub(super) async fn create_release_task(
+    ctx: &Context<TargetKind>,
+    target: &CachedTarget,
+    new_task: &NewReleaseTask,
+) -> Result<Done, ReconcileError> {
+    if !begin(ctx, RecentAction::Create(new_task.name.clone())) {
+        return Ok(Done::Before);
+    }
+    let made = async {
+        let app = &ctx.app;
+        if new_task.drops_secret {
+            confirm_no_secret(app, &ctx.key.object, new_task).await?;
+        }
+        let release =
+            app.payloads.get::<Release>(&app.api, &new_task.release, &new_task.release_revision).await?;
+        let version = app
+            .payloads
+            .get::<ComponentVersion>(
+                &app.api,
+                &new_task.component_version,
+                &new_task.component_version_revision,
+            )
+            .await?;
+        let plain_http = is_plain_http(app, &new_task.registry);
+        let spec = target::release_task(target, new_task, &release, &version, plain_http);
+        create_task(ctx, target, &new_task.name, spec).await
+    }
+    .await;
+    note_created(ctx, &new_task.name, made)
+}
+
+/// Records the result of creating `task`. A refused task is not retried immediately.
+fn note_created(
+    ctx: &Context<TargetKind>,
+    task: &Arc<str>,
+    made: Result<Done, ReconcileError>,
+) -> Result<Done, ReconcileError> {
+    let now = ctx.app.now();
+    let state = &mut ctx.memory().core;
+    let error = match made {
+        Ok(done) => {
+            state.created(task);
+            return Ok(done);
+        }
+        Err(error) => error,
+    };
+    state.failed(&RecentAction::Create(task.clone()));
+    let Some(cause) = error.refusal() else { return Err(error) };
+    if state.refused(task, &cause, now) {
+        tracing::warn!(target = %ctx.key.object, %task, cause, "a RenderTask was refused");
+    }
+    Ok(Done::Refused)
+}
+
+fn is_plain_http(app: &App, registry: &ObjectName) -> bool {
+    app.cache.read().registries.get(registry).is_some_and(|registry| registry.plain_http)
+}
+
+pub(super) async fn create_bootstrap_task(
+    ctx: &Context<TargetKind>,
+    target: &CachedTarget,
+    new_task: &NewBootstrapTask,
+) -> Result<Done, ReconcileError> {
+    ctx.memory().core.assign_version(new_task.given);
+    if !begin(ctx, RecentAction::Create(new_task.name.clone())) {
+        return Ok(Done::Before);
+    }
+    let made = async {
+        let app = &ctx.app;
+        if new_task.releases.is_empty() || new_task.uninstalls {
+            confirm_unbound(app, &ctx.key.object, new_task).await?;
+        }
+        ctx.memory().core.expect(new_task.installation.clone());
+        let userdata = if target.has_userdata() {
+            let revision = target.meta.revision();
+            let whole = app.payloads.get::<Target>(&app.api, &ctx.key.object, &revision).await?;
+            whole.spec.userdata.clone().unwrap_or_default()
+        } else {
+            JsonObject::new()
+        };
+        let spec = target::bootstrap_task(target, new_task, userdata, is_plain_http(app, &new_task.registry));
+        create_task(ctx, target, &new_task.name, spec).await
+    }
+    .await;
+    note_created(ctx, &new_task.name, made)
+}
+
+/// Fails if API reads show a ReleaseBinding that forbids a bootstrap chart without its release. Reads all namespaces, because
+/// `--watch-namespace` may leave out some that bind Releases.
+async fn confirm_unbound(
+    app: &App,
+    target: &ObjectName,
+    new_task: &NewBootstrapTask,
+) -> Result<(), ReconcileError> {
+    let bindings = app.api.list_by::<ReleaseBinding>(None, "spec.targetRef.name", &target.name).await?;
+    let watched = app.options.target.watched.as_deref();
+    let is_empty = new_task.releases.is_empty();
+    let message = match target::still_bound(&app.cache.read(), target, &bindings, watched, is_empty) {
+        None => return Ok(()),
+        Some(StillBound::Unknown(binding)) => return Err(ReconcileError::Outdated(binding)),
+        Some(StillBound::NotWatched(binding)) => format!(
+            "ReleaseBinding {binding} binds a Release from a namespace that is not watched, so the last bootstrap chart \
+             stays: add the namespace to --watch-namespace, or delete the ReleaseBinding"
+        ),
+        Some(StillBound::Replaced(successor)) => format!(
+            "Target {successor} replaces this one, so the last bootstrap chart stays: connect the cluster to that Target, and \
+             delete this one"
+        ),
+        Some(StillBound::ToMissingTarget { binding, missing }) => format!(
+            "ReleaseBinding {binding} now names Target {missing}, which does not exist, so the last bootstrap chart stays: \
+             correct spec.targetRef, create that Target, or delete the ReleaseBinding"
+        ),
+    };
+    Err(invalid_task(target.sibling(new_task.name.clone()), message))
+}
+
+/// Fails if an API read shows a RegistryBinding that `--watch-namespace` excludes, and that may define the Secret which the
+/// new chart would lack.
+async fn confirm_no_secret(
+    app: &App,
+    target: &ObjectName,
+    new_task: &NewReleaseTask,
+) -> Result<(), ReconcileError> {
+    let Some(watched) = app.options.target.watched.as_deref() else { return Ok(()) };
+    let bindings = app.api.list_by::<RegistryBinding>(None, "spec.targetRef.name", &target.name).await?;
+    let found = target::unwatched_registry_binding(&app.cache.read(), target, &bindings, watched);
+    let Some(binding) = found else { return Ok(()) };
+    let message = format!(
+        "RegistryBinding {binding} is in a namespace that is not watched, and may define the Secret of the last chart, so \
+         that chart stays: add the namespace to --watch-namespace, or delete the RegistryBinding"
+    );
+    Err(invalid_task(target.sibling(new_task.name.clone()), message))
+}
+
+/// Returns the error for a RenderTask that must not be created.
+fn invalid_task(task: ObjectName, message: String) -> ReconcileError {
+    let (name, problem) = (task.to_string(), Problem::Invalid(message));
+    ApiError { verb: "create", kind: "RenderTask", name, problem }.into()
+}
+
+async fn create_task(
+    ctx: &Context<TargetKind>,
+    target: &CachedTarget,
+    name: &Arc<str>,
+    spec: Result<RenderTaskSpec, OutdatedInput>,
+) -> Result<Done, ReconcileError> {
+    let spec = spec.map_err(|OutdatedInput(object)| ReconcileError::Outdated(object))?;
+    let task = RenderTask {
+        metadata: ObjectMeta {
+            name: Some(name.to_string()),
+            namespace: Some(ctx.key.object.namespace.to_string()),
+            owner_references: Some(vec![controlled_by::<Target>(&target.meta.name, &target.meta.uid)]),
+            labels: labels::inherited(&ctx.app.options.inherit_labels, &target.labels),
+            annotations: Some(task_annotations(target)).filter(|annotations| !annotations.is_empty()),
+            ..ObjectMeta::default()
+        },
+        spec,
+        status: None,
+    };
+    match ctx.app.api.create(&task).await {
+        Ok(created) => {
+            ctx.app.payloads.keep(created);
+            Ok(Done::Now)
+        }
+        // The watch will show the owner of the existing object.
+        Err(ApiError { problem: Problem::AlreadyExists, .. }) => Ok(Done::Before),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn task_annotations(target: &CachedTarget) -> BTreeMap<String, String> {
+    // The first attempt already is the requested one.
+    let request =
+        target.render_request.as_ref().map(|request| (RENDER_REQUEST_ANNOTATION, request.to_string()));
+    let trace = traces::current_parent().map(|parent| (TRACE_PARENT_ANNOTATION, parent.to_string()));
+    request.into_iter().chain(trace).map(|(name, value)| (name.to_owned(), value)).collect()
+}
+
+pub(super) async fn request_render(
+    ctx: &Context<TargetKind>,
+    name: &Arc<str>,
+    uid: &str,
+    request: &str,
+) -> Result<Done, ReconcileError> {
+    let action = RecentAction::RequestRender(uid.into(), request.into());
+    if !begin(ctx, action.clone()) {
+        return Ok(Done::Before);
+    }
+    let expect = Expect { uid, resource_version: None };
+    // Replaces the trace of the last attempt, too.
+    let annotations =
+        json!({ RENDER_REQUEST_ANNOTATION: request, TRACE_PARENT_ANNOTATION: traces::current_parent() });
+    let change = json!({ "metadata": { "annotations": annotations } });
+    match ctx.app.api.merge::<RenderTask>(&ctx.key.object.sibling(name.clone()), expect, change).await {
+        Ok(_) => Ok(Done::Now),
+        Err(error) => {
+            ctx.memory().core.failed(&action);
+            Err(error.into())
+        }
+    }
+}
+
+pub(super) async fn adopt_task(
+    ctx: &Context<TargetKind>,
+    target: &CachedTarget,
+    name: &Arc<str>,
+    uid: &str,
+) -> Result<Done, ReconcileError> {
+    let action = RecentAction::Adopt(uid.into());
+    if !begin(ctx, action.clone()) {
+        return Ok(Done::Before);
+    }
+    let name = ctx.key.object.sibling(name.clone());
+    let owner = (&target.meta.name, &*target.meta.uid);
+    match adopt::<RenderTask, Target>(&ctx.app, (&name, uid), owner).await {
+        Ok(_) => Ok(Done::Now),
+        Err(error) => {
+            ctx.memory().core.failed(&action);
+            Err(error)
+        }
+    }
+}
+
+pub(super) async fn delete_task(
+    ctx: &Context<TargetKind>,
+    name: &Arc<str>,
+    uid: &str,
+) -> Result<Done, ReconcileError> {
+    if !begin(ctx, RecentAction::Delete(uid.into())) {
+        return Ok(Done::Before);
+    }
+    let expect = Expect { uid, resource_version: None };
+    match ctx.app.api.delete::<RenderTask>(&ctx.key.object.sibling(name.clone()), expect).await {
+        Ok(Some(_)) => Ok(Done::Now),
+        // It is already gone. A conflict means that another task has the name by now.
+        Ok(None) | Err(ApiError { problem: Problem::Conflict, .. }) => Ok(Done::Before),
+        Err(error) => {
+            ctx.memory().core.failed(&RecentAction::Delete(uid.into()));
+            Err(error.into())
+        }
+    }
+}
