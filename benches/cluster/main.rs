@@ -1,8 +1,9 @@
 //! The cost of a fleet for `run` as a separate process, with the embedded API server and registry over HTTP,
 //! and with kube-apiserver and distribution 3. Measures the time until all Targets are ready, compared with a
 //! simple client that makes the necessary writes; then the same for one changed Release; then one changed Registry, a
-//! restart, and an idle period. Each size has its own servers. Prints details, then the table of docs/performance.md,
-//! and asserts nothing. Arguments select the servers and sizes, for example `real 300 1000` or `embedded 10000`.
+//! restart, an idle period, and an urgent change during a rollout. Each size has its own servers. Prints details, then
+//! the table of docs/performance.md, and asserts nothing. Arguments select the servers and sizes, for example `real 300
+//! 1000` or `embedded 10000`. If `BASELINE` names another build of the program, each size runs with that one first.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_possible_truncation,
@@ -20,6 +21,7 @@ mod simple_client;
 mod test_cluster;
 
 use std::collections::BTreeMap;
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use http::Method;
@@ -45,11 +47,20 @@ fn main() {
     let selected = [(if is_real { ServerKind::Real } else { ServerKind::Embedded }, sizes.as_slice())];
     let mut rows = Vec::new();
     for (kind, sizes) in if sizes.is_empty() { &SIZES[..] } else { &selected[..] } {
-        rows.extend(sizes.iter().filter_map(|targets| run(*kind, *targets)));
+        for targets in *sizes {
+            if let Some(baseline) = std::env::var_os("BASELINE") {
+                println!("The baseline:");
+                rows.extend(
+                    run(*kind, *targets, || Command::new(&baseline))
+                        .map(|row| row.replacen(" |", ", baseline |", 1)),
+                );
+            }
+            rows.extend(run(*kind, *targets, program::program));
+        }
     }
     println!(
         "\n| servers | Targets | all ready | simple client | ratio | requests per Target | CPU time | memory | changed Release \
-         | simple client |\n| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n{}",
+         | simple client | urgent change |\n| --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |\n{}",
         rows.join("\n")
     );
 }
@@ -213,6 +224,36 @@ fn until_ready(cluster: &TestCluster, program: &Program, targets: usize, version
     }
 }
 
+/// Returns how long the change of a Release for one Target takes while a shared Release is rolled out to all others.
+fn urgent_change(cluster: &TestCluster, program: &Program) -> Duration {
+    let until_version = |version: u64| {
+        let has_arrived = |target: Value| {
+            test_cluster::is_ready(&target) && target["status"]["bootstrapVersion"].as_u64() >= Some(version)
+        };
+        while !cluster.get(&cluster.fleet("targets/solo")).is_some_and(has_arrived) {
+            cluster.pause(POLL / 5);
+        }
+    };
+    cluster.ensure(&cluster.fleet("releases"), &release("urgent", RELEASES[0].1));
+    let spec = json!({ "targetRef": { "name": "solo" }, "releaseRef": { "name": "urgent" } });
+    cluster.ensure(
+        &cluster.fleet("releasebindings"),
+        &object("ReleaseBinding", json!({ "name": "solo" }), spec),
+    );
+    let spec =
+        json!({ "renderRegistryRef": { "name": "charts", "namespace": cluster.namespace("platform") } });
+    cluster.ensure(&cluster.fleet("targets"), &object("Target", json!({ "name": "solo" }), spec));
+    until_version(1);
+    until_idle(cluster, program);
+    let change = json!({ "spec": { "values": { "a": 3 } } });
+    cluster.patch(&cluster.fleet("releases/one"), &change);
+    cluster.pause(Duration::from_secs(2));
+    let began = Instant::now();
+    cluster.patch(&cluster.fleet("releases/urgent"), &change);
+    until_version(2);
+    began.elapsed()
+}
+
 /// The differences since `before`.
 fn since(now: &BTreeMap<String, f64>, before: &BTreeMap<String, f64>) -> String {
     let grown = now.iter().map(|(key, count)| (key, count - before.get(key).copied().unwrap_or_default()));
@@ -226,7 +267,7 @@ const PUSHES: &str = "solar_oci_requests_total{operation=\"push_manifest\"";
 const OCI: &str = "solar_oci_requests_total{";
 
 /// Measures one fleet, and returns its row of the table.
-fn run(kind: ServerKind, targets: usize) -> Option<String> {
+fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<String> {
     let Some(mut cluster) = TestCluster::without_crds(kind, "bench") else {
         println!("{kind:?} {targets}: skipped, a binary is missing: make tools");
         return None;
@@ -247,9 +288,10 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     simple.write(installed);
     // The tests delete replaced charts at once; users keep them.
     let alone = ["--leader-elect=false", "--stale-grace=1h", "--keep-bootstraps=3"];
+    let start = |process| cluster.run_command(build(), &cluster.kubeconfig(process), &alone);
     let mut program = None;
     let took = processes.measure("from the start of the process until all are ready", || {
-        until_ready(&cluster, program.insert(cluster.run("run", &alone)), targets, 1)
+        until_ready(&cluster, program.insert(start("run")), targets, 1)
     });
     let mut program = program.expect("the controller runs");
     until_idle(&cluster, &program);
@@ -313,7 +355,7 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
     program.signal("-TERM");
     cluster.exit_code(&mut program);
     let began = Instant::now();
-    let program = cluster.run("again", &alone);
+    let program = start("again");
     until_idle(&cluster, &program);
     say("a restart until idle, s", format!("{:.2}", began.elapsed().as_secs_f64()));
     say("  CPU, s, and resident, MiB", format!("{:.2} {:.0}", spent(&program).0, spent(&program).1));
@@ -335,5 +377,7 @@ fn run(kind: ServerKind, targets: usize) -> Option<String> {
         "  CPU, ms, and resident, MiB",
         format!("{:.0} {:.0}", (spent(&program).0 - cpu) * 1e3, spent(&program).1),
     );
-    Some(format!("{row} {memory:.0} MiB | {changed:.1?} | {bare_change:.1?} |"))
+    let urgent = urgent_change(&cluster, &program);
+    say("a change for one other Target during a rollout, s", format!("{:.2}", urgent.as_secs_f64()));
+    Some(format!("{row} {memory:.0} MiB | {changed:.1?} | {bare_change:.1?} | {urgent:.1?} |"))
 }

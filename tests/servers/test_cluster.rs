@@ -595,7 +595,8 @@ impl TestCluster {
         self.run_command(command, kubeconfig, more)
     }
 
-    fn run_command(&self, mut command: Command, kubeconfig: &Path, more: &[&str]) -> Program {
+    /// As [`Self::run_with`], with this program.
+    pub fn run_command(&self, mut command: Command, kubeconfig: &Path, more: &[&str]) -> Program {
         command.arg("run").arg("--kubeconfig").arg(kubeconfig);
         command.args(["--health-bind-address", "127.0.0.1:0", "--metrics-bind-address", "127.0.0.1:0"]);
         command.args(["--debug-bind-address", "127.0.0.1:0"]);

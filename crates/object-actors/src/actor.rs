@@ -589,9 +589,14 @@ impl<R: Reconciler> ObjectActor<R> {
     /// Gives up the place if the work has not continued in time, because a write or a host is slow. An actor that waits
     /// for a slot keeps it: more work would only make the queue longer.
     fn leave_place_if_stuck(&mut self) {
-        if self.phase != Phase::Queued && self.place.take_if(|(_, until)| *until <= Instant::now()).is_some()
-        {
-            self.actors.check_idle_at(&self.key, self.stays_until);
+        match self.place {
+            // The check that is due may have replaced the one for the place.
+            Some((_, until)) if Instant::now() < until => self.actors.check_idle_at(&self.key, until),
+            Some(_) if self.phase != Phase::Queued => {
+                self.place = None;
+                self.actors.check_idle_at(&self.key, self.stays_until);
+            }
+            _ => {}
         }
     }
 

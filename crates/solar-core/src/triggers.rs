@@ -85,14 +85,41 @@ pub(crate) fn finalizer_changed(old: Option<&Meta>, new: Option<&Meta>, finalize
     held(old) != held(new)
 }
 
-/// Returns the cause of the work that follows a change of an object. Causes take turns.
+/// A change that wakes more actors than this begins new work. Fewer Targets are at work on one change at a time.
+const MOST_WOKEN_BY_A_STEP: usize = 32;
+
+/// Returns the cause of the work that follows a change of an object, which wakes `woken` actors. Causes take turns.
 ///
 /// Objects that many Targets share are causes of their own. Targets and bindings come in thousands, so each kind is one
-/// cause. Changes of the controller's own objects have none: they are steps of work that has begun already.
-pub fn cause_of_work(kind: &str, name: &ObjectName) -> Option<Arc<str>> {
+/// cause. Changes of the controller's own objects have none: they are steps of work that has begun already. That
+/// does not hold for one that wakes a fleet, such as a shared chart that was lost.
+pub fn cause_of_work(kind: &str, name: &ObjectName, woken: usize) -> Option<Arc<str>> {
     match kind {
-        "RenderTask" | "RenderArtifact" | "RenderBinding" => None,
+        "RenderTask" | "RenderArtifact" | "RenderBinding" if woken <= MOST_WOKEN_BY_A_STEP => None,
         "Target" | "ReleaseBinding" | "RegistryBinding" => Some(kind.into()),
         _ => Some(format!("{kind} {name}").into()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_step_of_begun_work_has_no_cause() {
+        for (kind, woken, cause) in [
+            ("Release", 1, Some("Release edge/x")),
+            ("Target", 1, Some("Target")),
+            ("ReleaseBinding", 2, Some("ReleaseBinding")),
+            ("RenderTask", 2, None),
+            ("RenderArtifact", 32, None),
+            ("RenderArtifact", 33, Some("RenderArtifact edge/x")),
+        ] {
+            assert_eq!(
+                cause_of_work(kind, &ObjectName::new("edge", "x"), woken).as_deref(),
+                cause,
+                "{kind} {woken}"
+            );
+        }
     }
 }

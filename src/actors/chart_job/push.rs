@@ -22,7 +22,6 @@ use crate::actors::error::JobEnd;
 use crate::adapters::traces::TRACES_ONLY;
 use crate::messages::registry::CredentialsUsed;
 use crate::messages::render_artifact::ArtifactMessage;
-use crate::messages::render_pool::RenderJob;
 
 /// Delay before a task tries again while another job is pushing its artifact.
 const BUSY: Duration = Duration::from_secs(1);

@@ -5,9 +5,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use actix::fut::ActorFutureExt;
-use actix::{AsyncContext, Recipient};
-use futures::{FutureExt as _, StreamExt as _};
+use actix::Recipient;
+use futures::StreamExt as _;
 use kube::Client;
 use kube::api::ObjectMeta;
 use kube::runtime::watcher::{self, Event};
@@ -223,7 +222,7 @@ impl Stream {
         if affected.is_empty() {
             return;
         }
-        let cause = cause_of_work(kind, &Meta::of(meta).name);
+        let cause = cause_of_work(kind, &Meta::of(meta).name, affected.len());
         // A consequence of another change begins no trace.
         let span = if parent.is_none() && cause.is_none() {
             Span::none()

@@ -1,4 +1,4 @@
-//! The events that the actor of a RenderArtifact reports to its memory. It changes the memory in no other way.
+//! The events that the actor of a RenderArtifact reports to its memory, besides its own writes.
 
 use std::collections::BTreeSet;
 
@@ -131,7 +131,9 @@ impl ArtifactMemory {
                 let cause = "the attempt was cut short".to_owned();
                 self.cleanup_failed(CleanupProblem::Other, cause, Delay::usual(jitter), now);
             }
-            Some(BackgroundTask::Check) => drop(self.check_failed(&FailedCheck::default(), now, jitter)),
+            Some(BackgroundTask::Check) => {
+                self.check_failed(&FailedCheck::default(), now, jitter);
+            }
             None => {}
         }
     }

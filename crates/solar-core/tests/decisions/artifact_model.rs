@@ -670,7 +670,7 @@ impl Model {
                 self.memory.tag_seen(&artifact.meta.uid);
             }
             (BackgroundTask::Look, _) => {
-                drop(self.memory.check_failed(&FailedCheck::default(), self.now, 0.0))
+                self.memory.check_failed(&FailedCheck::default(), self.now, 0.0);
             }
             (BackgroundTask::Sight, attempt) => {
                 let Some(artifact) = self.artifact_known() else { return Ok(()) };
