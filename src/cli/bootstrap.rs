@@ -65,14 +65,14 @@ fn is_pushed(target: &Target, url: &str) -> bool {
     pushed.is_some_and(|pushed| format!("oci://{}/{}", pushed.host, pushed.repository) == url)
 }
 
-/// Returns the hosts for which the cluster needs each pull Secret.
+/// Returns the hostnames for which the cluster needs each pull Secret.
 fn pull_secrets<'r>(
     registries: impl IntoIterator<Item = &'r CachedRegistry>,
-) -> BTreeMap<&'r str, BTreeSet<&'r str>> {
-    let mut secrets: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+) -> BTreeMap<&'r str, BTreeSet<String>> {
+    let mut secrets: BTreeMap<&str, BTreeSet<String>> = BTreeMap::new();
     for registry in registries {
         if let Some(secret) = registry.pull.as_ref().and_then(|pull| pull.secret.as_deref()) {
-            secrets.entry(secret).or_default().insert(&registry.hostname.host);
+            secrets.entry(secret).or_default().insert(registry.hostname.to_string());
         }
     }
     secrets
@@ -84,7 +84,7 @@ fn manifests(
     name: &ObjectName,
     url: &str,
     registry: &CachedRegistry,
-    secrets: &BTreeMap<&str, BTreeSet<&str>>,
+    secrets: &BTreeMap<&str, BTreeSet<String>>,
     needs: BTreeSet<String>,
     args: &BootstrapArgs,
 ) -> String {
@@ -94,7 +94,7 @@ fn manifests(
          # If another Target has managed this cluster, name it in spec.formerNames first, or Flux uninstalls all workloads.\n"
     );
     for (secret, hosts) in secrets {
-        let hosts: Vec<&str> = hosts.iter().copied().collect();
+        let hosts: Vec<&str> = hosts.iter().map(String::as_str).collect();
         text.push_str(&pull_secret(secret, &hosts, namespace));
     }
     text.extend(needs);
@@ -189,7 +189,8 @@ fn further_objects(registry: &CachedRegistry) -> impl Iterator<Item = String> {
 
 /// Describes a pull Secret, and how to create it.
 fn pull_secret(name: &str, hosts: &[&str], namespace: &str) -> String {
-    let auths: Vec<String> = hosts
+    let without_paths: BTreeSet<&str> = hosts.iter().filter_map(|host| host.split('/').next()).collect();
+    let auths: Vec<String> = without_paths
         .iter()
         .map(|host| {
             format!(r#"{}: {{"username": "USER", "password": "PASSWORD"}}"#, serde_json::Value::from(*host))

@@ -134,7 +134,7 @@ impl DebugArgs {
         } else if self.uses_tls() {
             let ConnectArgs { kubeconfig, context } = &self.connect;
             let cluster = Cluster::find(kubeconfig.as_deref(), context.as_deref()).await;
-            config.auth_info = cluster.map_err(|error| error.to_string())?.credentials();
+            config.auth_info = cluster.map_err(|error| error.to_string())?.credentials().await?;
         }
         let client = Client::try_from(config);
         client.map_err(|error| {

@@ -347,6 +347,21 @@ fn bootstrap_prints_flux_objects_without_any_secret() {
 }
 
 #[test]
+fn bootstrap_follows_the_path_and_the_layout_of_the_registry() {
+    let fleet = Fleet::new(&[]);
+    for (layout, start) in
+        [("nested", "team/charts/fleet/bootstrap-nested\""), ("flat", "team/charts/fleet_bootstrap-flat_")]
+    {
+        let registry = json!({ "hostname": "charts.example/team/charts", "layout": layout, "targetPullSecretName": "pull" });
+        fleet.install("Registry", layout, registry, json!({}));
+        fleet.install("Target", layout, json!({ "renderRegistryRef": { "name": layout } }), json!({}));
+        let printed = text(&fleet.run(&["bootstrap", &format!("fleet/{layout}")]).stdout);
+        assert!(printed.contains(&format!("\n  url: \"oci://charts.example/{start}")), "{printed}");
+        assert!(printed.contains("a user that can pull from charts.example/team/charts:"), "{printed}");
+    }
+}
+
+#[test]
 fn bootstrap_never_combines_the_address_and_the_secret_of_different_registries() {
     let fleet = Fleet::new(&[]);
     for (host, repository, warns) in [

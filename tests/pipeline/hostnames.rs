@@ -1,17 +1,20 @@
 //! One registry with several hostnames, and several registries with the same content.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
+use object_actors::Spawner;
 use oci_embedded::{Access, Behaviour, Fault, Hosts, RegistryOperation, RegistryStore};
-use oci_registry::{Artifact, Credentials, Endpoint, Reference};
+use oci_registry::{Artifact, Credentials, Endpoint, Reference, Transport, TransportError};
 use serde_json::{Value, json};
 
 use crate::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, is_ready, pass, secret, tag,
     until_all_gone, until_cleanup_fails, until_namespace_is_gone,
 };
-use crate::support::{REGISTRY, Simulation, object, on_paused_time};
+use crate::support::{REGISTRY, Simulation, object, on_paused_time, options, start_with, test_servers};
 
 const OUTSIDE: &str = "outside.example:5000";
 
@@ -86,6 +89,52 @@ fn deleting_a_target_keeps_the_chart_that_another_uses_under_a_second_hostname()
             delete_target(&sim, "two").await;
             until_all_gone(&sim).await;
             assert_eq!(outside.all_tags().len(), 0);
+            sim.shut_down().await;
+        });
+    }
+}
+
+/// Shows the repositories of the registry below the path `team` for the host [`OUTSIDE`].
+struct BelowPath(Arc<dyn Transport>);
+
+#[async_trait::async_trait]
+impl Transport for BelowPath {
+    async fn send(
+        &self,
+        mut request: http::Request<Bytes>,
+        limit: usize,
+    ) -> Result<http::Response<Bytes>, TransportError> {
+        let uri =
+            request.uri().to_string().replace(&format!("{OUTSIDE}/v2/team/"), &format!("{OUTSIDE}/v2/"));
+        *request.uri_mut() = uri.parse().unwrap();
+        self.0.send(request, limit).await
+    }
+}
+
+#[test]
+fn a_chart_is_kept_if_another_host_shows_its_repository_below_a_path() {
+    for is_alias in [true, false] {
+        on_paused_time(move || async move {
+            let (server, store) = test_servers();
+            let mut registry = store.client("controller");
+            if is_alias {
+                registry = registry.wrap_transport(|inner| Arc::new(BelowPath(inner)));
+            }
+            let epoch = "2026-01-01T00:00:00Z".parse().unwrap();
+            let running = start_with(&server, registry, options(), "controller", Spawner::default(), epoch);
+            let sim = Simulation { client: server.client("default"), server, store, running };
+            install_platform(&sim);
+            sim.server.install(secret_for("push-outside", &[OUTSIDE])).unwrap();
+            sim.server.install(registry_at(&format!("{OUTSIDE}/team"), "outside", "push-outside")).unwrap();
+            install_target(&sim, "one", "charts");
+            install_target(&sim, "two", "outside");
+            sim.until("both are ready", |sim| is_ready(sim, "one") && is_ready(sim, "two")).await;
+            let pushes = sim.store.count(RegistryOperation::PutManifest);
+            delete_target(&sim, "one").await;
+            sim.until("its artifacts are gone", |sim| artifacts_at(sim, REGISTRY) == 0).await;
+            pass(Duration::from_secs(60)).await;
+            assert_eq!(release_tags(&sim.store), usize::from(is_alias));
+            assert_eq!(sim.store.count(RegistryOperation::PutManifest), pushes, "nothing is pushed again");
             sim.shut_down().await;
         });
     }

@@ -140,6 +140,36 @@ fn a_change_is_held_back() {
     });
 }
 
+/// Stores a text in `field`, as a definition of another version might allow.
+async fn make_unreadable(sim: &Simulation, plural: &str, name: &str, field: &str) {
+    let crd = solar_api::crds().into_iter().find(|crd| crd.spec.names.plural == plural).unwrap();
+    let mut crd = serde_json::to_value(crd).unwrap();
+    let spec = &mut crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
+    spec["properties"][field] = json!({ "type": "string" });
+    sim.server.apply_crd(crd).unwrap();
+    sim.patch(plural, "fleet", name, json!({ "spec": { field: "wrong" } })).await;
+}
+
+#[test]
+fn an_object_cannot_be_parsed() {
+    all_name("Release fleet/web-next", "target/fleet/lab", async |sim| {
+        make_unreadable(sim, "releases", "web-next", "priority").await;
+    });
+    on_paused_time(|| async {
+        let (server, store) = test_servers();
+        let sim = Simulation::over(server, store, support::options());
+        sim.install_examples();
+        sim.until("all Targets are ready", Simulation::all_ready).await;
+        make_unreadable(&sim, "targets", "lab", "formerNames").await;
+        let status = run(&sim, &["status"]).await.to_string();
+        assert!(
+            status.contains("fleet/lab") && status.contains("spec.formerNames: invalid type"),
+            "{status}"
+        );
+        sim.shut_down().await;
+    });
+}
+
 #[test]
 fn a_quota_is_exceeded() {
     all_name("ResourceQuota fleet/tasks", "target/fleet/lab", async |sim| {

@@ -139,7 +139,7 @@ pub fn start_at(
     start_with(server, store.client(incarnation), options, incarnation, Spawner::default(), now)
 }
 
-fn start_with(
+pub fn start_with(
     server: &Server,
     registry: RegistryClient,
     options: Options,

@@ -149,12 +149,6 @@ pub enum OciErrorKind {
         /// The limit in bytes.
         limit: usize,
     },
-    /// A list does not end within the limit for its pages.
-    #[error("the list has more than {limit} pages: delete old tags, or check the paging of the registry")]
-    TooManyPages {
-        /// The limit in pages.
-        limit: usize,
-    },
     /// A response that does not come from a registry, so that it says nothing about the tag.
     #[error(
         "{status} with {what} instead of a response of a registry: look for a maintenance or login page at this address"
@@ -207,7 +201,6 @@ impl OciErrorKind {
             | Self::NotARegistry { .. }
             | Self::Protocol { .. }
             | Self::TooLarge { .. }
-            | Self::TooManyPages { .. }
             | Self::NotLeading => false,
             Self::Unauthorized { .. }
             | Self::Forbidden { .. }
@@ -287,7 +280,6 @@ impl OciError {
             OciErrorKind::Disconnected { .. } => "cut",
             OciErrorKind::TimedOut { .. } => "timeout",
             OciErrorKind::TooLarge { .. }
-            | OciErrorKind::TooManyPages { .. }
             | OciErrorKind::NotARegistry { .. }
             | OciErrorKind::Protocol { .. } => "protocol",
             OciErrorKind::NotLeading => "not_leading",

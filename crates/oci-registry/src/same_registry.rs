@@ -49,9 +49,12 @@ pub enum SameRegistryError {
     },
 }
 
-/// The two hosts, the first segment of the repository, and whether a tag is known. Proxies may route each project to
-/// another registry. Without a known tag, "different" is less certain.
-type Key = (String, String, String, bool);
+/// A repository as one host shows it.
+type Address<'a> = (&'a Endpoint, &'a str);
+
+/// The two hosts, each with the first segment of its repository, and whether a tag is known. Proxies may route each
+/// project to another registry. Without a known tag, "different" is less certain.
+type Key = ([String; 2], bool);
 type Cached = Option<(Instant, Result<bool, SameRegistryError>)>;
 
 /// Cached results. The lock of an entry makes concurrent callers wait for one comparison.
@@ -83,13 +86,23 @@ impl RegistryClient {
         held: Option<&Reference>,
         nonce: &str,
     ) -> Result<bool, SameRegistryError> {
-        let project = repository.split('/').next().unwrap_or_default();
-        let cached = self.comparisons.of((
-            written.host.clone(),
-            read.host.clone(),
-            project.to_owned(),
-            held.is_some(),
-        ));
+        self.is_same_repository((written, repository), (read, repository), held, nonce).await
+    }
+
+    /// Like [`Self::is_same_registry`], for hosts that may show one repository below different paths.
+    pub async fn is_same_repository(
+        &self,
+        written: (&Endpoint, &str),
+        read: (&Endpoint, &str),
+        held: Option<&Reference>,
+        nonce: &str,
+    ) -> Result<bool, SameRegistryError> {
+        let key = [written, read].map(|(endpoint, repository)| {
+            // A result says nothing about other repositories unless the names are equal.
+            let project = repository.split('/').next().filter(|_| written.1 == read.1);
+            format!("{}/{}", endpoint.host, project.unwrap_or(repository))
+        });
+        let cached = self.comparisons.of((key, held.is_some()));
         let mut cached = cached.lock().await;
         if let Some((at, result)) = &*cached {
             let ttl = if result.is_ok() { RESULT_TTL } else { FAILURE_TTL };
@@ -97,28 +110,27 @@ impl RegistryClient {
                 return result.clone();
             }
         }
-        let result = self.compare(written, read, repository, held, nonce).await;
+        let result = self.compare(written, read, held, nonce).await;
         *cached = Some((Instant::now(), result.clone()));
         result
     }
 
     async fn compare(
         &self,
-        written: &Endpoint,
-        read: &Endpoint,
-        repository: &str,
+        written: Address<'_>,
+        read: Address<'_>,
         held: Option<&Reference>,
         nonce: &str,
     ) -> Result<bool, SameRegistryError> {
-        let refused = match self.is_visible(written, read, repository, nonce).await {
+        let refused = match self.is_visible(written, read, nonce).await {
             Err(SameRegistryError::Failed(error)) if error.is_refusal() && error.operation.is_write() => {
                 error
             }
             Ok(false) => {
                 if let Some(held) = held
-                    && self.head(read, repository, held).await?.is_none()
+                    && self.head(read.0, read.1, held).await?.is_none()
                 {
-                    return Err(SameRegistryError::TagNotVisible { host: read.host.clone() });
+                    return Err(SameRegistryError::TagNotVisible { host: read.0.host.clone() });
                 }
                 return Ok(false);
             }
@@ -126,7 +138,7 @@ impl RegistryClient {
         };
         // A pull-through cache accepts no uploads. It shows blobs of the registry behind it, which must not lose its
         // tags.
-        match self.is_visible(read, written, repository, nonce).await {
+        match self.is_visible(read, written, nonce).await {
             Ok(true) => Ok(true),
             _ => Err(refused.into()),
         }
@@ -135,13 +147,13 @@ impl RegistryClient {
     /// Returns whether a blob that is uploaded through one host is visible through the other.
     async fn is_visible(
         &self,
-        written: &Endpoint,
-        read: &Endpoint,
-        repository: &str,
+        (written, repository): Address<'_>,
+        (read, read_repository): Address<'_>,
         nonce: &str,
     ) -> Result<bool, SameRegistryError> {
         // First, so that nothing is uploaded if this host is unavailable.
-        self.ping(&Call::new(Operation::GetBlob, Access::Pull, (read, repository), MAX_BLOB_SIZE)).await?;
+        self.ping(&Call::new(Operation::GetBlob, Access::Pull, (read, read_repository), MAX_BLOB_SIZE))
+            .await?;
         let text = format!(
             "solar-controller compares two hostnames of a registry. This blob can be deleted. {nonce}"
         );
@@ -152,7 +164,7 @@ impl RegistryClient {
         }
         for wait in [Duration::ZERO, PROPAGATION_DELAY] {
             tokio::time::sleep(wait).await;
-            if self.blob(read, repository, &blob.digest, MAX_BLOB_SIZE).await?.is_some() {
+            if self.blob(read, read_repository, &blob.digest, MAX_BLOB_SIZE).await?.is_some() {
                 return Ok(true);
             }
         }

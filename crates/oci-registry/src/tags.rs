@@ -6,7 +6,7 @@ use url::Url;
 use super::auth::Access;
 use super::call::{Call, Message};
 use super::client::RegistryClient;
-use super::error::{OciError, OciErrorKind, Operation};
+use super::error::{OciError, Operation};
 use super::types::Endpoint;
 
 const TAGS_PAGE: usize = 1000;
@@ -33,7 +33,7 @@ impl RegistryClient {
             tags.extend(page);
         }
         if next.is_some() {
-            return Err(call.error(OciErrorKind::TooManyPages { limit: MAX_TAG_PAGES }));
+            return Err(call.protocol_error(format!("the list has more than {MAX_TAG_PAGES} pages: delete old tags, or check the paging of the registry")));
         }
         tags.sort_unstable();
         tags.dedup();

@@ -49,6 +49,9 @@ pub struct Facts<'a> {
 
 /// Returns why `object` is not ready, or not gone. Returns `None` if it is fine or unknown.
 pub fn explain(facts: Facts<'_>, object: &Object) -> Option<Explanation> {
+    if let Some(explanation) = facts.unreadable(object) {
+        return Some(explanation);
+    }
     let cached = facts.get(object)?;
     if let Some(explanation) = facts.unwritten_status(object).or_else(|| facts.deletion(object, cached)) {
         return Some(explanation);
@@ -129,6 +132,33 @@ impl<'a> Facts<'a> {
         found.map(|cached| Object::new(kind, &cached.meta().name)).collect()
     }
 
+    fn unreadable(self, object: &Object) -> Option<Explanation> {
+        let unreadable = self.cache.unreadable.get(object.kind, &object.name)?;
+        Some(ends_at(object, "cannot be read", Cause::Condition, unreadable.message()))
+    }
+
+    /// Explains the first of `objects`, and of the objects that they refer to, that cannot be parsed.
+    fn unreadable_among(self, objects: impl IntoIterator<Item = Object>) -> Option<Explanation> {
+        objects.into_iter().find_map(|object| {
+            let keys = self.get(&object).map(CachedObject::index).unwrap_or_default();
+            std::iter::once(object)
+                .chain(keys.iter().filter_map(referred))
+                .find_map(|it| self.unreadable(&it))
+        })
+    }
+
+    /// Returns the bindings of `target`, and their Releases.
+    fn needed_by(self, target: &Object) -> Vec<Object> {
+        let key = IndexKey::Target(target.name.clone());
+        let releases =
+            self.cache.release_bindings.by(&key).map(|binding| Object::new("Release", &binding.release));
+        self.by("ReleaseBinding", &key)
+            .into_iter()
+            .chain(releases)
+            .chain(self.by("RegistryBinding", &key))
+            .collect()
+    }
+
     fn unwritten_status(self, object: &Object) -> Option<Explanation> {
         let version = &self.get(object)?.meta().resource_version;
         let unwritten = self.unwritten.get(object).filter(|it| it.resource_version == *version)?;
@@ -190,6 +220,10 @@ impl<'a> Facts<'a> {
         };
         let mut own = reported(object, &format!("is not ready: {reason}"), cause, ready);
         own.path[0].since = solar_core::target::since(&status.conditions);
+        let inputs = || std::iter::once(object.clone()).chain(self.needed_by(object));
+        if let Some(unreadable) = own.is_broken().then(|| self.unreadable_among(inputs())).flatten() {
+            return Some(own.then(Some(unreadable)));
+        }
         if is_unresolved || matches!(own.cause, Cause::Idle | Cause::NotGranted { .. } | Cause::Quota(_)) {
             return Some(own);
         }
@@ -239,14 +273,7 @@ impl<'a> Facts<'a> {
 
     /// Explains the first binding or Release of `target` that lacks an object or a grant.
     fn lack_of_releases(self, target: &Object, ready: &Condition) -> Option<Explanation> {
-        let key = IndexKey::Target(target.name.clone());
-        let releases =
-            self.cache.release_bindings.by(&key).map(|binding| Object::new("Release", &binding.release));
-        let needed = self
-            .by("ReleaseBinding", &key)
-            .into_iter()
-            .chain(releases)
-            .chain(self.by("RegistryBinding", &key));
+        let needed = self.needed_by(target).into_iter();
         let lacks = needed.filter_map(|object| Some((self.lack(self.get(&object)?)?, object)));
         // A binding that never had a grant has no effect, so it comes last.
         let (cause, object) = lacks.min_by_key(|(cause, _)| !matches!(cause, Cause::Missing(_)))?;
@@ -329,6 +356,9 @@ impl<'a> Facts<'a> {
             Cause::Progress
         };
         let own = reported(object, &format!("is not ready: {}", ready.reason), cause, ready);
+        if let Some(unreadable) = self.unreadable_among([object.clone()]) {
+            return Some(own.then(Some(unreadable)));
+        }
         // A binding or Profile is only as ready as its Release.
         let mut references = cached.index().into_iter().filter_map(|key| referred(&key));
         let release = references.find(|it| it.kind == "Release").filter(|_| own.cause.shared().is_none());

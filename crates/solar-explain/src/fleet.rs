@@ -8,6 +8,7 @@ use serde::Serialize;
 use solar_api::TargetStatus;
 use solar_api::conditions::ready;
 use solar_core::object::ObjectName;
+use solar_core::unreadable::Unreadable;
 use solar_core::{condition, target};
 
 use crate::explain::{STATUS_NOT_WRITTEN, Unwritten};
@@ -46,6 +47,20 @@ pub struct State {
     pub message: String,
     /// Since when.
     pub since: Option<Timestamp>,
+}
+
+impl From<&solar_api::Target> for State {
+    fn from(target: &solar_api::Target) -> Self {
+        Self::of(&target.metadata, target.status.as_ref())
+    }
+}
+
+impl From<&Unreadable> for State {
+    fn from(target: &Unreadable) -> Self {
+        let reason = solar_api::conditions::summary::UNREADABLE.to_owned();
+        let message = target.message().chars().take(MAX_MESSAGE).collect();
+        Self { phase: Phase::Failed, reason, message, since: target::since(&target.status.conditions) }
+    }
 }
 
 impl State {

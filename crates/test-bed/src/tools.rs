@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The programs that [`tool`] can find.
-pub const PROGRAMS: [&str; 12] = [
+/// The programs that [`tool`] can find, besides the optional `helm-controller`.
+pub const PROGRAMS: [&str; 11] = [
     "etcd",
     "kube-apiserver",
     "kube-controller-manager",
@@ -13,7 +13,6 @@ pub const PROGRAMS: [&str; 12] = [
     "helm",
     "registry",
     "source-controller",
-    OPTIONAL,
     "docker-registry",
     "promtool",
     "curl",
@@ -50,7 +49,7 @@ fn find(part: &str) -> Option<PathBuf> {
 /// # Panics
 /// With `CI=true`, if a program other than helm-controller is missing.
 pub fn tool(name: &str) -> Option<PathBuf> {
-    assert!(PROGRAMS.contains(&name), "{name} is not in PROGRAMS");
+    assert!(PROGRAMS.contains(&name) || name == OPTIONAL, "{name} is not in PROGRAMS");
     find_or_skip(name)
 }
 

@@ -72,7 +72,7 @@ fn a_missing_helm_controller_is_listed_but_does_not_fail_in_ci() {
         assert!(output.status.success(), "{}", said(&output));
         said(&output)
     };
-    let programs = test_bed::PROGRAMS.into_iter().filter(|name| *name != "helm-controller");
+    let programs = test_bed::PROGRAMS.into_iter();
     let parts: Vec<_> = programs.chain(["source-controller-crds", "helm-controller-crds"]).collect();
     for module in run("where").lines() {
         for part in &parts {

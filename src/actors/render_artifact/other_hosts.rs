@@ -13,7 +13,7 @@ use crate::actors::error::CleanupFailure;
 use crate::adapters::kubernetes::Regarding;
 
 /// Returns the artifact on another host for which the tag of `artifact`, reachable at `here`, has to stay. Asks the
-/// registries of all artifacts with the same repository and tag; if none needs the tag, but one does not answer, that is
+/// registries of all artifacts with the same chart and tag; if none needs the tag, but one does not answer, that is
 /// the error.
 pub(super) async fn needed_by(
     app: &App,
@@ -97,13 +97,14 @@ async fn is_same_registry(
         Ok(there) => there,
         Err(error) => after_change(app, other).await.ok_or_else(|| error.to_string())?,
     };
+    let (ours, theirs) = (&*artifact.coordinates.repository, &*other.coordinates.repository);
     if there.host == here.host {
-        return Ok(true);
+        return Ok(ours == theirs);
     }
-    let repository = &artifact.coordinates.repository;
     let held = other.status.get().digest.is_some().then(|| Reference::tag(&*other.coordinates.tag));
     let nonce = nonce(app, artifact);
-    let is_same = app.registry.is_same_registry(here, &there, repository, held.as_ref(), &nonce).await;
+    let is_same =
+        app.registry.is_same_repository((here, ours), (&there, theirs), held.as_ref(), &nonce).await;
     is_same.map_err(|error| error.to_string())
 }
 

@@ -137,15 +137,16 @@ impl Cluster {
     }
 
     /// Returns how the user authenticates. Other servers check the same tokens with the API server.
-    pub fn credentials(self) -> AuthInfo {
+    pub async fn credentials(self) -> Result<AuthInfo, String> {
         let mut user = self.config.auth_info;
+        login::resolve_oidc(&mut user, self.user, Clock::machine()).await?;
         if user.token.is_none() {
             // kube would send the newline at the end of the file.
             let token = user.token_file.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
             let token = token.filter(|token| http::HeaderValue::from_str(token.trim()).is_ok());
             user.token = token.map(|token| token.trim().into());
         }
-        user
+        Ok(user)
     }
 
     /// Creates a client that counts its requests, never retries by itself, and waits at most 20 s for a response to

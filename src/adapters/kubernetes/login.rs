@@ -93,6 +93,20 @@ impl Source {
     }
 }
 
+/// Replaces the auth provider `oidc` of `user` with its ID token, which is renewed first if it is about to expire.
+pub(super) async fn resolve_oidc(user: &mut AuthInfo, entry: UserEntry, clock: Clock) -> Result<(), String> {
+    if user.auth_provider.is_some()
+        && let Some(Source::Oidc(mut oidc)) = Source::take(user, entry)
+    {
+        let soon = clock.wall_exact() + MARGIN;
+        if oidc.id_token().1.is_some_and(|expires| expires < soon) {
+            oidc.renew(soon).await.map_err(|error| format!("{NOT_RENEWED}: {error}"))?;
+        }
+        user.token = oidc.id_token().0.map(Into::into);
+    }
+    Ok(())
+}
+
 fn run(plugin: &ExecConfig) -> Result<Credentials, AuthError> {
     #[derive(Deserialize)]
     struct Output {

@@ -69,12 +69,13 @@ impl SavedTokens {
     /// Replaces the tokens that the file has. Its other text and its permissions stay.
     pub(super) fn save(&mut self, tokens: &Tokens) -> io::Result<()> {
         let missing = || io::Error::other("no file has the user any more");
-        let file = fs::canonicalize(self.user.read().ok_or_else(missing)?.0)?;
+        let named = self.user.read().ok_or_else(missing)?.0;
+        let file = fs::canonicalize(named)?;
         if fs::metadata(&file)?.permissions().readonly() {
             return Err(io::ErrorKind::PermissionDenied.into());
         }
-        // kubectl does not write while this file exists.
-        let lock = file.with_added_extension("lock");
+        // kubectl does not write while this file exists. It does not follow links for its name.
+        let lock = named.with_added_extension("lock");
         OpenOptions::new().write(true).create_new(true).open(&lock)?;
         let saved = self.user.read().ok_or_else(missing).and_then(|(_, text, old)| {
             let text = replaced(

@@ -12,18 +12,17 @@ use std::time::Duration;
 use clap::Args;
 use futures::StreamExt as _;
 use futures::future::join_all;
-use kube::core::{NotUsed, Object};
 use kube::runtime::watcher::{self, Event};
-use kube::{Api, Client, CustomResourceExt as _};
-use solar_api::{Target, TargetStatus};
+use kube::{Api, Client};
+use solar_api::Target;
 use solar_core::object::ObjectName;
 use solar_explain::escape;
 use solar_explain::fleet::{Fleet, SampledCause, State, Summary, summary};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
 use crate::adapters::clock::Clock;
-use crate::adapters::kubernetes::Problem;
-use crate::cli::connect::{ConnectArgs, Connection, explain, object_name};
+use crate::adapters::kubernetes::{self, Problem};
+use crate::cli::connect::{ConnectArgs, Connection, explain};
 use crate::cli::{trace, unwritten, warn};
 use crate::terminal::{Output, Terminal};
 
@@ -56,15 +55,15 @@ pub struct StatusArgs {
     pub connect: ConnectArgs,
 }
 
-/// A Target without its spec, which may contain much userdata.
-type Seen = Object<NotUsed, TargetStatus>;
+/// The state of a Target, even if it cannot be parsed.
+type Seen = kubernetes::Seen<Target, State>;
 
 /// The state and the `resourceVersion` of each Target.
 type Targets = BTreeMap<ObjectName, (State, Box<str>)>;
 
 fn entry(target: &Seen) -> (ObjectName, (State, Box<str>)) {
-    let version = target.metadata.resource_version.as_deref().unwrap_or_default();
-    (object_name(&target.metadata), (State::of(&target.metadata, target.status.as_ref()), version.into()))
+    let state = target.cached.as_ref().map_or_else(|unreadable| State::from(&**unreadable), State::clone);
+    (target.name(), (state, target.version().into()))
 }
 
 /// What the Targets do not say themselves.
@@ -126,10 +125,9 @@ pub fn run(args: &StatusArgs) -> Result<(), String> {
 
 /// Returns the output. With `--watch` it is printed again and again instead. `url` is the address of the API server.
 pub async fn show(args: &StatusArgs, client: &Client, url: &str, clock: &Clock) -> Result<String, String> {
-    let resource = Target::api_resource();
     let api: Api<Seen> = match &args.namespace {
-        Some(namespace) => Api::namespaced_with(client.clone(), namespace, &resource),
-        None => Api::all_with(client.clone(), &resource),
+        Some(namespace) => Api::namespaced(client.clone(), namespace),
+        None => Api::all(client.clone()),
     };
     let show = |summary: &Summary, terminal| match args.output {
         Output::Text => print::text(summary, terminal, clock.wall(), args.all),
@@ -177,7 +175,7 @@ pub async fn show(args: &StatusArgs, client: &Client, url: &str, clock: &Clock) 
                 details = Some((read, Instant::now()));
             }
             Some(Ok(Event::Apply(target))) => targets.extend([entry(&target)]),
-            Some(Ok(Event::Delete(target))) => drop(targets.remove(&object_name(&target.metadata))),
+            Some(Ok(Event::Delete(target))) => drop(targets.remove(&target.name())),
             Some(Err(error)) if details.is_some() => {
                 warn(&format!("the connection was interrupted: {error}"));
                 tokio::time::sleep(REDRAW).await;

@@ -5,13 +5,15 @@ use k8s_openapi::api::coordination::v1::Lease;
 use solar_core::object::ObjectName;
 use solar_explain::fleet::{Fleet, NOT_RECONCILED, Phase, State, Summary, summary};
 
-use super::Seen;
 use super::lease::expired;
 use super::print;
 use crate::cli::election::LEASE;
 use crate::terminal::Terminal;
 
-fn state_of(target: &Seen) -> State {
+/// A Target without its spec.
+type Bare = kube::core::Object<kube::core::NotUsed, solar_api::TargetStatus>;
+
+fn state_of(target: &Bare) -> State {
     State::of(&target.metadata, target.status.as_ref())
 }
 
@@ -19,7 +21,7 @@ fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-fn target(reason: &str, since: i64) -> Seen {
+fn target(reason: &str, since: i64) -> Bare {
     let status = if reason == "Ready" { "True" } else { "False" };
     let condition = serde_json::json!({
         "type": "Ready",
@@ -133,7 +135,7 @@ fn an_unprocessed_change_is_as_old_as_the_last_edit() {
         ],
     }))
     .unwrap();
-    let new = Seen { status: None, ..edited.clone() };
+    let new = Bare { status: None, ..edited.clone() };
     let mut unknown = edited.clone();
     unknown.metadata.managed_fields = None;
     let check = "Check whether the controller is running";

@@ -6,10 +6,11 @@ use solar_api::{
     Component, ComponentVersion, PackageRevision, Profile, Registry, RegistryBinding, Release,
     ReleaseBinding, RenderArtifact, RenderBinding, RenderTask, Target,
 };
-use solar_core::cache::Cache;
+use solar_core::cache::{Cache, HasTable};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::CachedPackageRevision;
+use solar_core::unreadable::Unreadable;
 use solar_core::{component, profile, registry, registry_binding, release, release_binding};
 use solar_core::{render_artifact, render_binding, render_task, target};
 use solar_explain::{Explanation, Facts, Object, Unwritten, explain};
@@ -23,13 +24,15 @@ pub(super) struct Found<K> {
     pub objects: BTreeMap<ObjectName, K>,
     /// Why the API server does not show an object.
     pub missing: BTreeMap<ObjectName, Finding>,
+    /// The objects that cannot be parsed. They are also in `missing`.
+    pub unreadable: Vec<Unreadable>,
     /// Why a list is missing or incomplete.
     pub unlisted: Option<String>,
 }
 
 impl<K> Default for Found<K> {
     fn default() -> Self {
-        Self { objects: BTreeMap::new(), missing: BTreeMap::new(), unlisted: None }
+        Self { objects: BTreeMap::new(), missing: BTreeMap::new(), unreadable: Vec::new(), unlisted: None }
     }
 }
 
@@ -61,6 +64,9 @@ impl Objects {
             ($($found:ident as $cached:ty,)*) => {$(
                 for object in self.$found.objects.values() {
                     cache.insert(<$cached>::from(object));
+                }
+                for object in &self.$found.unreadable {
+                    cache.unreadable.insert(<$cached as HasTable>::KIND, object.clone());
                 }
             )*};
         }

@@ -9,13 +9,13 @@ use kube::{Api, Client};
 use solar_api::{ObjectReference, Release, ReleaseBinding, RenderBinding};
 use solar_core::object::ObjectName;
 use solar_core::release_binding::CachedReleaseBinding;
+use solar_core::unreadable::Unreadable;
 
 use super::kinds::{self, Finding, Kind, MISSING, State, Traced, UNREADABLE};
 use super::objects::{Found, Objects};
 use super::tree::{MAX_SHOWN, Trace};
 use crate::adapters::clock::Clock;
-use crate::adapters::kubernetes::{Problem, kind_name};
-use crate::cli::connect::object_name;
+use crate::adapters::kubernetes::{Problem, Seen, Whole, kind_name};
 use crate::cli::unwritten;
 
 /// Objects per page of a list.
@@ -64,7 +64,24 @@ impl Refusal {
     }
 }
 
+/// An object as the API server shows it. One that cannot be parsed does not hide the others in its list.
+type Shown<K> = Seen<K, Whole<K>>;
+
 impl<K: Traced> Found<K> {
+    fn add(&mut self, shown: Shown<K>) {
+        let name = shown.name();
+        match shown.cached {
+            Ok(Whole(object)) => drop(self.objects.insert(name, object)),
+            Err(unreadable) => self.add_unreadable(*unreadable),
+        }
+    }
+
+    fn add_unreadable(&mut self, unreadable: Unreadable) {
+        let finding = Finding::new(State::Failed, UNREADABLE, unreadable.message());
+        self.missing.insert(unreadable.meta.name.clone(), finding);
+        self.unreadable.push(unreadable);
+    }
+
     /// Reads the objects of this kind in `wanted`.
     async fn read(&mut self, client: &Client, wanted: &[(&str, ObjectName)]) {
         let mut by_namespace: BTreeMap<&Arc<str>, Vec<&ObjectName>> = BTreeMap::new();
@@ -79,7 +96,7 @@ impl<K: Traced> Found<K> {
             let read = join_all(names.iter().map(|name| get::<K>(client, name))).await;
             for (name, read) in names.into_iter().zip(read) {
                 match read {
-                    Ok(object) => drop(self.objects.insert(name.clone(), object)),
+                    Ok(shown) => self.add(shown),
                     Err(refusal) => drop(self.missing.insert(name.clone(), refusal.finding::<K>())),
                 }
             }
@@ -101,6 +118,7 @@ impl<K: Traced> Found<K> {
                 None => drop(self.missing.insert((*name).clone(), missing.clone())),
             }
         }
+        listed.unreadable.into_iter().for_each(|it| self.add_unreadable(it));
     }
 
     /// Lists the objects that match `fields` and `keep`, in all namespaces or at least in `home`.
@@ -128,15 +146,19 @@ impl<K: Traced> Found<K> {
         if let Err(refusal) = ended {
             listed.unlisted = Some(refusal.explain::<K>());
         }
-        self.unlisted = self.unlisted.take().or(listed.unlisted);
+        let skipped = listed
+            .unreadable
+            .first()
+            .map(|it| format!("{} {}: {}", kind_name::<K>(), it.meta.name, it.message()));
+        self.unlisted = self.unlisted.take().or(listed.unlisted).or(skipped);
         self.objects.extend(listed.objects.into_iter().filter(|(name, object)| keep(name, object)));
     }
 
-    async fn pages(&mut self, api: Api<K>, fields: &str) -> Result<(), Refusal> {
+    async fn pages(&mut self, api: Api<Shown<K>>, fields: &str) -> Result<(), Refusal> {
         let mut params = ListParams::default().limit(PAGE).fields(fields);
         for _ in 0..MAX_PAGES {
             let page = api.list(&params).await.map_err(Refusal::of)?;
-            self.objects.extend(page.items.into_iter().map(|object| (object_name(object.meta()), object)));
+            page.items.into_iter().for_each(|shown| self.add(shown));
             match page.metadata.continue_.filter(|token| !token.is_empty()) {
                 Some(token) => params = params.continue_token(&token),
                 None => return Ok(()),
@@ -159,12 +181,12 @@ struct Scope<'n> {
     everywhere: bool,
 }
 
-async fn get<K: Traced>(client: &Client, name: &ObjectName) -> Result<K, Refusal> {
+async fn get<K: Traced>(client: &Client, name: &ObjectName) -> Result<Shown<K>, Refusal> {
     // A reference may contain any text. In a path it could lead to another object.
     if !name.is_possible() {
         return Err(Refusal::Absent);
     }
-    let api: Api<K> = Api::namespaced(client.clone(), &name.namespace);
+    let api: Api<Shown<K>> = Api::namespaced(client.clone(), &name.namespace);
     api.get(&name.name).await.map_err(Refusal::of)
 }
 
@@ -187,6 +209,7 @@ pub(super) async fn read(
         let title = format!("{} {name}", kind.as_str());
         return Err(match &*finding.reason {
             MISSING => format!("{title} does not exist: correct the name, --namespace or --context"),
+            _ if finding.state == State::Failed => format!("{title}: {}", finding.message),
             _ => format!("cannot read {title}: {}", finding.message),
         });
     }

@@ -245,9 +245,9 @@ fn every_rule_of_the_schemas_refuses_invalid_values() {
                 let fault = trial.fault.as_str();
                 let alone = refusal(kind, &name, &[fault]);
                 let beside = !trial.is_alone && said.contains(fault);
-                // Since 1.36 the format refuses such an integer first, with a cause that has no field.
-                let by_format =
-                    ["minimum", "maximum"].contains(&&*trial.rule) && said == refusal(kind, &name, &[]);
+                // Since 1.36 the format refuses such an integer, too, with a cause that lacks the field.
+                let by_format = ["minimum", "maximum"].contains(&&*trial.rule)
+                    && (said == refusal(kind, &name, &[]) || said.contains(fault));
                 assert!(said == alone || beside || by_format, "{kind} {pointer} {}: {said}", trial.rule);
                 if let Some(good) = &trial.good {
                     let taken = write(&api, &full, &format!("{name}-fits"), pointer, good).await;

@@ -175,7 +175,7 @@ impl ArtifactMemory {
                 known_since: known_since.clone(),
                 seen_bound,
                 last_binding: last_binding.clone(),
-                checks: Checks { due, is_seen, ..Checks::default() },
+                checks: Checks { is_seen, due, ..Checks::default() },
                 ..Life::default()
             },
             ..Self::default()

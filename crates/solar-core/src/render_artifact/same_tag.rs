@@ -43,15 +43,13 @@ pub fn duplicate(cache: &Cache, artifact: &CachedRenderArtifact) -> Option<Objec
     twins.find(|other| keeps_its_tag(cache, other)).map(|other| other.meta.name.clone())
 }
 
-/// Returns the artifacts that keep the same repository and tag on other hosts, one for each host.
+/// Returns the artifacts that keep the same chart on other hosts, one for each repository. Another host may show the
+/// same repository below another path.
 pub fn on_other_hosts(cache: &Cache, artifact: &CachedRenderArtifact) -> Vec<Arc<CachedRenderArtifact>> {
     let mut found: Vec<Arc<CachedRenderArtifact>> = Vec::new();
-    let same =
-        others(cache, artifact).filter(|it| it.coordinates.repository == artifact.coordinates.repository);
-    for other in same.filter(|other| keeps_its_tag(cache, other)) {
-        let host = &other.coordinates.base_url;
-        let is_known = *host == artifact.coordinates.base_url
-            || found.iter().any(|known| known.coordinates.base_url == *host);
+    for other in others(cache, artifact).filter(|other| keeps_its_tag(cache, other)) {
+        let is_known = other.coordinates.base_url == artifact.coordinates.base_url
+            || found.iter().any(|known| known.coordinates == other.coordinates);
         if !is_known {
             found.push(other.clone());
         }

@@ -111,6 +111,8 @@ fn push_and_deletion_are_only_checked_if_a_target_may_render_to_the_registry() {
     assert_eq!(scope(&elsewhere), Scope::Login, "the Target has no grant");
     elsewhere.insert(CachedGrant::from(&grant("platform", "g", &[("Target", "edge")], &["Registry"])));
     assert_eq!(scope(&elsewhere), Scope::Charts("edge/bootstrap-hamburg".to_owned()));
+    let below = CachedRegistry::from(&registry("platform", "charts", "registry.example.com/team/charts"));
+    assert_eq!(Scope::of(&elsewhere, &below), Scope::Charts("team/charts/edge/bootstrap-hamburg".to_owned()));
 }
 
 #[test]

@@ -601,6 +601,10 @@ fn the_memory_of_a_finished_task_can_be_dropped() {
     assert!(!memory.is_dispensable(&done, seconds(14)), "the watch may not show the digest yet");
 }
 
+fn ended(memory: &mut TaskMemory, outcome: JobOutcome) {
+    memory.job_ended(&VIEW, outcome, moment(1), 0.0);
+}
+
 /// Each part of the memory, and how to set it.
 type Need = (&'static str, fn(&mut TaskMemory));
 
@@ -613,9 +617,6 @@ fn the_memory_is_needed_before_and_during_an_attempt() {
     let mut counted = with_slot();
     written(next(&fresh(), &TaskView { seen_created: false, ..VIEW }, &mut counted, now));
     assert!(!counted.is_dispensable(&fresh(), now), "the attempt would be counted twice");
-    fn ended(memory: &mut TaskMemory, outcome: JobOutcome) {
-        memory.job_ended(&VIEW, outcome, moment(1), 0.0);
-    }
     let needed: [Need; 9] = [
         ("submitted", |memory| memory.submitted(moment(1))),
         ("result", |memory| ended(memory, input_fault())),
