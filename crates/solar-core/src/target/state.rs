@@ -348,10 +348,8 @@ impl TargetState {
         let mut wait = retry::AFTER_REFUSAL;
         if quota::exceeded_in(cause).is_some() {
             // Other Targets make room soon. Their attempts are spread, so that the room is used at once.
-            wait = now
-                .duration_since(since)
-                .clamp(retry::UNDER_QUOTA, wait)
-                .mul_f64(1.0 - hash::fraction(task) / 2.0);
+            let waited = now.duration_since(since).max(retry::UNDER_QUOTA);
+            wait = wait.min(waited.mul_f64(1.0 - hash::fraction(task) / 2.0));
         }
         let refused = Refused { cause: cause.to_owned(), since, retry_at: now + wait };
         let before = self.refused.insert(task.clone(), refused);
