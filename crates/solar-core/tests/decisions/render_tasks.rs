@@ -174,7 +174,7 @@ fn job_scheduled_is_set_only_after_two_seconds() {
     assert!(condition::is_true(&status.conditions, "JobScheduled"));
     assert_eq!(
         next(&task(status), &VIEW, &mut memory, seconds(20)),
-        TaskStep::Wait(Some(seconds(41))),
+        TaskStep::Wait(Some(seconds(40))),
         "once"
     );
 }
