@@ -161,11 +161,10 @@ fn an_object_cannot_be_parsed() {
         sim.install_examples();
         sim.until("all Targets are ready", Simulation::all_ready).await;
         make_unreadable(&sim, "targets", "lab", "formerNames").await;
-        let status = run(&sim, &["status"]).await.to_string();
-        assert!(
-            status.contains("fleet/lab") && status.contains("spec.formerNames: invalid type"),
-            "{status}"
-        );
+        let status = run(&sim, &["status"]).await;
+        let failed = &status["namespaces"][0]["notReady"][0];
+        assert_eq!((&status["ready"], &failed["oldest"]), (&json!(3), &json!("lab")), "{status}");
+        assert!(failed["message"].as_str().unwrap().contains("spec.formerNames: invalid type"), "{status}");
         sim.shut_down().await;
     });
 }
