@@ -85,14 +85,14 @@ pub(crate) fn finalizer_changed(old: Option<&Meta>, new: Option<&Meta>, finalize
     held(old) != held(new)
 }
 
-/// A change that wakes more actors than this begins new work. Fewer Targets are at work on one change at a time.
+/// A change that wakes more actors than this begins new work, because a rollout has fewer active Targets.
 const MOST_WOKEN_BY_A_STEP: usize = 32;
 
 /// Returns the cause of the work that follows a change of an object, which wakes `woken` actors. Causes take turns.
 ///
 /// Objects that many Targets share are causes of their own. Targets and bindings come in thousands, so each kind is one
-/// cause. Changes of the controller's own objects have none: they are steps of work that has begun already. That
-/// does not hold for one that wakes a fleet, such as a shared chart that was lost.
+/// cause. Changes of the controller's own objects have none: they are steps of work that has begun already. The
+/// exception is a change that wakes a fleet, such as the loss of a shared chart.
 pub fn cause_of_work(kind: &str, name: &ObjectName, woken: usize) -> Option<Arc<str>> {
     match kind {
         "RenderTask" | "RenderArtifact" | "RenderBinding" if woken <= MOST_WOKEN_BY_A_STEP => None,

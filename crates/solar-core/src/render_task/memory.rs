@@ -146,7 +146,7 @@ impl TaskMemory {
         matches!(self.submission, Submission::Sent(_))
     }
 
-    /// Returns whether the pool has a submission, or counts the task among those that wait.
+    /// Returns whether the pool has a submission of this task, or has the task in its queue.
     pub fn is_known_to_pool(&self) -> bool {
         self.is_submitted() || self.was_refused()
     }

@@ -1,7 +1,7 @@
 //! The version of a Target's charts that is finished before newer input is taken.
 //!
 //! Otherwise input that changes faster than a chart is pushed would keep every change from the cluster. Only a Target
-//! that makes progress keeps its version: one that has waited for a person would deliver long outdated input.
+//! that makes progress keeps its version. After waiting for a person, a Target would deliver long outdated input.
 
 use std::collections::BTreeMap;
 
