@@ -1,5 +1,5 @@
 # Commands for contributors and CI, the fastest first.
-.PHONY: help test test-fast tools sim lint fmt crds docs chart bench fuzz dev
+.PHONY: help test test-fast tools sim lint fmt crds docs chart image bench fuzz dev
 
 CARGO ?= cargo
 # The Kubernetes version for the tests, if not the one in tests/tools/kubernetes/go.mod.
@@ -41,12 +41,19 @@ docs: ## Generate the reference pages in docs/ from the code
 	$(CARGO) run -q -- reference --output-dir docs
 
 CHART := deploy/helm/solar-controller
-chart: ## Copy the definitions, the alerts and the dashboard into the Helm chart, and update its README
+chart: ## Copy the CRDs, the alerts and the dashboard into the Helm chart, and update its README
 	rm -rf $(CHART)/files
 	mkdir $(CHART)/files
 	cp -R crds $(CHART)/files
 	cp deploy/monitoring/prometheus-rule.yaml deploy/monitoring/dashboard.json $(CHART)/files
 	UPDATE_DOCS=1 $(CARGO) test -q --workspace --all-features --test run -- the_readme_of_the_chart
+
+CONTAINER_TOOL ?= docker
+image: ## Build the image and push it: make image IMAGE=registry.example.com/platform/solar-controller:0.1.0
+	@case '$(IMAGE)' in *[.:]*/* | localhost/*) ;; *) \
+		echo 'Set IMAGE to a name in your registry, such as registry.example.com/platform/solar-controller:0.1.0' >&2; exit 2 ;; esac
+	$(CONTAINER_TOOL) build --file deploy/Dockerfile --tag '$(IMAGE)' .
+	$(CONTAINER_TOOL) push '$(IMAGE)'
 
 bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, memory of the cache
 	MIMALLOC_PURGE_DELAY=0 $(CARGO) bench --workspace --all-features

@@ -78,7 +78,7 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               userdata:
-                description: Free data for readers of the Profile. This controller does not use it.
+                description: Free-form data for your own use. This controller does not use it.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
             required:
@@ -101,7 +101,7 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Details for people.
+                      description: A human-readable message.
                       type: string
                     observedGeneration:
                       description: The metadata.generation that the condition was set for.

@@ -39,7 +39,9 @@ spec:
             description: "An OCI registry: its host, the credentials for pushing, and the pull secret of target clusters."
             properties:
               flavor:
-                description: The type of registry, if it sends webhooks.
+                description: >-
+                  The type of registry, if it sends webhooks. Accepted for compatibility; has no
+                  effect.
                 maxLength: 63
                 nullable: true
                 type: string
@@ -66,7 +68,9 @@ spec:
                 description: Whether the registry uses plain HTTP.
                 type: boolean
               scanInterval:
-                description: Interval between scans by discovery, as a Go duration such as `30m`.
+                description: >-
+                  Interval between scans by discovery, as a Go duration such as `30m`. Accepted
+                  for compatibility; has no effect.
                 maxLength: 64
                 nullable: true
                 pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$
@@ -75,7 +79,9 @@ spec:
                 - message: "spec.scanInterval must be longer than zero: use a duration such as 30m, or remove the field"
                   rule: duration(self) > duration('0s')
               solarSecretRef:
-                description: Secret in this namespace with the credentials for pushing.
+                description: >-
+                  Secret in this namespace with the credentials to push and delete charts, and to
+                  check descriptors.
                 nullable: true
                 properties:
                   name:
@@ -95,7 +101,7 @@ spec:
                 nullable: true
                 type: string
               targetProvider:
-                description: "The cloud with whose identity the target clusters log in: `aws`, `azure` or `gcp`. `generic` means none."
+                description: "Cloud provider for workload identity on the target clusters: `aws`, `azure` or `gcp`. `generic` means none."
                 nullable: true
                 pattern: ^(generic|aws|azure|gcp)?$
                 type: string
@@ -109,7 +115,7 @@ spec:
               targetPullSecretName:
                 description: >-
                   Name of the pull secret on the target clusters. If it is absent or empty,
-                  images are pulled anonymously.
+                  charts are pulled anonymously.
                 maxLength: 253
                 nullable: true
                 type: string
@@ -121,7 +127,9 @@ spec:
                 nullable: true
                 type: string
               webhookPath:
-                description: Path that receives the webhooks of this registry.
+                description: >-
+                  Path that receives the webhooks of this registry. Accepted for compatibility;
+                  has no effect.
                 maxLength: 1024
                 nullable: true
                 type: string
@@ -139,7 +147,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: "`Ready`."
+                description: The condition `Ready`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -147,7 +155,7 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Details for people.
+                      description: A human-readable message.
                       type: string
                     observedGeneration:
                       description: The metadata.generation that the condition was set for.

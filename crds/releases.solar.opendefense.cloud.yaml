@@ -95,7 +95,9 @@ spec:
                 minimum: -2147483648.0
                 type: integer
               targetNamespace:
-                description: Namespace on the target cluster.
+                description: >-
+                  Namespace of the workload; that of Flux by default. A change is held back while
+                  the workload runs.
                 maxLength: 63
                 nullable: true
                 type: string
@@ -129,7 +131,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: "`ComponentVersionResolved`."
+                description: The conditions `Ready` and `ComponentVersionResolved`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -137,7 +139,7 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Details for people.
+                      description: A human-readable message.
                       type: string
                     observedGeneration:
                       description: The metadata.generation that the condition was set for.
@@ -165,7 +167,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               effectiveUniqueName:
-                description: The effective unique name.
+                description: "`spec.uniqueName`, or else the name of the component."
                 nullable: true
                 type: string
               observedGeneration:
@@ -174,7 +176,7 @@ spec:
                 nullable: true
                 type: integer
               renderTaskRef:
-                description: Name of a RenderTask of this Release.
+                description: Never set; kept for compatibility.
                 nullable: true
                 type: string
             type: object

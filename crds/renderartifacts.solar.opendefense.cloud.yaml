@@ -107,7 +107,7 @@ spec:
                 type: string
               conditions:
                 default: []
-                description: "`OCICleanup`."
+                description: The conditions `Ready` and `OCICleanup`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -115,7 +115,7 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Details for people.
+                      description: A human-readable message.
                       type: string
                     observedGeneration:
                       description: The metadata.generation that the condition was set for.
@@ -143,7 +143,9 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               digest:
-                description: The digest of the tag, if it is known.
+                description: >-
+                  Digest of the chart. Absent before the first push, and after the tag was lost
+                  or overwritten.
                 nullable: true
                 type: string
               observedGeneration:

@@ -283,8 +283,8 @@ spec:
                     properties:
                       component:
                         description: >-
-                          The component, which gives the workload's HelmRelease its name. A workload
-                          keeps its first one.
+                          The component that names the workload's HelmRelease. It does not change while
+                          the workload runs.
                         properties:
                           name:
                             description: Name of the object.
@@ -303,7 +303,7 @@ spec:
                             maxLength: 253
                             type: string
                           type:
-                            description: The tool that installs it.
+                            description: How it is installed. Only `helm` can be rendered.
                             enum:
                             - helm
                             - kro
@@ -418,7 +418,7 @@ spec:
                 - input
                 type: object
               repository:
-                description: Repository on that host.
+                description: Repository in the registry.
                 maxLength: 1024
                 minLength: 1
                 type: string
@@ -453,9 +453,7 @@ spec:
             nullable: true
             properties:
               attempts:
-                description: >-
-                  The number of attempts without a result. Only attempts that may have ended with
-                  their process are counted.
+                description: The number of attempts that a stop of the controller may have interrupted.
                 format: int32
                 maximum: 2147483647.0
                 minimum: -2147483648.0
@@ -475,7 +473,7 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Details for people.
+                      description: A human-readable message.
                       type: string
                     observedGeneration:
                       description: The metadata.generation that the condition was set for.

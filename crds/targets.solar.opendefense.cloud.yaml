@@ -76,7 +76,9 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               userdata:
-                description: Data that the bootstrap chart passes to every release.
+                description: >-
+                  Free-form data that is passed to each release chart. Workloads do not receive
+                  it.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
             required:
@@ -109,7 +111,7 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Details for people.
+                      description: A human-readable message.
                       type: string
                     observedGeneration:
                       description: The metadata.generation that the condition was set for.

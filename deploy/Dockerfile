@@ -1,4 +1,4 @@
-# Built from the root of the repository: docker build -f deploy/Dockerfile -t solar-controller:dev .
+# `make image` builds it from the root of the repository.
 FROM rust:1.95-bookworm AS build
 WORKDIR /src
 COPY . .

@@ -34,6 +34,7 @@ pub mod actors;
 pub mod adapters;
 pub mod cli;
 pub mod http;
+pub mod manual;
 pub mod messages;
 pub mod runtime;
 pub mod telemetry;

@@ -5,16 +5,27 @@ on:
     tags: ["v*"]
 permissions:
   contents: read
-env:
-  IMAGE: ghcr.io/opendefensecloud/solar-controller
-  CHARTS: ghcr.io/opendefensecloud/charts
 defaults:
   run:
     shell: bash
 
 jobs:
+  # All names come from the repository in which the workflow runs. Registries only accept lower case.
+  names:
+    runs-on: ubuntu-24.04
+    outputs:
+      image: ${{ steps.names.outputs.image }}
+      charts: ${{ steps.names.outputs.charts }}
+    steps:
+      - id: names
+        name: Derive the names
+        run: |
+          echo "image=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
+          echo "charts=ghcr.io/${GITHUB_REPOSITORY,,}/charts" >>"$GITHUB_OUTPUT"
+
   # One image for each architecture, built on a machine of that architecture.
   image:
+    needs: names
     strategy:
       matrix:
         include:
@@ -37,7 +48,7 @@ jobs:
           context: .
           file: deploy/Dockerfile
           platforms: ${{ matrix.platform }}
-          outputs: type=image,name=${{ env.IMAGE }},push-by-digest=true,name-canonical=true,push=true
+          outputs: type=image,name=${{ needs.names.outputs.image }},push-by-digest=true,name-canonical=true,push=true
           provenance: mode=max
           sbom: true
       - name: Keep the digest
@@ -76,7 +87,10 @@ jobs:
         with: { name: "archive-${{ matrix.target }}", path: dist }
 
   publish:
-    needs: [image, archive]
+    needs: [names, image, archive]
+    env:
+      IMAGE: ${{ needs.names.outputs.image }}
+      CHARTS: ${{ needs.names.outputs.charts }}
     runs-on: ubuntu-24.04
     permissions: { contents: write, packages: write, id-token: write }
     steps:
@@ -94,6 +108,11 @@ jobs:
           (cd digests && docker buildx imagetools create -t "$tag" $(printf "$IMAGE@sha256:%s " *))
           digest=$(docker buildx imagetools inspect "$tag" --format '{{.Manifest.Digest}}')
           cosign sign --yes --recursive "$IMAGE@$digest"
+      - name: Point the chart at the image and the runbooks
+        run: |
+          sed -i -e "s|^  repository: solar-controller$|  repository: $IMAGE|" \
+            -e "s|^  runbookBaseURL: .*|  runbookBaseURL: $GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/docs|" \
+            deploy/helm/solar-controller/values.yaml
       - name: Publish and sign the chart
         run: |
           helm package deploy/helm/solar-controller --destination chart

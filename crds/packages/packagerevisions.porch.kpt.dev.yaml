@@ -107,7 +107,7 @@ spec:
                 nullable: true
                 properties:
                   cloneFrom:
-                    description: A copy of another package, which can be upgraded when that one is.
+                    description: A copy of an upstream package, which can be upgraded later.
                     nullable: true
                     properties:
                       git:
@@ -189,7 +189,7 @@ spec:
                         maxLength: 4096
                         type: string
                       keywords:
-                        description: Words to find it by.
+                        description: Keywords for searches.
                         items:
                           maxLength: 256
                           type: string
@@ -244,7 +244,7 @@ spec:
                         x-kubernetes-map-type: atomic
                       strategy:
                         default: resource-merge
-                        description: How local changes and those of upstream come together.
+                        description: How local and upstream changes are merged.
                         enum:
                         - resource-merge
                         - fast-forward
@@ -294,7 +294,7 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Details for people.
+                      description: A human-readable message.
                       type: string
                     observedGeneration:
                       description: The metadata.generation that the condition was set for.
@@ -322,7 +322,7 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               creationSource:
-                description: "What made the first content: `init`, `clone`, `copy` or `upgrade`."
+                description: "The source of the first files: `init`, `clone`, `copy` or `upgrade`."
                 nullable: true
                 type: string
               observedGeneration:
@@ -331,7 +331,7 @@ spec:
                 nullable: true
                 type: integer
               observedPrrResourceVersion:
-                description: The last render request that was answered.
+                description: The last render request that was processed.
                 nullable: true
                 type: string
               packageConditions:
@@ -340,7 +340,7 @@ spec:
                   description: A condition that functions have set in the Kptfile.
                   properties:
                     message:
-                      description: Details for people.
+                      description: A human-readable message.
                       type: string
                     reason:
                       description: The reason for the status.
@@ -362,7 +362,7 @@ spec:
                 nullable: true
                 type: string
               publishedBy:
-                description: Who published it.
+                description: The client program that published it.
                 nullable: true
                 type: string
               readinessGates:
@@ -377,7 +377,7 @@ spec:
                   type: object
                 type: array
               renderingPrrResourceVersion:
-                description: The render request that is being answered.
+                description: The render request in progress.
                 nullable: true
                 type: string
               resourcesSizeBytes:

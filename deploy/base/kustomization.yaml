@@ -1,4 +1,4 @@
-# The controller of one cluster. Install the definitions first: kubectl apply --server-side -f crds/
+# The controller of one cluster. Install the CRDs first: kubectl apply --server-side -f crds/
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: solar-system

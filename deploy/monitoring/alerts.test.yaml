@@ -83,7 +83,8 @@ tests:
             exp_annotations:
               summary: No solar-controller is running.
               description: Prometheus finds no process that reconciles Targets, or only for moments. Targets get no changes.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#no-controller-is-running
+              runbook: solar-controller docs troubleshoot#no-controller-is-running
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#no-controller-is-running
       - alertname: SolarControllerDown
         eval_time: 50m
         exp_alerts: *down
@@ -108,7 +109,8 @@ tests:
             exp_annotations:
               summary: No solar-controller in solar-system is the leader.
               description: All processes are on standby, so Targets get no changes.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#no-process-is-the-leader
+              runbook: solar-controller docs troubleshoot#no-process-is-the-leader
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#no-process-is-the-leader
 
   - name: SolarMostTargetsFail and SolarTargetsFail
     interval: 1m
@@ -134,7 +136,8 @@ tests:
             exp_annotations:
               summary: More than half of all Targets fail.
               description: 60 Targets fail. A common cause is probable, such as a registry or its credentials.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#targets-fail
+              runbook: solar-controller docs troubleshoot#targets-fail
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#targets-fail
       - alertname: SolarTargetsFail
         eval_time: 50m
         exp_alerts:
@@ -142,12 +145,14 @@ tests:
             exp_annotations:
               summary: Targets fail with the reason ReleaseFailed.
               description: 60 Targets do not get their latest releases. Their conditions say what to do.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#targets-fail
+              runbook: solar-controller docs troubleshoot#targets-fail
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#targets-fail
           - exp_labels: { severity: warning, namespace: small, job: solar, reason: NotFound }
             exp_annotations:
               summary: Targets fail with the reason NotFound.
               description: 3 Targets do not get their latest releases. Their conditions say what to do.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#targets-fail
+              runbook: solar-controller docs troubleshoot#targets-fail
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#targets-fail
 
   - name: SolarTargetsStuck
     interval: 1m
@@ -164,7 +169,8 @@ tests:
             exp_annotations:
               summary: A Target waits for its charts for more than an hour, with the reason Pending.
               description: It has not been ready for 1h 32m 0s.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#targets-are-not-ready-for-a-long-time
+              runbook: solar-controller docs troubleshoot#targets-are-not-ready-for-a-long-time
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#targets-are-not-ready-for-a-long-time
 
   - name: SolarRendersStuck
     interval: 1m
@@ -186,7 +192,8 @@ tests:
             exp_annotations:
               summary: Charts wait, but no render succeeds.
               description: 7 RenderTasks wait for a render slot, and no render has succeeded for 15 minutes.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#charts-wait-for-a-render-slot
+              runbook: solar-controller docs troubleshoot#charts-wait-for-a-render-slot
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#charts-wait-for-a-render-slot
 
   - name: SolarWatchFails
     interval: 1m
@@ -205,7 +212,8 @@ tests:
             exp_annotations:
               summary: The watch of Component objects fails.
               description: The controller does not notice changes of Component objects.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#a-watch-fails
+              runbook: solar-controller docs troubleshoot#a-watch-fails
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-watch-fails
 
   - name: SolarApiRequestsFail
     interval: 1m
@@ -226,7 +234,8 @@ tests:
             exp_annotations:
               summary: More than 10 % of the requests to the Kubernetes API fail.
               description: The API server is unavailable, overloaded or throttles the controller. Changes arrive late.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#requests-to-the-kubernetes-api-fail
+              runbook: solar-controller docs troubleshoot#requests-to-the-kubernetes-api-fail
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#requests-to-the-kubernetes-api-fail
 
   - name: SolarPermissionMissing
     interval: 1m
@@ -245,7 +254,8 @@ tests:
             exp_annotations:
               summary: The controller may not patch Registry objects.
               description: The API server refuses these requests. The role of the controller may be outdated.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#a-permission-is-missing
+              runbook: solar-controller docs troubleshoot#a-permission-is-missing
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-permission-is-missing
 
   - name: SolarActorsRestart
     interval: 1m
@@ -264,12 +274,14 @@ tests:
             exp_annotations:
               summary: An actor or watch for Target restarts again and again.
               description: This is a fault in the controller. The object that causes it is not reconciled.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#actors-restart
+              runbook: solar-controller docs troubleshoot#actors-restart
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#actors-restart
           - exp_labels: { severity: warning, namespace: solar-system, job: solar, kind: Release }
             exp_annotations:
               summary: An actor or watch for Release restarts again and again.
               description: This is a fault in the controller. The object that causes it is not reconciled.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#actors-restart
+              runbook: solar-controller docs troubleshoot#actors-restart
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#actors-restart
 
   - name: SolarTagDeletionsFail
     interval: 5m
@@ -286,7 +298,8 @@ tests:
             exp_annotations:
               summary: Unused charts cannot be deleted from a registry.
               description: The registry keeps tags that no Target needs. Targets are not affected.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#tags-are-not-deleted
+              runbook: solar-controller docs troubleshoot#tags-are-not-deleted
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#tags-are-not-deleted
 
   - name: SolarEventsDropped
     interval: 1m
@@ -303,4 +316,5 @@ tests:
             exp_annotations:
               summary: Kubernetes events are dropped.
               description: The API server accepts events too slowly. Conditions are complete, but events are missing.
-              runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#events-are-missing
+              runbook: solar-controller docs troubleshoot#events-are-missing
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#events-are-missing

@@ -1,11 +1,13 @@
 //! The command line: one module for each command, and what they share.
 
 pub mod bootstrap;
+pub mod completions;
 pub mod connect;
 pub mod crds;
 pub mod debug;
 #[cfg(feature = "dev")]
 pub mod dev;
+pub mod docs;
 pub mod election;
 pub mod flags;
 pub mod function_runner;
@@ -27,8 +29,10 @@ use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use solar_explain::escape;
 
 use self::bootstrap::BootstrapArgs;
+use self::completions::CompletionsArgs;
 use self::crds::CrdsArgs;
 use self::debug::DebugArgs;
+use self::docs::DocsArgs;
 use self::package::PackageCommand;
 use self::reference::ReferenceArgs;
 use self::render::RenderArgs;
@@ -80,9 +84,13 @@ pub enum Command {
     /// Render kpt packages without containers or kpt, and move them between folders and a cluster
     #[command(subcommand)]
     Package(PackageCommand),
-    /// Print the custom resource definitions, or write them to a directory
+    /// Print the CRDs, or write them to a directory
     Crds(CrdsArgs),
-    /// Write docs/flags.md and docs/metrics.md
+    /// Print a page of the manual, or list the pages
+    Docs(DocsArgs),
+    /// Print a script that completes commands and flags in a shell
+    Completions(CompletionsArgs),
+    /// Write the generated parts of the manual
     #[command(hide = true)]
     Reference(ReferenceArgs),
 }
@@ -94,8 +102,12 @@ fn with_variable(flag: Arg) -> Arg {
     flag.env(name)
 }
 
-/// Parses the arguments of this process. Exits if they are invalid, or ask for help.
+/// Parses the arguments of this process. Exits if they are invalid, or ask for help or completion.
 pub fn parse() -> Cli {
+    if is_called(completions::FOR_KUBECTL) {
+        Terminal::print(&completions::for_kubectl(std::env::args_os().skip(1)));
+        std::process::exit(0);
+    }
     let name = program_name();
     let matches = Cli::command().bin_name(name).get_matches();
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
@@ -103,9 +115,13 @@ pub fn parse() -> Cli {
 
 /// Returns how a user calls this program: `kubectl solar` if it runs as a plugin.
 pub(crate) fn program_name() -> &'static str {
+    if is_called(PLUGIN) { "kubectl solar" } else { PROGRAM }
+}
+
+/// Returns whether this process was started under the file name `name`.
+fn is_called(name: &str) -> bool {
     let path = std::env::args_os().next().unwrap_or_default();
-    let is_plugin = Path::new(&path).file_stem().is_some_and(|name| name == PLUGIN);
-    if is_plugin { "kubectl solar" } else { PROGRAM }
+    Path::new(&path).file_stem().is_some_and(|stem| stem == name)
 }
 
 /// Runs the command of `cli`; prints an error to standard error.
@@ -130,6 +146,11 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Render(args) => render::run(&args),
         Command::Package(command) => package::run(command),
         Command::Crds(args) => crds::run(&args),
+        Command::Docs(args) => docs::run(&args),
+        Command::Completions(args) => {
+            completions::run(&args);
+            Ok(())
+        }
         Command::Reference(args) => reference::run(&args),
     };
     finished(done)

@@ -8,6 +8,7 @@ mod fleet;
 #[path = "../../crates/function-runner/tests/client/server.rs"]
 mod function_runner;
 mod links;
+mod manual;
 mod oidc;
 mod package;
 mod package_controller;

@@ -117,6 +117,37 @@ fn the_schema_refuses_invalid_values() {
 }
 
 #[test]
+fn the_local_image_name_is_never_pulled() {
+    let Some(helm) = Helm::find() else { return };
+    let own = "image.repository=registry.example.com/solar";
+    for (values, image, policy) in [
+        (vec![], "solar-controller:0.1.0", "Never"),
+        (vec![own], "registry.example.com/solar:0.1.0", "IfNotPresent"),
+        (vec![own, "image.pullPolicy=Always"], "registry.example.com/solar:0.1.0", "Always"),
+    ] {
+        let objects = template(&helm, &values);
+        assert_eq!([&container(&objects)["image"], &container(&objects)["imagePullPolicy"]], [image, policy]);
+    }
+}
+
+#[test]
+fn alerts_and_dashboard_link_to_the_runbooks_at_the_given_address() {
+    let Some(helm) = Helm::find() else { return };
+    let values = [
+        "metrics.prometheusRule.enabled=true",
+        "metrics.dashboard.enabled=true",
+        "metrics.runbookBaseURL=https://git.example.com/solar/docs/",
+    ];
+    let objects = template(&helm, &values);
+    let alert = &of_kind(&objects, "PrometheusRule")[0]["spec"]["groups"][0]["rules"][0];
+    let page = "https://git.example.com/solar/docs/troubleshoot.md";
+    assert_eq!(alert["annotations"]["runbook_url"], format!("{page}#no-controller-is-running"));
+    let dashboard = of_kind(&objects, "ConfigMap")[0]["data"]["solar-controller.json"].as_str().unwrap();
+    assert_eq!(serde_json::from_str::<Value>(dashboard).unwrap()["links"][0]["url"], page);
+    assert!(!json!(objects).to_string().contains("/debug/docs"));
+}
+
+#[test]
 fn extra_flags_and_variables_override_those_of_the_chart() {
     let Some(helm) = Helm::find() else { return };
     let format = |values: &[&str]| {

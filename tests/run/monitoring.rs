@@ -10,7 +10,7 @@ use solar_controller::telemetry::metrics::{FAMILIES, Measure};
 
 /// Labels that Prometheus adds, and the label of histogram buckets.
 const ADDED: [&str; 3] = ["namespace", "job", "le"];
-const RUNBOOK: &str = "https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#";
+const RUNBOOK: &str = "http://127.0.0.1:8082/debug/docs/troubleshoot.md#";
 
 fn file(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
@@ -120,6 +120,7 @@ fn every_alert_leads_to_a_section_that_begins_with_a_command() {
         let annotations = &alert["annotations"];
         assert!(annotations["summary"].is_string() && annotations["description"].is_string(), "{name}");
         let anchor = text(&annotations["runbook_url"]).strip_prefix(RUNBOOK).expect(name);
+        assert_eq!(annotations["runbook"], format!("solar-controller docs troubleshoot#{anchor}"), "{name}");
         let (fence, command) = sections.get(anchor).unwrap_or_else(|| panic!("{name}: no section {anchor}"));
         assert_eq!(fence, "```console", "{name}: {anchor}");
         assert!(command.starts_with("$ "), "{name}: {command}");

@@ -70,3 +70,53 @@ fn an_archive_contains_the_program_and_its_license() {
     let sum = fs::read_to_string(file("dist").join(format!("{archive}.sha256"))).unwrap();
     assert!(sum.len() > 64 && sum.trim_end().ends_with(&archive), "{sum}");
 }
+
+#[test]
+fn all_published_names_come_from_the_repository_of_the_workflow() {
+    let folder = tempfile::tempdir().unwrap();
+    let repository = ("GITHUB_REPOSITORY", "Acme/Solar");
+    assert!(
+        run("Derive the names", folder.path(), &[repository, ("GITHUB_OUTPUT", "names")]).status.success()
+    );
+    let names = fs::read_to_string(folder.path().join("names")).unwrap();
+    assert_eq!(names, "image=ghcr.io/acme/solar\ncharts=ghcr.io/acme/solar/charts\n");
+
+    let values = "deploy/helm/solar-controller/values.yaml";
+    fs::create_dir_all(folder.path().join(values).parent().unwrap()).unwrap();
+    fs::copy(root().join(values), folder.path().join(values)).unwrap();
+    let variables = [
+        repository,
+        ("IMAGE", "ghcr.io/acme/solar"),
+        ("GITHUB_SERVER_URL", "https://git.example.com"),
+        ("GITHUB_REF_NAME", "v1.2.3"),
+    ];
+    assert!(run("Point the chart at the image and the runbooks", folder.path(), &variables).status.success());
+    let values: Value =
+        serde_saphyr::from_str(&fs::read_to_string(folder.path().join(values)).unwrap()).unwrap();
+    assert_eq!(values["image"]["repository"], "ghcr.io/acme/solar");
+    assert_eq!(values["metrics"]["runbookBaseURL"], "https://git.example.com/Acme/Solar/blob/v1.2.3/docs");
+}
+
+#[test]
+fn make_image_only_pushes_to_a_registry_that_the_user_names() {
+    for (image, is_pushed) in [
+        ("registry.example.com/platform/solar-controller:1", true),
+        ("localhost:5000/solar-controller", true),
+        ("acme/solar-controller:1.0", false),
+        ("solar-controller", false),
+        ("", false),
+    ] {
+        let mut make = Command::new("make");
+        make.args([
+            "--silent",
+            "--no-print-directory",
+            "image",
+            "CONTAINER_TOOL=echo",
+            &format!("IMAGE={image}"),
+        ]);
+        let output = make.current_dir(root()).output().unwrap();
+        let commands = format!("build --file deploy/Dockerfile --tag {image} .\npush {image}\n");
+        let expected = (is_pushed, if is_pushed { commands } else { String::new() });
+        assert_eq!((output.status.success(), String::from_utf8(output.stdout).unwrap()), expected, "{image}");
+    }
+}

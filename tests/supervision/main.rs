@@ -1,5 +1,5 @@
 //! Lets every part of the controller panic or stop, at every stage, and checks that it recovers or that the process
-//! ends. The results are compared with the table in `docs/supervision.md`, which this test can also write.
+//! ends. The results are compared with the table in `tests/supervision/outcomes.md`, which this test can also write.
 
 #[path = "../support/mod.rs"]
 mod support;
@@ -416,7 +416,7 @@ fn row(case: &Case) -> String {
 #[test]
 fn every_part_recovers_from_a_crash_or_ends_the_process_as_documented() {
     let rows = rows().concat();
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/docs/supervision.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/supervision/outcomes.md");
     let text = std::fs::read_to_string(path).unwrap();
     let (before, rest) = text.split_once("<!-- table -->\n").expect("the mark of the table");
     let (stands, after) = rest.split_once("<!-- end -->").expect("the mark of the table's end");
@@ -427,5 +427,5 @@ fn every_part_recovers_from_a_crash_or_ends_the_process_as_documented() {
         std::fs::write(path, format!("{before}<!-- table -->\n{table}<!-- end -->{after}")).unwrap();
         return;
     }
-    assert_eq!(stands, table, "docs/supervision.md is outdated; UPDATE_DOCS=1 updates it");
+    assert_eq!(stands, table, "tests/supervision/outcomes.md is outdated; UPDATE_DOCS=1 updates it");
 }

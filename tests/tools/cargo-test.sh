@@ -1,28 +1,63 @@
 #!/usr/bin/env bash
 # Runs `cargo test` with the given arguments, and prints the 20 slowest tests at the end.
+#
+# Cargo runs one test binary at a time, which leaves the cores idle while a test waits for a server. So Cargo only queues
+# the binaries, and they run in lanes side by side.
 set -uo pipefail
 
-if [ "${1:-}" = --run ]; then
-    # Cargo calls this for every test binary. The test runner accepts --report-time only with
-    # -Zunstable-options, which RUSTC_BOOTSTRAP=1 allows. Other programs, such as documentation tests, run
-    # unchanged.
-    shift
+# Tests in virtual time use every core that they get. A low priority keeps them from delaying tests with real deadlines.
+lane_of() { # binary
     case $1 in
-    */deps/*) RUSTC_BOOTSTRAP=1 exec "$@" -Zunstable-options --report-time ;;
-    *) exec "$@" ;;
+    pipeline | simulation | supervision | decisions) echo virtual ;;
+    servers | consumers) echo "$1" ;;
+    *) echo others ;;
     esac
+}
+
+if [ "${1:-}" = --queue ]; then
+    shift
+    # Documentation tests are deleted when Cargo ends.
+    [[ $1 == */deps/* ]] || exec "$@"
+    binary=${1##*/}
+    binary=${binary%-*}
+    lane=$(lane_of "$binary")
+    {
+        export -p
+        printf 'cd %q\n' "$PWD"
+        printf 'echo; echo Running %q of %q\n' "$binary" "$CARGO_PKG_NAME"
+        # The test runner accepts --report-time only with -Zunstable-options, which RUSTC_BOOTSTRAP=1 allows.
+        printf 'RUSTC_BOOTSTRAP=1 nice -n %d' "$([ "$lane" = virtual ] && echo 19 || echo 0)"
+        printf ' %q' "$@" -Zunstable-options --report-time
+        printf ' || echo %q of %q >>"$QUEUE/failed"\n' "$binary" "$CARGO_PKG_NAME"
+    } >>"$QUEUE/$lane.lane"
+    exit
 fi
 
 # Most slow tests wait for a server, so more threads than cores are useful.
 export RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(getconf _NPROCESSORS_ONLN)))}
-log=$(mktemp)
-trap 'rm -f "$log"' EXIT
-${CARGO:-cargo} --config "target.'cfg(all())'.runner=['$(realpath "$0")','--run']" test "$@" 2>&1 | tee "$log"
+QUEUE=$(mktemp -d)
+export QUEUE
+# Background jobs ignore Ctrl-C.
+trap 'trap - INT TERM; rm -rf "$QUEUE"; kill 0' INT TERM
+trap 'rm -rf "$QUEUE"' EXIT
+${CARGO:-cargo} --config "target.'cfg(all())'.runner=['$(realpath "$0")','--queue']" test "$@"
 status=$?
+
+shopt -s nullglob
+for lane in "$QUEUE"/*.lane; do
+    name=$(basename "$lane" .lane)
+    bash "$lane" 2>&1 | while IFS= read -r line; do printf '%-9s %s\n' "$name" "$line"; done | tee "$lane.log" &
+done
+wait
+
 echo
 echo "The 20 slowest tests, in seconds:"
-awk '/^ +Running / { unit = $2 == "unittests" ? $3 : $2 }
-     /^ +Running .*deps\// { binary = $NF; sub(/.*\//, "", binary); sub(/-[0-9a-f]+\)$/, "", binary) }
-     /^test .* <[0-9.]+s>$/ { time = $NF; gsub(/[<>s]/, "", time); print time, binary " (" unit "): " $2 }' "$log" |
-    sort -rn | head -n 20
+awk '$2 == "Running" { binary = $3 }
+     $2 == "test" && $NF ~ /^<[0-9.]+s>$/ { time = $NF; gsub(/[<>s]/, "", time); print time, binary ": " $3 }' \
+    /dev/null "$QUEUE"/*.log | sort -rn | head -n 20
+if [ -e "$QUEUE/failed" ]; then
+    echo
+    sed 's/^/Failed: /' "$QUEUE/failed"
+    status=101
+fi
 exit $status

@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct ComponentSpec {
-    /// Scheme of the registry, such as `oci` or `https`.
+    /// Scheme of the registry, such as `oci` or `https`. This controller does not use it.
     pub scheme: String,
     /// Host of the registry, with an optional port and path.
     #[schemars(length(min = 1, max = 300))]

@@ -116,7 +116,7 @@ pub struct Entrypoint {
     /// Key in `resources`.
     #[schemars(length(max = 253))]
     pub resource_name: String,
-    /// The tool that installs it.
+    /// How it is installed. Only `helm` can be rendered.
     #[serde(rename = "type")]
     pub type_: EntrypointType,
 }
@@ -148,7 +148,7 @@ pub struct ComponentVersionStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// `Available`.
+    /// The conditions `Ready` and `Available`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

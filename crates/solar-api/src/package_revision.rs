@@ -126,7 +126,7 @@ pub struct PackageSource {
     /// A new package.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub init: Option<PackageInit>,
-    /// A copy of another package, which can be upgraded when that one is.
+    /// A copy of an upstream package, which can be upgraded later.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clone_from: Option<UpstreamPackage>,
     /// An earlier revision of the same package, unchanged.
@@ -145,7 +145,7 @@ pub struct PackageInit {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 4096))]
     pub description: String,
-    /// Words to find it by.
+    /// Keywords for searches.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 100), inner(length(max = 256)))]
     pub keywords: Vec<String>,
@@ -212,7 +212,7 @@ pub struct PackageUpgrade {
     pub new_upstream: LocalReference,
     /// The revision with the local changes.
     pub current_package: LocalReference,
-    /// How local changes and those of upstream come together.
+    /// How local and upstream changes are merged.
     #[serde(default)]
     pub strategy: UpgradeStrategy,
 }
@@ -274,7 +274,7 @@ pub struct PackageRevisionStatus {
     /// Number of the published revision, from 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub revision: Option<i64>,
-    /// Who published it.
+    /// The client program that published it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub published_by: Option<String>,
     /// When it was published.
@@ -284,13 +284,13 @@ pub struct PackageRevisionStatus {
     /// Where the package was cloned from, from its Kptfile.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upstream_lock: Option<PackageLocator>,
-    /// The last render request that was answered.
+    /// The last render request that was processed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_prr_resource_version: Option<String>,
-    /// The render request that is being answered.
+    /// The render request in progress.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rendering_prr_resource_version: Option<String>,
-    /// What made the first content: `init`, `clone`, `copy` or `upgrade`.
+    /// The source of the first files: `init`, `clone`, `copy` or `upgrade`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub creation_source: Option<String>,
     /// Readiness gates from the Kptfile. They apply even if the spec has others.
@@ -347,7 +347,7 @@ pub struct PackageCondition {
     /// The reason for the status.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
-    /// Details for people.
+    /// A human-readable message.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
 }

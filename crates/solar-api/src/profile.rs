@@ -36,7 +36,7 @@ pub struct ProfileSpec {
     /// Selects the Targets to bind. An empty selector selects all Targets.
     #[schemars(schema_with = "schema::label_selector")]
     pub target_selector: LabelSelector,
-    /// Free data for readers of the Profile. This controller does not use it.
+    /// Free-form data for your own use. This controller does not use it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::any_object")]
     pub userdata: Option<JsonObject>,

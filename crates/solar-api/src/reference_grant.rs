@@ -18,10 +18,10 @@ use serde::{Deserialize, Serialize};
 )]
 #[serde(rename_all = "camelCase")]
 pub struct ReferenceGrantSpec {
-    /// The objects that may refer.
+    /// Kinds and namespaces that references may come from.
     #[schemars(length(min = 1, max = 256))]
     pub from: Vec<GrantFrom>,
-    /// The objects that may be referred to.
+    /// Kinds in this namespace that they may point to.
     #[schemars(length(min = 1, max = 256))]
     pub to: Vec<GrantTo>,
 }

@@ -67,10 +67,10 @@ pub struct RegistrySpec {
     /// Whether the registry uses plain HTTP.
     #[serde(default, rename = "plainHTTP")]
     pub plain_http: bool,
-    /// Secret in this namespace with the credentials for pushing.
+    /// Secret in this namespace with the credentials to push and delete charts, and to check descriptors.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub solar_secret_ref: Option<LocalReference>,
-    /// Name of the pull secret on the target clusters. If it is absent or empty, images are pulled anonymously.
+    /// Name of the pull secret on the target clusters. If it is absent or empty, charts are pulled anonymously.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub target_pull_secret_name: Option<String>,
@@ -83,7 +83,7 @@ pub struct RegistrySpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub target_proxy_secret_name: Option<String>,
-    /// The cloud with whose identity the target clusters log in: `aws`, `azure` or `gcp`. `generic` means none.
+    /// Cloud provider for workload identity on the target clusters: `aws`, `azure` or `gcp`. `generic` means none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(regex(pattern = r"^(generic|aws|azure|gcp)?$"))]
     pub target_provider: Option<String>,
@@ -91,15 +91,15 @@ pub struct RegistrySpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub target_service_account_name: Option<String>,
-    /// The type of registry, if it sends webhooks.
+    /// The type of registry, if it sends webhooks. Accepted for compatibility; has no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub flavor: Option<String>,
-    /// Path that receives the webhooks of this registry.
+    /// Path that receives the webhooks of this registry. Accepted for compatibility; has no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub webhook_path: Option<String>,
-    /// Interval between scans by discovery, as a Go duration such as `30m`.
+    /// Interval between scans by discovery, as a Go duration such as `30m`. Accepted for compatibility; has no effect.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), regex(pattern = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$"))]
     #[x_kube(
@@ -133,7 +133,7 @@ pub struct RegistryStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// `Ready`.
+    /// The condition `Ready`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

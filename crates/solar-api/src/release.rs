@@ -36,7 +36,7 @@ use crate::shared::{JsonObject, ObjectReference};
 pub struct ReleaseSpec {
     /// The ComponentVersion to install. Another namespace needs a ReferenceGrant there.
     pub component_version_ref: ObjectReference,
-    /// Namespace on the target cluster.
+    /// Namespace of the workload; that of Flux by default. A change is held back while the workload runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub target_namespace: Option<String>,
@@ -71,14 +71,14 @@ pub struct ReleaseStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// `ComponentVersionResolved`.
+    /// The conditions `Ready` and `ComponentVersionResolved`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
-    /// The effective unique name.
+    /// `spec.uniqueName`, or else the name of the component.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effective_unique_name: Option<String>,
-    /// Name of a RenderTask of this Release.
+    /// Never set; kept for compatibility.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub render_task_ref: Option<String>,
 }

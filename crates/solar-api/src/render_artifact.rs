@@ -79,10 +79,10 @@ pub struct RenderArtifactStatus {
     /// `oci://` address of the chart.
     #[serde(default, rename = "chartURL", skip_serializing_if = "Option::is_none")]
     pub chart_url: Option<String>,
-    /// The digest of the tag, if it is known.
+    /// Digest of the chart. Absent before the first push, and after the tag was lost or overwritten.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
-    /// `OCICleanup`.
+    /// The conditions `Ready` and `OCICleanup`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

@@ -53,7 +53,7 @@ pub struct RenderBindingSpec {
             .message("spec.ownerNamespace is immutable: delete the RenderBinding and create another one")
     )]
     pub owner_namespace: String,
-    /// The Registry that the owner resolves. One of these becomes the Registry of the artifact.
+    /// The owner's Registry. The artifact uses the Registry of one of its bindings.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registry_ref: Option<ObjectReference>,
 }

@@ -56,7 +56,7 @@ pub struct RenderTaskSpec {
     /// Input of a bootstrap chart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bootstrap: Option<BootstrapConfig>,
-    /// Repository on that host.
+    /// Repository in the registry.
     #[schemars(length(min = 1, max = 1024))]
     pub repository: String,
     /// Tag to push to.
@@ -141,7 +141,7 @@ pub struct ReleaseConfig {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReleaseInput {
-    /// The component, which gives the workload's HelmRelease its name. A workload keeps its first one.
+    /// The component that names the workload's HelmRelease. It does not change while the workload runs.
     pub component: LocalReference,
     /// Its resources with their pull secrets, by name.
     #[schemars(schema_with = "schema::bounded_map::<ResolvedResourceAccess>")]
@@ -308,7 +308,7 @@ pub struct RenderTaskStatus {
     /// Digest of the pushed chart's manifest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
-    /// The number of attempts without a result. Only attempts that may have ended with their process are counted.
+    /// The number of attempts that a stop of the controller may have interrupted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempts: Option<i32>,
     /// The last value of the render request annotation that was processed.

@@ -100,7 +100,7 @@ pub(crate) fn conditions(_: &mut SchemaGenerator) -> Schema {
                 "type": { "description": "Type of the condition, in CamelCase.", "type": "string" },
                 "status": { "description": "True, False or Unknown.", "type": "string" },
                 "reason": { "description": "Reason for the status, as one CamelCase word.", "type": "string" },
-                "message": { "description": "Details for people.", "type": "string" },
+                "message": { "description": "A human-readable message.", "type": "string" },
                 "lastTransitionTime": {
                     "description": "When the status last changed.",
                     "type": "string",

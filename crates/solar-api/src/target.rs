@@ -50,7 +50,7 @@ use crate::shared::{JsonObject, ObjectReference};
 pub struct TargetSpec {
     /// The Registry to which charts are pushed. Another namespace needs a ReferenceGrant there.
     pub render_registry_ref: ObjectReference,
-    /// Data that the bootstrap chart passes to every release.
+    /// Free-form data that is passed to each release chart. Workloads do not receive it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::any_object")]
     pub userdata: Option<JsonObject>,

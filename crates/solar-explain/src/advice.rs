@@ -1,4 +1,4 @@
-//! What to do about a problem: a sentence, a command and a page of the documentation.
+//! What to do about a problem: a sentence, a command and a page of the manual.
 
 use serde::Serialize;
 use solar_api::conditions::{oci_cleanup, registry_resolved};
@@ -7,8 +7,8 @@ use solar_core::object::ObjectName;
 use crate::cause::{Cause, Explanation, Object};
 use crate::escape::word;
 
-/// The folder of the documentation.
-pub const DOCS: &str = concat!(env!("CARGO_PKG_REPOSITORY"), "/blob/main/docs/");
+/// The command that prints the manual. A page follows it.
+pub const DOCS: &str = "solar-controller docs ";
 /// Shows the pods of the controller, in whatever namespace it is installed.
 pub const CHECK_CONTROLLER: &str = "kubectl get pods -A -l app.kubernetes.io/name=solar-controller";
 /// Asks the API server what is wrong with it.
@@ -21,7 +21,7 @@ pub struct Advice {
     pub fix: String,
     /// A command that helps.
     pub command: String,
-    /// The address of the page that explains it.
+    /// The command that prints the section of the manual about it.
     pub docs: String,
 }
 
@@ -55,17 +55,17 @@ pub fn of(explanation: &Explanation) -> Advice {
         Cause::Quota(quota) => Advice::new(
             "Raise the quota, or delete objects that count against it. Everything continues by itself.",
             describe("resourcequota", quota),
-            "debug.md#a-quota",
+            "troubleshoot#a-quota",
         ),
         Cause::Finalizer(_) => Advice::new(
             "Find out why its program does not remove the finalizer. If that program is gone, remove it yourself.",
             get(kind, name, "-o yaml --show-managed-fields"),
-            "debug.md#a-finalizer",
+            "troubleshoot#a-finalizer",
         ),
         Cause::StatusNotWritten(_) => Advice::new(
             "Let the controller write the status: correct its role, or the webhook or policy that the message names.",
             describe(kind, name),
-            "debug.md#a-status-cannot-be-written",
+            "troubleshoot#a-status-cannot-be-written",
         ),
         _ if *kind == "RenderTask" => task(name),
         _ => conditions(kind, name),
@@ -99,16 +99,16 @@ fn registry(reason: &str, registry: &ObjectName) -> Advice {
         registry_resolved::INVALID_HOSTNAME => ("Correct spec.hostname of the Registry.", show),
         _ => ("Set spec.solarSecretRef of the Registry.", show),
     };
-    Advice::new(fix, command, "target.md#registryresolved")
+    Advice::new(fix, command, "target#registryresolved")
 }
 
 /// For an object whose conditions say what is wrong.
 fn conditions(kind: &str, name: &ObjectName) -> Advice {
     let page = match kind {
-        "ReleaseBinding" | "RegistryBinding" => "bindings.md",
-        "PackageRevision" => "packages.md",
-        "Target" => "target.md#conditions",
-        kind => &format!("{}.md", kind.to_lowercase()),
+        "ReleaseBinding" | "RegistryBinding" => "bindings",
+        "PackageRevision" => "packages",
+        "Target" => "target#conditions",
+        kind => &kind.to_lowercase(),
     };
     let fix = match kind {
         // The page does not show it, because it may quote files.
@@ -121,7 +121,7 @@ fn conditions(kind: &str, name: &ObjectName) -> Advice {
 /// For an object that others still use.
 fn deletion(kind: &str, name: &ObjectName) -> Advice {
     let fix = "Delete the objects that the message names, or let them refer to another one.";
-    Advice::new(fix, describe(kind, name), "protection.md")
+    Advice::new(fix, describe(kind, name), "protection")
 }
 
 /// For a RenderArtifact whose tag cannot be deleted.
@@ -129,7 +129,7 @@ fn cleanup(name: &ObjectName) -> Advice {
     Advice::new(
         "Allow deletions in the registry. It keeps unused tags until then, but ready Targets are not affected.",
         format!("solar-controller trace renderartifact/{name}"),
-        "troubleshoot.md#tags-are-not-deleted",
+        "troubleshoot#tags-are-not-deleted",
     )
 }
 
@@ -138,7 +138,7 @@ fn task(name: &ObjectName) -> Advice {
     Advice::new(
         "Correct the cause. The task is tried again, unless its input is wrong.",
         describe("rendertask", name),
-        "rendertask.md",
+        "rendertask",
     )
 }
 
@@ -148,7 +148,7 @@ pub fn host(host: &str, is_plain: bool) -> Advice {
     Advice::new(
         "Check that the registry works, and that the controller can reach it. Everything continues by itself.",
         format!("curl -sSi --max-time 10 {url}"),
-        "debug.md#a-registry-host",
+        "troubleshoot#a-registry-host",
     )
 }
 
@@ -157,7 +157,7 @@ fn secret(secret: &ObjectName) -> Advice {
     Advice::new(
         "Correct the Secret, or the Registry that names it. Everything continues by itself within five minutes.",
         describe("secret", secret),
-        "debug.md#a-secret",
+        "troubleshoot#a-secret",
     )
 }
 
@@ -166,7 +166,7 @@ pub fn render_pool() -> Advice {
     Advice::new(
         "Wait, or restart with a higher --max-concurrent-renders.",
         "solar-controller debug",
-        "debug.md#the-render-pool",
+        "troubleshoot#the-render-pool",
     )
 }
 
@@ -175,7 +175,7 @@ pub fn hang() -> Advice {
     Advice::new(
         "Save the bundle for a bug report, then restart the controller.",
         "solar-controller debug --bundle > bundle.txt",
-        "debug.md#an-actor-hangs",
+        "troubleshoot#an-actor-hangs",
     )
 }
 
@@ -184,7 +184,7 @@ pub fn object(kind: &str, name: &ObjectName) -> Advice {
     Advice::new(
         "Correct what the error names. The object is tried again by itself.",
         format!("solar-controller debug {kind}/{name}"),
-        "debug.md#the-story-of-an-object",
+        "troubleshoot#the-story-of-an-object",
     )
 }
 
@@ -197,11 +197,11 @@ pub fn watch(kind: &str, namespace: Option<&str>, cause: &str) -> Advice {
         let command = format!("kubectl auth can-i watch {} {scope} --as {}", kind.to_lowercase(), word(user));
         ("Correct the permissions of the controller.", command)
     } else if cause.contains("404") || cause.contains("not found") {
-        ("Install the definitions in crds/.", "kubectl get crds".to_owned())
+        ("Install the CRDs in crds/.", "kubectl get crds".to_owned())
     } else {
         ("Check the API server, and the network between it and the controller.", API_SERVER.to_owned())
     };
-    Advice::new(format!("{fix} The watch is tried again by itself."), command, "debug.md#a-watch")
+    Advice::new(format!("{fix} The watch is tried again by itself."), command, "troubleshoot#a-watch")
 }
 
 /// For a watch that shows changes late.
@@ -209,13 +209,17 @@ pub fn late_watch() -> Advice {
     Advice::new(
         "Check the load of the API server, the network, and the CPU limit of the controller.",
         "kubectl top pod -A -l app.kubernetes.io/name=solar-controller",
-        "debug.md#a-watch",
+        "troubleshoot#a-watch",
     )
 }
 
 /// For a process that cannot work.
 pub fn process() -> Advice {
-    Advice::new("Correct the cause. Kubernetes restarts the pod if it fails.", CHECK_CONTROLLER, "running.md")
+    Advice::new(
+        "Correct the cause. Kubernetes restarts the pod if it fails.",
+        CHECK_CONTROLLER,
+        "troubleshoot#no-controller-is-running",
+    )
 }
 
 /// For another client that changes a status.
@@ -223,7 +227,7 @@ pub fn fight(kind: &str, name: &ObjectName) -> Advice {
     Advice::new(
         "Find the other client in managedFields, and stop it.",
         get(kind, name, "-o yaml --show-managed-fields"),
-        "debug.md#another-client-changes-a-status",
+        "troubleshoot#another-client-changes-a-status",
     )
 }
 
@@ -232,7 +236,7 @@ pub fn idle_wakes(kind: &str, name: &ObjectName) -> Advice {
     Advice::new(
         "Find out what changes the object again and again.",
         get(kind, name, "--watch -o yaml"),
-        "debug.md#reconciles-without-effect",
+        "troubleshoot#reconciles-without-effect",
     )
 }
 
@@ -296,9 +300,10 @@ mod tests {
         for advice in of_conditions.chain(others).chain(of_causes) {
             let page = advice.docs.strip_prefix(DOCS).unwrap();
             let (file, section) = page.split_once('#').unwrap_or((page, ""));
-            let text =
-                std::fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs").join(file))
-                    .unwrap();
+            let text = std::fs::read_to_string(
+                Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../docs/{file}.md")),
+            )
+            .unwrap();
             let is_heading = |line: &str| {
                 let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
                 line.starts_with('#')

@@ -6,23 +6,12 @@ type: application
 version: 0.1.0
 appVersion: 0.1.0
 kubeVersion: ">=1.31.0-0"
-home: https://github.com/opendefensecloud/solar-controller
-sources:
-  - https://github.com/opendefensecloud/solar-controller
 keywords: [kubernetes, controller, fleet, gitops, oci, flux]
-maintainers:
-  - name: Open Defense Cloud
-    url: https://github.com/opendefensecloud
 annotations:
   artifacthub.io/category: integration-delivery
   artifacthub.io/license: Apache-2.0
   artifacthub.io/operator: "true"
   artifacthub.io/operatorCapabilities: Deep Insights
-  artifacthub.io/links: |
-    - name: Documentation
-      url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/running.md
-    - name: Troubleshooting
-      url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md
   artifacthub.io/crds: |
     - kind: Target
       version: v1alpha1

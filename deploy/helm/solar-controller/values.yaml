@@ -4,14 +4,14 @@
 replicas: 2
 
 image:
-  # Repository of the image
-  repository: ghcr.io/opendefensecloud/solar-controller
+  # Repository of your image, from `make image`. The default is a local name, which is never pulled
+  repository: solar-controller
   # Tag of the image; by default the version of the chart
   tag: ""
   # Digest of the image, such as sha256:…. It takes precedence over the tag
   digest: ""
-  # When the image is pulled: IfNotPresent, Always or Never
-  pullPolicy: IfNotPresent
+  # When the image is pulled: IfNotPresent, Always or Never. By default Never for the local name, and otherwise IfNotPresent
+  pullPolicy: ""
 
 # Secrets for pulling the image, such as [{name: pull-secret}]
 imagePullSecrets: []
@@ -22,7 +22,7 @@ controller:
     registryBindingStrict: false
     # Keys of labels that are copied from a Target or Profile to the objects that are created for it, such as [team]
     inheritLabels: []
-  # More flags, such as [--stale-grace=2h]. They override those of the chart. docs/flags.md lists all of them
+  # More flags, such as [--stale-grace=2h]. They override those of the chart. `solar-controller docs flags` lists all of them
   extraArgs: []
   # More environment variables, as in a container
   extraEnv: []
@@ -32,11 +32,11 @@ controller:
   extraVolumeMounts: []
 
 packages:
-  # Also run the controller for PackageRevisions of kpt packages, and install their definitions unless the cluster has Porch
+  # Also run the controller for PackageRevisions of kpt packages, and install their CRDs unless the cluster has Porch
   enabled: false
 
 crds:
-  # Install the custom resource definitions, and upgrade them with the chart. They always stay when the chart is uninstalled
+  # Install the CRDs, and upgrade them with the chart. They always stay when the chart is uninstalled
   install: true
 
 serviceAccount:
@@ -81,6 +81,8 @@ podDisruptionBudget:
   enabled: true
 
 metrics:
+  # Address of a copy of the folder docs/, for the links in alerts and the dashboard. The default is the debug port, behind kubectl port-forward
+  runbookBaseURL: http://127.0.0.1:8082/debug/docs
   secure:
     # Serve the metrics over TLS, and only to clients whose user may get the URL /metrics
     enabled: false

@@ -28,7 +28,7 @@ pub(super) struct Help {
     pub purpose: String,
     /// A command that shows more or solves the problem.
     pub command: String,
-    /// The section of the documentation.
+    /// The command that prints the section of the manual about it.
     pub docs: String,
 }
 
@@ -107,36 +107,36 @@ fn render_request(node: &Node) -> String {
 /// Returns the page and the section about a finding.
 pub(super) fn section(kind: &str, finding: &Finding) -> &'static str {
     if finding.reason == target_resolved::NOT_GRANTED {
-        return "grants.md#examples";
+        return "grants#examples";
     }
     if finding.reason == DELETING {
-        return "protection.md";
+        return "protection";
     }
     match &*finding.type_ {
         registry_resolved::TYPE if kind == "RegistryBinding" => {
-            "bindings.md#registryresolved-of-a-registrybinding"
+            "bindings#registryresolved-of-a-registrybinding"
         }
-        registry_resolved::TYPE => "target.md#registryresolved",
-        releases_resolved::TYPE => "target.md#releasesresolved",
-        releases_rendered::TYPE => "target.md#releasesrendered",
-        bootstrap_ready::TYPE if kind == "Target" => "target.md#bootstrapready",
-        target_resolved::TYPE => "bindings.md#targetresolved-of-both-kinds",
-        release_resolved::TYPE => "bindings.md#releaseresolved-of-a-releasebinding",
-        accepted::TYPE => "bindings.md#accepted-of-a-releasebinding",
-        component_version_resolved::TYPE => "release.md#conditions",
-        available::TYPE => "componentversion.md#conditions",
-        oci_cleanup::TYPE => "renderartifact.md#conditions",
-        _ if finding.reason == UNUSABLE => "rendertask.md#credentials",
-        render_task::JOB_FAILED => "rendertask.md#failed-attempts",
+        registry_resolved::TYPE => "target#registryresolved",
+        releases_resolved::TYPE => "target#releasesresolved",
+        releases_rendered::TYPE => "target#releasesrendered",
+        bootstrap_ready::TYPE if kind == "Target" => "target#bootstrapready",
+        target_resolved::TYPE => "bindings#targetresolved-of-both-kinds",
+        release_resolved::TYPE => "bindings#releaseresolved-of-a-releasebinding",
+        accepted::TYPE => "bindings#accepted-of-a-releasebinding",
+        component_version_resolved::TYPE => "release#conditions",
+        available::TYPE => "componentversion#conditions",
+        oci_cleanup::TYPE => "renderartifact#conditions",
+        _ if finding.reason == UNUSABLE => "rendertask#credentials",
+        render_task::JOB_FAILED => "rendertask#failed-attempts",
         _ => match kind {
-            "Target" => "target.md#ready",
-            "Registry" => "registry.md#ready",
-            "Release" => "release.md",
-            "ComponentVersion" => "componentversion.md",
-            "Profile" => "profile.md#conditions",
-            "PackageRevision" => "packages.md#conditions-annotations-and-labels",
-            "RenderTask" => "rendertask.md#conditions",
-            _ => "debug.md",
+            "Target" => "target#ready",
+            "Registry" => "registry#ready",
+            "Release" => "release",
+            "ComponentVersion" => "componentversion",
+            "Profile" => "profile#conditions",
+            "PackageRevision" => "packages#conditions-annotations-and-labels",
+            "RenderTask" => "rendertask#conditions",
+            _ => "troubleshoot",
         },
     }
 }

@@ -119,7 +119,7 @@ Cause: RenderTask fleet/render-b-v0.0.10-0000000a: no chart
 Try again at once after the correction:
   kubectl annotate rendertask render-b-v0.0.10-0000000a -n fleet --overwrite solar.opendefense.cloud/render-request="$(date)"
 Documentation:
-  https://github.com/opendefensecloud/solar-controller/blob/main/docs/rendertask.md#failed-attempts
+  solar-controller docs rendertask#failed-attempts
 "#;
     // Column widths have a test of their own.
     let words = |text: &str| text.split_whitespace().map(ToOwned::to_owned).collect::<Vec<_>>();
@@ -209,7 +209,7 @@ fn refused_deletions_of_tags_lead_to_the_registry_and_to_the_page_that_explains_
     let printed = text(&tree, Terminal::default(), at(1_000));
     // Nothing reads the annotation `render-request` of a RenderArtifact.
     assert!(printed.contains("\n  kubectl describe registry charts -n fleet\n"), "{printed}");
-    assert!(printed.ends_with("/docs/renderartifact.md#conditions\n"), "{printed}");
+    assert!(printed.ends_with("docs renderartifact#conditions\n"), "{printed}");
 }
 
 #[test]
@@ -341,7 +341,7 @@ fn a_blocked_deletion_links_to_the_page_about_protection() {
     }
     let tree = Trace::new(&objects, false).tree(Kind::Registry, &ObjectName::new("fleet", "charts"));
     let printed = text(&tree, Terminal::default(), at(1_000));
-    assert!(printed.ends_with("/docs/protection.md\n"), "{printed}");
+    assert!(printed.ends_with("docs protection\n"), "{printed}");
 }
 
 #[test]

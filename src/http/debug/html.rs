@@ -9,16 +9,25 @@ pub fn print(page: &Document, path: &str) -> String {
     let body: String = page.blocks.iter().map(block).collect();
     let Value { text: headline, mark, .. } = &page.headline;
     let class = class(*mark);
+    let (headline, subtitle) = (escape(headline), escape(&page.subtitle));
+    let body = format!("<header{class}><h1>{headline}</h1><p>{subtitle}</p></header>\n{body}");
+    frame(&headline, &format!("<a href=\"{}\">JSON</a> ", escape(&as_json(path))), &body)
+}
+
+/// Returns a page of the manual, whose text is already HTML.
+pub fn manual(title: &str, html: &str) -> String {
+    frame(&escape(title), "", &format!("<article>\n{html}</article>"))
+}
+
+/// Puts the head and the navigation around a body. All arguments are HTML.
+fn frame(title: &str, more_links: &str, body: &str) -> String {
     format!(
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
-         <title>{headline}</title><style>{STYLE}</style></head>\n<body>\
-         <nav><a href=\"/debug\">Overview</a> <a href=\"/debug/actors\">Actors</a> \
-         <a href=\"{json}\">JSON</a> <a href=\"/debug/bundle\" download>Bundle for a bug report</a></nav>\n\
-         <header{class}><h1>{headline}</h1><p>{subtitle}</p></header>\n{body}</body></html>\n",
-        headline = escape(headline),
-        subtitle = escape(&page.subtitle),
-        json = escape(&as_json(path)),
+         <title>{title}</title><style>{STYLE}</style></head>\n<body>\
+         <nav><a href=\"/debug\">Overview</a> <a href=\"/debug/actors\">Actors</a> {more_links}\
+         <a href=\"/debug/bundle\" download>Bundle for a bug report</a> <a href=\"/debug/docs\">Manual</a></nav>\n\
+         {body}</body></html>\n"
     )
 }
 

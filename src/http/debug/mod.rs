@@ -9,11 +9,13 @@
 //! | `/debug/actors` | `actors` |
 //! | `/debug/actors/KIND/NAMESPACE/NAME` | `story`, with `waits` and `compare` |
 //! | `/debug/bundle` | `bundle` |
+//! | `/debug/docs/PAGE` | `docs` |
 
 mod actors;
 mod blockers;
 mod bundle;
 mod compare;
+mod docs;
 mod filter;
 mod html;
 mod overview;
@@ -53,6 +55,7 @@ use crate::actors::app::App;
 use crate::actors::root::Running;
 use crate::adapters::cpu::Panicked;
 use crate::adapters::kubernetes::SharedCache;
+use crate::manual;
 use crate::runtime::threads::serve_apart;
 use crate::terminal::Terminal;
 
@@ -139,6 +142,10 @@ impl Debug {
                 page.map(|page| print(&page, format, uri))
             }
             "/debug/bundle" => bundle::create(self).await.map(|bundle| Page::text(StatusCode::OK, bundle)),
+            manual::html::PATH => Ok(docs::page("", format)?),
+            path if path.starts_with(manual::html::PATH) => {
+                Ok(docs::page(path[manual::html::PATH.len()..].strip_prefix('/')?, format)?)
+            }
             path => match Subject::parse(path.strip_prefix("/debug/actors/")?) {
                 Err(problem) => Ok(refuse(StatusCode::BAD_REQUEST, &problem)),
                 Ok(subject) => self.story(subject, &filter).await.map(|story| match story {

@@ -1,7 +1,9 @@
 //! The layout of a page, independent of its format. `text.rs` and `html.rs` print it.
 
-use solar_explain::advice::Advice;
+use solar_explain::advice::{Advice, DOCS};
 use solar_explain::escape;
+
+use crate::manual;
 
 /// How a value is emphasised.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,9 +36,9 @@ impl Value {
         Self { href: Some(href.into()), ..Self::from(text.into()) }
     }
 
-    /// Creates a link to a page of the documentation.
-    pub fn url(url: &str) -> Self {
-        Self::link(url, url)
+    /// Shows a command that prints a part of the manual, as a link to that part.
+    pub fn manual(command: &str) -> Self {
+        Self::link(command, format!("{}/{}", manual::html::PATH, command.trim_start_matches(DOCS)))
     }
 
     /// Returns the same value with another emphasis.
@@ -68,7 +70,7 @@ pub fn advice_lines(advice: &Advice) -> [(&'static str, Value); 3] {
     [
         ("do", advice.fix.as_str().into()),
         ("run", Value::from(advice.command.as_str()).marked(Mark::Code)),
-        ("read", Value::url(&advice.docs)),
+        ("read", Value::manual(&advice.docs)),
     ]
 }
 

@@ -1,4 +1,4 @@
-module github.com/opendefensecloud/solar-controller/tests/tools/crds
+module solar-tools/crds
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module github.com/opendefensecloud/solar-controller/tests/tools/etcd
+module solar-tools/etcd
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module github.com/opendefensecloud/solar-controller/tests/tools/flux
+module solar-tools/flux
 
 go 1.26.0
 

@@ -1,4 +1,4 @@
-module github.com/opendefensecloud/solar-controller/tests/tools/kubernetes
+module solar-tools/kubernetes
 
 go 1.26.0
 

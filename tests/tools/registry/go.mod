@@ -1,4 +1,4 @@
-module github.com/opendefensecloud/solar-controller/tests/tools/registry
+module solar-tools/registry
 
 go 1.26.0
 

@@ -1,5 +1,6 @@
 # critical: no Target gets changes, so somebody should look now. warning: something needs a change during working hours.
 # info: for later. Running workloads are never affected, because the clusters do not need the controller.
+# runbook_url leads to the debug port, behind `kubectl port-forward`. The chart can set another address.
 # alerts.test.yaml contains the unit tests.
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
@@ -20,7 +21,8 @@ spec:
           annotations:
             summary: No solar-controller is running.
             description: Prometheus finds no process that reconciles Targets, or only for moments. Targets get no changes.
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#no-controller-is-running
+            runbook: solar-controller docs troubleshoot#no-controller-is-running
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#no-controller-is-running
 
         # A takeover needs --lease-duration, 15 s by default.
         - alert: SolarNoLeader
@@ -31,7 +33,8 @@ spec:
           annotations:
             summary: No solar-controller in {{ $labels.namespace }} is the leader.
             description: All processes are on standby, so Targets get no changes.
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#no-process-is-the-leader
+            runbook: solar-controller docs troubleshoot#no-process-is-the-leader
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#no-process-is-the-leader
 
         # All processes report all Targets, also those on standby. In a small fleet the next alert is enough.
         - alert: SolarMostTargetsFail
@@ -51,7 +54,8 @@ spec:
           annotations:
             summary: More than half of all Targets fail.
             description: '{{ $value }} Targets fail. A common cause is probable, such as a registry or its credentials.'
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#targets-fail
+            runbook: solar-controller docs troubleshoot#targets-fail
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#targets-fail
 
         - alert: SolarTargetsFail
           expr: |
@@ -64,7 +68,8 @@ spec:
           annotations:
             summary: Targets fail with the reason {{ $labels.reason }}.
             description: '{{ $value }} Targets do not get their latest releases. Their conditions say what to do.'
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#targets-fail
+            runbook: solar-controller docs troubleshoot#targets-fail
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#targets-fail
 
         # A chart needs seconds, and a rollout to 10,000 Targets needs minutes. The wait includes the time for which the
         # Target failed before, so a Target that recovers gets another half hour.
@@ -79,7 +84,8 @@ spec:
           annotations:
             summary: A Target waits for its charts for more than an hour, with the reason {{ $labels.reason }}.
             description: It has not been ready for {{ $value | humanizeDuration }}.
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#targets-are-not-ready-for-a-long-time
+            runbook: solar-controller docs troubleshoot#targets-are-not-ready-for-a-long-time
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#targets-are-not-ready-for-a-long-time
 
         # If a registry hangs, renders still end after --render-timeout (5 min), but none succeeds.
         - alert: SolarRendersStuck
@@ -92,7 +98,8 @@ spec:
           annotations:
             summary: Charts wait, but no render succeeds.
             description: '{{ $value }} RenderTasks wait for a render slot, and no render has succeeded for 15 minutes.'
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#charts-wait-for-a-render-slot
+            runbook: solar-controller docs troubleshoot#charts-wait-for-a-render-slot
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#charts-wait-for-a-render-slot
 
         # Single errors do no harm, for example if a proxy cuts idle connections.
         - alert: SolarWatchFails
@@ -103,7 +110,8 @@ spec:
           annotations:
             summary: The watch of {{ $labels.kind }} objects fails.
             description: The controller does not notice changes of {{ $labels.kind }} objects.
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#a-watch-fails
+            runbook: solar-controller docs troubleshoot#a-watch-fails
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-watch-fails
 
         - alert: SolarApiRequestsFail
           expr: |
@@ -115,7 +123,8 @@ spec:
           annotations:
             summary: More than 10 % of the requests to the Kubernetes API fail.
             description: The API server is unavailable, overloaded or throttles the controller. Changes arrive late.
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#requests-to-the-kubernetes-api-fail
+            runbook: solar-controller docs troubleshoot#requests-to-the-kubernetes-api-fail
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#requests-to-the-kubernetes-api-fail
 
         # A namespace that is being deleted also causes 403, but only for a moment.
         - alert: SolarPermissionMissing
@@ -127,7 +136,8 @@ spec:
           annotations:
             summary: The controller may not {{ $labels.verb }} {{ $labels.kind }} objects.
             description: The API server refuses these requests. The role of the controller may be outdated.
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#a-permission-is-missing
+            runbook: solar-controller docs troubleshoot#a-permission-is-missing
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-permission-is-missing
 
         # A single restart does no harm, and the actor continues.
         - alert: SolarActorsRestart
@@ -140,7 +150,8 @@ spec:
           annotations:
             summary: An actor or watch for {{ $labels.kind }} restarts again and again.
             description: This is a fault in the controller. The object that causes it is not reconciled.
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#actors-restart
+            runbook: solar-controller docs troubleshoot#actors-restart
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#actors-restart
 
         # Each deletion is retried without a limit: within 5 min, or 1 h if the registry refuses it.
         - alert: SolarTagDeletionsFail
@@ -151,7 +162,8 @@ spec:
           annotations:
             summary: Unused charts cannot be deleted from a registry.
             description: The registry keeps tags that no Target needs. Targets are not affected.
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#tags-are-not-deleted
+            runbook: solar-controller docs troubleshoot#tags-are-not-deleted
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#tags-are-not-deleted
 
         - alert: SolarEventsDropped
           expr: sum by (namespace, job) (increase(solar_events_dropped_total[15m])) > 0
@@ -161,4 +173,5 @@ spec:
           annotations:
             summary: Kubernetes events are dropped.
             description: The API server accepts events too slowly. Conditions are complete, but events are missing.
-            runbook_url: https://github.com/opendefensecloud/solar-controller/blob/main/docs/troubleshoot.md#events-are-missing
+            runbook: solar-controller docs troubleshoot#events-are-missing
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#events-are-missing

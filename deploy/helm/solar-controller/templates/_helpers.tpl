@@ -77,3 +77,9 @@ subjects:
 {{- $defaults := dict "allowPrivilegeEscalation" false "readOnlyRootFilesystem" true "capabilities" (dict "drop" (list "ALL")) -}}
 {{- include "solar-controller.securityContext" (list $defaults (.Values.securityContext | default dict)) -}}
 {{- end }}
+
+{{/* A text whose links lead to metrics.runbookBaseURL. Call it with a list of the root context and the text. */}}
+{{- define "solar-controller.withRunbooks" -}}
+{{- $default := "http://127.0.0.1:8082/debug/docs" -}}
+{{- index . 1 | replace $default ((index . 0).Values.metrics.runbookBaseURL | default $default | trimSuffix "/") -}}
+{{- end }}

@@ -54,7 +54,8 @@ spec:
         - name: controller
           {{- with .Values.image }}
           image: {{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
-          imagePullPolicy: {{ .pullPolicy }}
+          {{- /* A node would look for the local name in a public registry, where it is not ours. */}}
+          imagePullPolicy: {{ .pullPolicy | default (eq .repository "solar-controller" | ternary "Never" "IfNotPresent") }}
           {{- end }}
           args:
             - run

@@ -48,7 +48,7 @@ metadata:
     {{- end }}
 {{- /* The templates in the alerts are for Prometheus, so the file is not rendered. */}}
 spec:
-  {{- get ($.Files.Get "files/prometheus-rule.yaml" | fromYaml) "spec" | toYaml | nindent 2 }}
+  {{- get ($.Files.Get "files/prometheus-rule.yaml" | fromYaml) "spec" | toYaml | list $ | include "solar-controller.withRunbooks" | nindent 2 }}
 {{- end }}
 {{- end }}
 {{- with .Values.metrics.dashboard }}
@@ -63,6 +63,6 @@ metadata:
     {{- end }}
 data:
   solar-controller.json: |
-    {{- $.Files.Get "files/dashboard.json" | nindent 4 }}
+    {{- $.Files.Get "files/dashboard.json" | list $ | include "solar-controller.withRunbooks" | nindent 4 }}
 {{- end }}
 {{- end }}

@@ -43,7 +43,9 @@ spec:
                 minLength: 1
                 type: string
               scheme:
-                description: Scheme of the registry, such as `oci` or `https`.
+                description: >-
+                  Scheme of the registry, such as `oci` or `https`. This controller does not use
+                  it.
                 type: string
             required:
             - registry

@@ -70,7 +70,7 @@ spec:
                     maxLength: 253
                     type: string
                   type:
-                    description: The tool that installs it.
+                    description: How it is installed. Only `helm` can be rendered.
                     enum:
                     - helm
                     - kro
@@ -164,7 +164,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: "`Available`."
+                description: The conditions `Ready` and `Available`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -172,7 +172,7 @@ spec:
                       format: date-time
                       type: string
                     message:
-                      description: Details for people.
+                      description: A human-readable message.
                       type: string
                     observedGeneration:
                       description: The metadata.generation that the condition was set for.

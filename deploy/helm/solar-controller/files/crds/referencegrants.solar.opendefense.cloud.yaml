@@ -27,7 +27,7 @@ spec:
             description: Allows objects of other namespaces to refer to objects in this namespace.
             properties:
               from:
-                description: The objects that may refer.
+                description: Kinds and namespaces that references may come from.
                 items:
                   description: A kind in another namespace that may refer to objects here.
                   properties:
@@ -54,7 +54,7 @@ spec:
                 minItems: 1
                 type: array
               to:
-                description: The objects that may be referred to.
+                description: Kinds in this namespace that they may point to.
                 items:
                   description: A kind in this namespace that may be referred to.
                   properties:

@@ -60,9 +60,7 @@ spec:
                 - message: "spec.ownerNamespace is immutable: delete the RenderBinding and create another one"
                   rule: self == oldSelf
               registryRef:
-                description: >-
-                  The Registry that the owner resolves. One of these becomes the Registry of the
-                  artifact.
+                description: The owner's Registry. The artifact uses the Registry of one of its bindings.
                 nullable: true
                 properties:
                   name:

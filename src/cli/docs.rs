@@ -1,0 +1,31 @@
+//! `solar-controller docs`: prints the manual.
+
+use clap::Args;
+use clap_complete::engine::{ArgValueCandidates, CompletionCandidate};
+
+use super::{program_name, say};
+use crate::manual::{self, PAGES};
+
+/// Arguments of `docs`.
+#[derive(Debug, Args)]
+pub struct DocsArgs {
+    /// A page such as concepts, or a section such as tasks#roll-back. Without it, the pages are listed
+    #[arg(value_name = "PAGE", add = ArgValueCandidates::new(names))]
+    pub page: Option<String>,
+}
+
+fn names() -> Vec<CompletionCandidate> {
+    PAGES.iter().map(|page| CompletionCandidate::new(page.name)).collect()
+}
+
+/// Prints a page, a section or the list of pages.
+///
+/// # Errors
+/// Names the pages or sections that exist.
+pub fn run(args: &DocsArgs) -> Result<(), String> {
+    match &args.page {
+        Some(page) => say(&manual::read(page)?),
+        None => say(&format!("{}\nRead one with: {} docs PAGE\n", manual::contents(), program_name())),
+    }
+    Ok(())
+}

@@ -1,0 +1,38 @@
+//! `solar-controller reference`: generates the flags, the metrics and the field tables in docs/ from the code.
+
+mod fields;
+mod flags;
+
+use std::path::PathBuf;
+
+use clap::Args;
+
+use crate::manual::PAGES;
+use crate::telemetry::metrics;
+
+/// Flags of `reference`.
+#[derive(Debug, Args)]
+pub struct ReferenceArgs {
+    /// The directory to write the pages to
+    #[arg(long, value_name = "DIR")]
+    pub output_dir: PathBuf,
+}
+
+/// Returns the pages with their file names.
+pub fn pages() -> Vec<(&'static str, String)> {
+    let with_fields =
+        PAGES.iter().filter_map(|page| Some((page.path.strip_prefix("docs/")?, fields::fill(page.text)?)));
+    [("flags.md", flags::page()), ("metrics.md", metrics::page())].into_iter().chain(with_fields).collect()
+}
+
+/// Writes the pages into the directory.
+///
+/// # Errors
+/// Names the file that cannot be written.
+pub fn run(args: &ReferenceArgs) -> Result<(), String> {
+    for (name, page) in pages() {
+        let path = args.output_dir.join(name);
+        std::fs::write(&path, page).map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,76 @@
+//! The manual as HTML, for the debug port.
+
+use pulldown_cmark::{Event, Tag, TagEnd};
+
+use super::{PAGES, Page};
+
+/// The path below which the debug port serves the pages.
+pub const PATH: &str = "/debug/docs";
+
+/// Returns the table of contents.
+pub fn contents() -> String {
+    let links: Vec<_> =
+        PAGES.iter().map(|page| format!("- [{}]({PATH}/{})", page.title(), page.name)).collect();
+    let mut html = String::new();
+    let text = format!("# Manual\n\n{}", links.join("\n"));
+    pulldown_cmark::html::push_html(&mut html, pulldown_cmark::Parser::new(&text));
+    html
+}
+
+/// Returns a page. Links to files that the program does not carry become plain text.
+pub fn page(page: &Page) -> String {
+    let mut anchors = page.headings().into_iter().map(|heading| heading.anchor());
+    let mut is_link = false;
+    let events = page.events().filter_map(|(event, _)| match event {
+        Event::Start(Tag::Heading { level, classes, attrs, .. }) => {
+            Some(Event::Start(Tag::Heading { level, id: anchors.next().map(Into::into), classes, attrs }))
+        }
+        Event::Start(Tag::Link { link_type, dest_url, title, id }) => {
+            let address = address(page, &dest_url);
+            is_link = address.is_some();
+            Some(Event::Start(Tag::Link { link_type, dest_url: address?.into(), title, id }))
+        }
+        // The program carries no images, and blocks of HTML are comments for the generator.
+        Event::Start(Tag::Image { .. }) | Event::End(TagEnd::Image) | Event::Html(_) => None,
+        Event::End(TagEnd::Link) => is_link.then_some(event),
+        Event::InlineHtml(text) => Some(Event::Text(text)),
+        _ => Some(event),
+    });
+    let mut html = String::new();
+    pulldown_cmark::html::push_html(&mut html, events);
+    html
+}
+
+/// Returns where a link on the page `from` leads on the debug port.
+fn address(from: &Page, link: &str) -> Option<String> {
+    if link.starts_with('#') || link.contains("://") {
+        return Some(link.to_owned());
+    }
+    let (file, anchor) = link.split_at(link.find('#').unwrap_or(link.len()));
+    let mut path: Vec<_> = from.path.split('/').collect();
+    path.pop();
+    for segment in file.split('/') {
+        if segment == ".." {
+            path.pop();
+        } else {
+            path.push(segment);
+        }
+    }
+    let path = path.join("/");
+    PAGES.iter().find(|page| page.path == path).map(|page| format!("{PATH}/{}{anchor}", page.name))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn links_lead_to_carried_pages_or_become_text() {
+        let text = "<!-- generated -->\n\n## A <b>\n\n[1](target.md#ready) [2](../CHANGELOG.md) [3](../src/lib.rs) [4](#a-b)";
+        assert_eq!(
+            page(&Page { name: "a", path: "docs/a.md", text }),
+            "<h2 id=\"a-\">A &lt;b&gt;</h2>\n<p><a href=\"/debug/docs/target#ready\">1</a> \
+             <a href=\"/debug/docs/changelog\">2</a> 3 <a href=\"#a-b\">4</a></p>\n"
+        );
+    }
+}

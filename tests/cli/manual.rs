@@ -1,0 +1,138 @@
+//! The manual inside the program, its examples, and completion.
+
+use std::process::Command;
+
+use clap::Parser as _;
+use clap::error::ErrorKind;
+use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
+use kube_embedded::Server;
+use serde_json::{Value, json};
+use solar_controller::cli::Cli;
+use solar_controller::manual::{self, PAGES};
+
+use crate::{run, text};
+
+/// The code blocks in one language, each with the name of its page.
+fn blocks(language: &str) -> Vec<(&'static str, String)> {
+    let pages = PAGES.iter().map(|page| (page.name, page.text));
+    let mut blocks = Vec::new();
+    for (name, text) in pages.chain([("README", include_str!("../../README.md"))]) {
+        for block in text.split("```").skip(1).step_by(2).filter_map(|block| block.strip_prefix(language)) {
+            // The closing fence has the indentation of the block.
+            let indent = format!("\n{}", block.rsplit('\n').next().unwrap());
+            blocks.push((name, block.replace(&indent, "\n")));
+        }
+    }
+    blocks
+}
+
+#[tokio::test]
+async fn the_api_server_accepts_every_example_without_dropping_a_field() {
+    let server = Server::builder().build();
+    for crd in solar_api::crds().into_iter().chain(solar_api::package_crds()) {
+        server.apply_crd(crd).unwrap();
+    }
+    let mut applied = 0;
+    for (page, block) in blocks("yaml") {
+        let documents: Vec<Value> =
+            serde_saphyr::from_multiple(&block).unwrap_or_else(|it| panic!("{page}: {it}"));
+        for example in documents {
+            let Some((group, version)) = example["apiVersion"].as_str().and_then(|it| it.split_once('/'))
+            else {
+                continue;
+            };
+            if !["solar.opendefense.cloud", "porch.kpt.dev"].contains(&group) {
+                continue;
+            }
+            let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"].map(|field| {
+                example.pointer(field).and_then(Value::as_str).unwrap_or_else(|| panic!("{page}: {field}"))
+            });
+            let apply = PatchParams::apply("manual");
+            let namespaces = Api::<k8s_openapi::api::core::v1::Namespace>::all(server.client("default"));
+            let wanted =
+                json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": namespace } });
+            namespaces.patch(namespace, &apply, &Patch::Apply(wanted)).await.unwrap();
+            let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));
+            let api = Api::<DynamicObject>::namespaced_with(server.client("default"), namespace, &resource);
+            let answer = api.patch(name, &apply.dry_run().validation_strict(), &Patch::Apply(&example)).await;
+            assert!(answer.is_ok(), "{page}: {kind} {name}: {answer:?}");
+            applied += 1;
+        }
+    }
+    assert!(applied >= 12, "only {applied} examples were found");
+}
+
+#[test]
+fn every_command_in_the_manual_has_valid_arguments() {
+    let mut parsed = 0;
+    for (page, block) in blocks("console") {
+        for line in block.replace("\\\n", " ").lines() {
+            let Some(command) = line.strip_prefix("$ solar-controller ") else { continue };
+            let words = shlex::split(command).unwrap_or_else(|| panic!("{page}: {line}"));
+            let words: Vec<_> =
+                words.into_iter().take_while(|word| !word.starts_with(['|', '<', '>', '&'])).collect();
+            if let [docs, address] = &words[..]
+                && docs == "docs"
+            {
+                assert!(manual::read(address).is_ok(), "{page}: {line}");
+            }
+            if let Err(error) = Cli::try_parse_from(["solar-controller".to_owned()].into_iter().chain(words))
+            {
+                let is_answer = matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
+                assert!(is_answer, "{page}: {line}: {error}");
+            }
+            parsed += 1;
+        }
+    }
+    assert!(parsed >= 20, "only {parsed} commands were found");
+}
+
+#[test]
+fn docs_prints_the_pages_a_page_or_a_section() {
+    let list = text(&run(&["docs"]).stdout);
+    assert!(list.starts_with("concepts ") && list.contains("\ntroubleshoot "), "{list}");
+    let page = text(&run(&["docs", "target"]).stdout);
+    assert!(page.starts_with("# Target\n") && page.contains("`spec.renderRegistryRef.name`"), "{page}");
+    assert!(!page.contains("<!--"), "{page}");
+    let section = text(&run(&["docs", "tasks#roll-back"]).stdout);
+    assert!(section.starts_with("## Roll back\n") && !section.contains("\n## "), "{section}");
+    for (address, named) in [("targets", "target, release"), ("tasks#rollback", "roll-back")] {
+        let refused = run(&["docs", address]);
+        assert_eq!(refused.status.code(), Some(1));
+        assert!(text(&refused.stderr).contains(named), "{refused:?}");
+    }
+}
+
+#[test]
+fn bash_completes_commands_and_flags() {
+    let script = text(&run(&["completions", "bash"]).stdout);
+    let ask = r#"read -r _ _ function _ < <(complete -p solar-controller | grep -o 'complete .*' | sed 's/-o [a-z]* //g')
+        COMP_WORDS=(solar-controller "$@"); COMP_CWORD=$#
+        $function solar-controller "${COMP_WORDS[$#]}" "${COMP_WORDS[$#-1]}"; echo "${COMPREPLY[@]}""#;
+    for (words, expected) in [(&["tr"][..], "trace\n"), (&["status", "--kubec"], "--kubeconfig\n")] {
+        let output = Command::new("bash").args(["-c", &format!("{script}\n{ask}"), "-"]).args(words).output();
+        assert_eq!(text(&output.unwrap().stdout), expected);
+    }
+    assert!(text(&run(&["completions", "zsh"]).stdout).starts_with("#compdef solar-controller"));
+    assert!(text(&run(&["completions", "fish"]).stdout).contains("complete -c solar-controller"));
+}
+
+#[test]
+fn kubectl_completes_the_plugin() {
+    let Some(kubectl) = test_bed::tool("kubectl") else { return };
+    let folder = tempfile::tempdir().unwrap();
+    for name in ["kubectl-solar", "kubectl_complete-solar"] {
+        std::os::unix::fs::symlink(env!("CARGO_BIN_EXE_solar-controller"), folder.path().join(name)).unwrap();
+    }
+    for (words, expected) in
+        [(&["tr"][..], "trace"), (&["docs", "trou"], "troubleshoot"), (&["completions", "z"], "zsh")]
+    {
+        let mut command = Command::new(&kubectl);
+        command
+            .args(["__completeNoDesc", "solar"])
+            .args(words)
+            .env("PATH", folder.path())
+            .env("HOME", folder.path());
+        assert_eq!(text(&command.output().unwrap().stdout), format!("{expected}\n:4\n"));
+    }
+}
