@@ -21,6 +21,18 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="ComponentVersionResolved")].status
       name: Resolved
       type: string
+    - jsonPath: .status.targets.installed
+      name: Installed
+      type: integer
+    - jsonPath: .status.targets.installing
+      name: Installing
+      type: integer
+    - jsonPath: .status.targets.failed
+      name: Failed
+      type: integer
+    - jsonPath: .status.targets.unknown
+      name: Unknown
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -131,7 +143,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: The conditions `Ready` and `ComponentVersionResolved`.
+                description: The conditions `Ready`, `ComponentVersionResolved` and `Installed`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -179,6 +191,42 @@ spec:
                 description: Never set; kept for compatibility.
                 nullable: true
                 type: string
+              targets:
+                description: >-
+                  The Targets that accept the Release, by the state of its current version.
+                  Absent if none of them has a report.
+                nullable: true
+                properties:
+                  failed:
+                    description: Targets on which it fails, or was suspended or edited.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  installed:
+                    description: Targets on which it runs.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  installing:
+                    description: Targets that are behind.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  unknown:
+                    description: Targets that are silent, or have no report.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                required:
+                - failed
+                - installed
+                - installing
+                - unknown
+                type: object
             type: object
         required:
         - spec

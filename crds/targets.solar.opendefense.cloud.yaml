@@ -27,6 +27,9 @@ spec:
     - jsonPath: .status.bootstrapVersion
       name: Version
       type: integer
+    - jsonPath: .status.conditions[?(@.type=="Installed")].status
+      name: Installed
+      type: string
     - jsonPath: .status.conditions[?(@.type=="ReleasesRendered")].reason
       name: Releases
       priority: 1
@@ -75,6 +78,14 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              reportInterval:
+                description: |-
+                  How often the cluster reports, such as `30s`, `12h` or `7d`; `5m` by default. After three intervals without a
+                  report it counts as silent.
+                maxLength: 32
+                nullable: true
+                pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
+                type: string
               userdata:
                 description: >-
                   Free-form data that is passed to each release chart. Workloads do not receive
@@ -101,9 +112,9 @@ spec:
                 type: string
               conditions:
                 default: []
-                description: >-
-                  The conditions `RegistryResolved`, `ReleasesResolved`, `ReleasesRendered`,
-                  `BootstrapReady` and `Ready`.
+                description: |-
+                  The conditions `RegistryResolved`, `ReleasesResolved`, `ReleasesRendered`, `BootstrapReady`, `Ready` and
+                  `Installed`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -143,6 +154,13 @@ spec:
                 description: Generation of the spec that the conditions describe.
                 format: int64
                 type: integer
+              reportTime:
+                description: >-
+                  Time of the report on which the last change of `Installed` is based. Earlier
+                  reports no longer count.
+                format: date-time
+                nullable: true
+                type: string
             type: object
         required:
         - spec

@@ -1,6 +1,7 @@
 # Where to install it: four clusters. edge-1 and edge-2 share their releases, and therefore their charts.
 # staging is bound to two releases with the same unique name, of which one is chosen. The bindings come first,
-# so that the first bootstrap chart of each cluster already has all releases.
+# so that the first bootstrap chart of each cluster already has all releases. In `dev`, the label `simulate` gives a
+# Target a simulated cluster; elsewhere it has no effect.
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: ReleaseBinding
 metadata:
@@ -77,6 +78,7 @@ metadata:
   namespace: fleet
   labels:
     ring: edge
+    solar.opendefense.cloud/simulate: running
 spec:
   renderRegistryRef:
     name: charts
@@ -91,6 +93,7 @@ metadata:
   namespace: fleet
   labels:
     ring: edge
+    solar.opendefense.cloud/simulate: running
 spec:
   renderRegistryRef:
     name: charts
@@ -103,6 +106,8 @@ kind: Target
 metadata:
   name: staging
   namespace: fleet
+  labels:
+    solar.opendefense.cloud/simulate: running
 spec:
   renderRegistryRef:
     name: charts
@@ -115,6 +120,8 @@ kind: Target
 metadata:
   name: lab
   namespace: fleet
+  labels:
+    solar.opendefense.cloud/simulate: running
 spec:
   renderRegistryRef:
     name: charts

@@ -10,11 +10,12 @@
 //! | --- | --- | --- | --- |
 //! | [`Root`](actors::root::Root) | 1 | `root`: Begin, Lead, KindSynced, CriticalPartDied, GetState, ShutDown | watches, render pool, registry actor |
 //! | [Watch](actors::watch) | 1 for each kind | `watch`: Start, Stop | the cache; actors of objects; KindSynced and CriticalPartDied to the root |
-//! | actor of a [Target](actors::target::TargetKind) | 1 for each object | `target`: BindAnswered, Unbound | RenderArtifacts and ReleaseBindings |
+//! | actor of a [Target](actors::target::TargetKind) | 1 for each object | `target`: BindAnswered, Unbound | RenderArtifacts, ReleaseBindings and Releases |
 //! | … of a [RenderTask](actors::render_task::RenderTaskKind) | 1 for each object | `render_task`: Admission, JobEnded | Reserve, Submit and Withdraw to the render pool |
 //! | … of a [RenderArtifact](actors::render_artifact::RenderArtifactKind) | 1 for each object, even before it exists | `render_artifact`: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed | answers to Targets and jobs |
 //! | … of the [status of a Registry](actors::registry::RegistryStatusKind) | 1 for each object | `registry`: CredentialsUsed | - |
-//! | … of a [Release](actors::release::ReleaseKind) | 1 for each object | no messages | - |
+//! | … of a [Release](actors::release::ReleaseKind) | 1 for each object | `release`: Verdict | - |
+//! | … of a [TargetReport](actors::target_report::TargetReportKind) | 1 for each object | no messages | wakes its Target |
 //! | … of a [ReleaseBinding or RegistryBinding](actors::binding::BindingKind) | 1 for each object | `release_binding`: Acceptance, only to ReleaseBindings | - |
 //! | … of a [Profile](actors::profile::ProfileKind) | 1 for each object | `profile`: BindingResult | - |
 //! | … of the [ReleaseBindings that Profiles make](actors::profile::ProfileBindingsKind) | 1 for each Target, while there is work | no messages | Profiles |
@@ -32,6 +33,7 @@
 
 pub mod actors;
 pub mod adapters;
+pub mod agent;
 pub mod cli;
 pub mod http;
 pub mod manual;

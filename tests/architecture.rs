@@ -5,8 +5,8 @@ use std::fs;
 use std::path::Path;
 
 /// The modules of the root package. Each may only use those before it.
-const LAYERS: [&str; 9] =
-    ["terminal", "manual", "adapters", "messages", "actors", "telemetry", "runtime", "http", "cli"];
+const LAYERS: [&str; 10] =
+    ["terminal", "manual", "adapters", "agent", "messages", "actors", "telemetry", "runtime", "http", "cli"];
 
 #[test]
 fn no_module_uses_a_higher_layer() {

@@ -34,11 +34,12 @@ rules:
     resources: [registrybindings, profiles]
     verbs: [get, list, watch, patch]
   - apiGroups: [solar.opendefense.cloud]
-    resources: [referencegrants]
+    resources: [referencegrants, targetreports]
     verbs: [list, watch]
   - apiGroups: [solar.opendefense.cloud]
     resources:
       - targets/status
+      - targetreports/status
       - rendertasks/status
       - renderartifacts/status
       - releases/status

@@ -318,3 +318,57 @@ tests:
               description: The API server accepts events too slowly. Conditions are complete, but events are missing.
               runbook: solar-controller docs troubleshoot#events-are-missing
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#events-are-missing
+
+  - name: SolarInstallationFails
+    interval: 1m
+    input_series:
+      - series: solar_targets_installed{namespace="solar-system", job="solar", pod="a", installed="False", reason="Failed"}
+        values: 0x4 2x30
+    alert_rule_test:
+      - alertname: SolarInstallationFails
+        eval_time: 19m
+      - alertname: SolarInstallationFails
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: solar-system, job: solar }
+            exp_annotations:
+              summary: A Release fails on a cluster.
+              description: 2 Targets report a chart that fails, or that was suspended or edited.
+              runbook: solar-controller docs troubleshoot#a-release-fails-on-a-cluster
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-release-fails-on-a-cluster
+
+  - name: SolarInstallationStuck
+    interval: 1m
+    input_series:
+      - series: solar_targets_longest_installation_seconds{namespace="solar-system", job="solar", pod="a"}
+        values: 0+60x60
+    alert_rule_test:
+      - alertname: SolarInstallationStuck
+        eval_time: 35m
+      - alertname: SolarInstallationStuck
+        eval_time: 37m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: solar-system, job: solar }
+            exp_annotations:
+              summary: A cluster stays behind its Target.
+              description: It has been overdue for 37m 0s.
+              runbook: solar-controller docs troubleshoot#a-cluster-stays-behind
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-stays-behind
+
+  - name: SolarClusterSilent
+    interval: 1m
+    input_series:
+      - series: solar_targets_installed{namespace="solar-system", job="solar", pod="a", installed="Unknown", reason="Silent"}
+        values: 0x4 3x30
+    alert_rule_test:
+      - alertname: SolarClusterSilent
+        eval_time: 19m
+      - alertname: SolarClusterSilent
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: solar-system, job: solar }
+            exp_annotations:
+              summary: A cluster does not report.
+              description: Nothing is known about the clusters of 3 Targets.
+              runbook: solar-controller docs troubleshoot#a-cluster-is-silent
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-is-silent

@@ -26,6 +26,7 @@ use solar_core::render_binding::CachedRenderBinding;
 use solar_core::render_task::CachedRenderTask;
 use solar_core::table::AnyTable;
 use solar_core::target::CachedTarget;
+use solar_core::target_report::CachedReport;
 use solar_core::triggers::Triggers;
 
 use super::app::{App, Options};
@@ -41,6 +42,7 @@ use super::release::ReleaseKind;
 use super::render_artifact::RenderArtifactKind;
 use super::render_task::RenderTaskKind;
 use super::target::TargetKind;
+use super::target_report::TargetReportKind;
 use super::watch;
 use crate::adapters::kubernetes::{Api, ApiError, Namespaced, kind_name};
 use crate::messages::root::KindSynced;
@@ -59,6 +61,7 @@ const CHARTS: &[&str] = &[
     "RenderBinding",
     "RenderTask",
     "Target",
+    "TargetReport",
 ];
 
 /// Kinds for packages. They are optional, because not every cluster has their CRDs.
@@ -79,7 +82,7 @@ const PROTECTION: Controller = Controller(
 
 /// All controllers. Each has the name of a kind of objects, except `Protection` and [`ALL`].
 pub const CONTROLLERS: &[Controller] = &[
-    Controller("Target", "Targets; only with RenderTask and RenderArtifact"),
+    Controller("Target", "Targets and TargetReports; only with RenderTask and RenderArtifact"),
     Controller("RenderTask", "RenderTasks; only with Target and RenderArtifact"),
     Controller("RenderArtifact", "RenderArtifacts and RenderBindings; only with Target and RenderTask"),
     Controller("ComponentVersion", "ComponentVersions"),
@@ -91,7 +94,7 @@ pub const CONTROLLERS: &[Controller] = &[
     PROTECTION,
     Controller(
         "PackageRevision",
-        "PackageRevisions of kpt packages. Only runs if it is named, because it needs the definitions in crds/packages/",
+        "PackageRevisions of kpt packages. Only runs if it is named, because it needs the CRDs in crds/packages/",
     ),
     ALL,
 ];
@@ -106,7 +109,10 @@ impl Controller {
         if *self == PROTECTION {
             return protections;
         }
-        let actors = kinds().iter().filter(|kind| kind.name == self.0).flat_map(|kind| &kind.actors);
+        // Without the actors of reports, a Target would not notice that its cluster is silent.
+        let is_own =
+            |kind: &&ObjectKind| kind.name == self.0 || (kind.name, self.0) == ("TargetReport", "Target");
+        let actors = kinds().iter().filter(is_own).flat_map(|kind| &kind.actors);
         actors.map(|actors| actors.kind).filter(|actor| !protections.contains(actor)).collect()
     }
 }
@@ -198,6 +204,8 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
         ObjectKind::of::<api::RenderBinding, CachedRenderBinding>(),
         ObjectKind::of::<api::RenderTask, CachedRenderTask>().with::<RenderTaskKind>(CHARTS),
         ObjectKind::of::<api::Target, CachedTarget>().with::<TargetKind>(CHARTS),
+        ObjectKind::of::<api::TargetReport, CachedReport>()
+            .with::<TargetReportKind>(&["Target", "TargetReport"]),
         ObjectKind {
             start_watch: watch::start_package_content,
             ..ObjectKind::of::<api::PackageRevisionResources, CachedPackageContent>()

@@ -31,6 +31,7 @@ pub mod render_pool;
 pub mod render_task;
 pub mod root;
 pub mod target;
+pub mod target_report;
 mod unreadable;
 pub mod watch;
 

@@ -1,6 +1,7 @@
-//! The actor of a Release: reports whether its ComponentVersion resolves, and protects the version from deletion.
+//! The actor of a Release: reports whether its ComponentVersion resolves and on how many Targets it is installed, and
+//! protects the version from deletion.
 
-use std::convert::Infallible;
+use std::time::Duration;
 
 use object_actors::{Action, Context, Reconciler};
 use solar_api::names::{COMPONENT_VERSION_REF_FINALIZER, RELEASE_FINALIZER};
@@ -8,7 +9,8 @@ use solar_api::{ComponentVersion, Release};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
-use solar_core::release::{self, CachedRelease, RELEASE, Resolved};
+use solar_core::release::{self, CachedRelease, RELEASE, Resolved, Tally, Verdicts};
+use solar_core::target::TARGET;
 
 use super::app::App;
 use super::error::{ReconcileError, or_keep};
@@ -17,6 +19,7 @@ use super::finalizers::{protect, remove_own};
 use super::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
 use super::unreadable;
 use crate::adapters::kubernetes::Expect;
+use crate::messages::release::ReleaseMessage;
 
 /// The actors of Releases.
 pub struct ReleaseKind;
@@ -24,12 +27,16 @@ pub struct ReleaseKind;
 impl Reconciler for ReleaseKind {
     const KIND: &'static str = RELEASE.0;
     type App = App;
-    type Message = Infallible;
-    type Memory = ObjectMemory<CachedRelease, ()>;
+    type Message = ReleaseMessage;
+    type Memory = ObjectMemory<CachedRelease, Verdicts>;
     type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
+        while let Some(received) = ctx.next_message() {
+            let ReleaseMessage::Verdict(verdict) = received.message;
+            ctx.memory().core.insert(received.from.object.clone(), verdict);
+        }
         catch_up::<_, _, _, Release>(ctx).await?;
         if unreadable::report::<_, Release>(ctx).await? {
             return Ok(Action::await_change());
@@ -58,7 +65,8 @@ impl Reconciler for ReleaseKind {
             let held = protect::<ComponentVersion>(&app, &version, COMPONENT_VERSION_REF_FINALIZER).await;
             or_keep(held, &mut failed)?;
         }
-        let status = release::status(&app.cache.read(), &release, &resolved, app.clock.wall());
+        let (tally, count_again) = count_targets(ctx, &release);
+        let status = release::status(&app.cache.read(), &release, &resolved, tally, app.clock.wall());
         // A terminating Release without finalizers is already gone.
         if let Some(status) =
             status.filter(|_| !release.meta.terminating || !release.meta.finalizers.is_empty())
@@ -70,11 +78,31 @@ impl Reconciler for ReleaseKind {
                 keep(ctx, &written);
             }
         }
-        failed.map(|()| Action::await_change())
+        failed.map(|()| count_again.into())
+    }
+
+    fn debounce(app: &App, key: &ActorKey) -> Duration {
+        release::debounce(&app.cache.read(), &key.object)
     }
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
-        has_caught_up(app, &key.object, &mut memory.pending)
+        let is_gone = app.cache.read().releases.get(&key.object).is_none();
+        is_gone || has_caught_up(app, &key.object, &mut memory.pending) && memory.core.is_empty()
+    }
+}
+
+/// Counts the Targets of `release`. Soon after a start, the stored numbers stay until all Targets have sent their
+/// verdicts; then it returns when to count again instead.
+fn count_targets(ctx: &Context<ReleaseKind>, release: &CachedRelease) -> (Option<Tally>, Option<Duration>) {
+    if !ctx.app.options.runs(TARGET) {
+        return (None, None);
+    }
+    let tally = release::tally(&ctx.app.cache.read(), release, &mut ctx.memory().core);
+    let warm_in = (ctx.app.began() + release::WARM_UP).duration_since(ctx.app.now());
+    if tally.is_complete || warm_in.is_zero() || release.status.get().targets.is_none() {
+        (Some(tally), None)
+    } else {
+        (None, Some(warm_in))
     }
 }
 
@@ -82,7 +110,7 @@ impl Explain for ReleaseKind {
     fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
         let release = cache.releases.get(name)?;
         let resolved = release::resolve(cache, release, app.options.target.watched.as_deref());
-        let status = release::status(cache, release, &resolved, app.clock.wall());
+        let status = release::status(cache, release, &resolved, None, app.clock.wall());
         let stored = release.status.get().conditions;
         Some(status.iter().map(|status| status_change(&stored, &status.conditions)).collect())
     }

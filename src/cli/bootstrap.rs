@@ -14,40 +14,33 @@ use solar_core::registry::CachedRegistry;
 use solar_core::{condition, layout};
 
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
-use crate::cli::connect::{self, ConnectArgs, Connection, explain, object_name};
+use crate::cli::agent::manifests::agent_manifests;
+use crate::cli::connect::{ConnectArgs, Connection, TargetArgs, explain, object_name};
 
 /// Flags of `bootstrap`.
 #[derive(Debug, Args)]
 pub struct BootstrapArgs {
-    /// The Target as NAMESPACE/NAME, or as NAME with --namespace
-    #[arg(value_name = "TARGET")]
-    pub target: String,
-    /// Namespace of the Target, if TARGET does not contain it; that of the context by default
-    #[arg(short, long, value_name = "NAME")]
-    pub namespace: Option<String>,
+    /// Which Target.
+    #[command(flatten)]
+    pub target: TargetArgs,
     /// Namespace on the target cluster for the objects of Flux and the pull Secrets
     #[arg(long, default_value = "flux-system", value_name = "NAME")]
     pub flux_namespace: String,
     /// How often the target cluster looks for a new version, such as 1m
     #[arg(long, default_value = "1m", value_parser = interval, value_name = "DURATION")]
     pub interval: String,
+    /// Also print the agent, which reports what runs on the cluster
+    #[arg(long)]
+    pub agent: bool,
+    /// Image of the agent; by default the local name solar-controller, which is never pulled
+    #[arg(long, requires = "agent", value_name = "IMAGE")]
+    pub agent_image: Option<String>,
+    /// Let the agent only read: it neither asks Flux to fetch new versions at once, nor gets the permission for that
+    #[arg(long, requires = "agent")]
+    pub read_only: bool,
     /// Which cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
-}
-
-impl BootstrapArgs {
-    /// Returns the namespace, if there is one, and the name of the Target.
-    pub(super) fn reference(&self) -> Result<(Option<&str>, &str), String> {
-        // `trace` needs the kind.
-        let target =
-            self.target.strip_prefix("target/").filter(|rest| rest.contains('/')).unwrap_or(&self.target);
-        let (named, name) = match target.split_once('/') {
-            Some((namespace, name)) => (Some(namespace), name),
-            None => (None, target),
-        };
-        Ok((connect::namespace(named, self.namespace.as_deref())?, name))
-    }
 }
 
 /// Accepts what Flux accepts as an interval.
@@ -150,7 +143,7 @@ spec:
 }
 
 /// Returns `text` as a JSON string, which is a valid YAML string, whatever it contains.
-fn quoted(text: &str) -> String {
+pub(super) fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
@@ -211,9 +204,8 @@ fn pull_secret(name: &str, hosts: &[&str], namespace: &str) -> String {
 /// # Errors
 /// Says what is missing.
 pub fn run(args: &BootstrapArgs) -> Result<(), String> {
-    let (namespace, name) = args.reference()?;
     let connection = args.connect.open()?;
-    let name = ObjectName::new(namespace.unwrap_or(&connection.namespace), name);
+    let name = args.target.name(&connection.namespace)?;
     let text = connection.runtime.block_on(read(&connection, &name, args))?;
     crate::cli::say(text.trim_end());
     Ok(())
@@ -249,10 +241,11 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
     };
     let secrets = pull_secrets(bound.iter().chain([&registry]));
     let needs = bound.iter().chain([&registry]).flat_map(further_objects).collect();
-    Ok(manifests(name, &url, &registry, &secrets, needs, args))
+    let flux = manifests(name, &url, &registry, &secrets, needs, args);
+    Ok(if args.agent { flux + &agent_manifests(name, args) } else { flux })
 }
 
-async fn get<K: Namespaced>(connection: &Connection, name: &ObjectName) -> Result<K, String> {
+pub(super) async fn get<K: Namespaced>(connection: &Connection, name: &ObjectName) -> Result<K, String> {
     let kind = kind_name::<K>();
     let api: Api<K> = Api::namespaced(connection.client.clone(), &name.namespace);
     let found = if name.is_possible() { api.get_opt(&name.name).await } else { Ok(None) };

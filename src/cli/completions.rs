@@ -2,10 +2,12 @@
 
 use std::ffi::OsString;
 
+use clap::builder::PossibleValuesParser;
 use clap::{Args, CommandFactory as _, ValueEnum};
 use clap_complete::aot;
 
 use super::{Cli, PROGRAM, say};
+use crate::manual::PAGES;
 
 /// The file name under which kubectl calls a program to complete `kubectl solar`.
 pub(super) const FOR_KUBECTL: &str = "kubectl_complete-solar";
@@ -34,8 +36,12 @@ pub fn run(args: &CompletionsArgs) {
         Shell::Zsh => aot::Shell::Zsh,
         Shell::Fish => aot::Shell::Fish,
     };
+    // The parser accepts more than these names, such as sections.
+    let pages = PossibleValuesParser::new(PAGES.iter().map(|page| page.name));
+    let mut command =
+        Cli::command().mut_subcommand("docs", |docs| docs.mut_arg("page", |it| it.value_parser(pages)));
     let mut script = Vec::new();
-    aot::generate(shell, &mut Cli::command(), PROGRAM, &mut script);
+    aot::generate(shell, &mut command, PROGRAM, &mut script);
     say(&String::from_utf8_lossy(&script));
 }
 

@@ -22,6 +22,46 @@ pub struct ConnectArgs {
     pub context: Option<String>,
 }
 
+/// Which Target.
+#[derive(Clone, Debug, Args)]
+pub struct TargetArgs {
+    /// The Target as NAMESPACE/NAME, or as NAME with --namespace
+    #[arg(value_name = "TARGET")]
+    pub target: String,
+    /// Namespace of the Target, if TARGET does not contain it; that of the context by default
+    #[arg(short, long, value_name = "NAME")]
+    pub namespace: Option<String>,
+}
+
+impl TargetArgs {
+    /// Returns the namespace, if there is one, and the name of the Target.
+    pub(super) fn reference(&self) -> Result<(Option<&str>, &str), String> {
+        // `trace` needs the kind.
+        let target =
+            self.target.strip_prefix("target/").filter(|rest| rest.contains('/')).unwrap_or(&self.target);
+        let (named, name) = match target.split_once('/') {
+            Some((namespace, name)) => (Some(namespace), name),
+            None => (None, target),
+        };
+        Ok((namespace(named, self.namespace.as_deref())?, name))
+    }
+
+    /// Returns the name of the Target. `default` is the namespace of the context.
+    pub(super) fn name(&self, default: &str) -> Result<ObjectName, String> {
+        let (namespace, name) = self.reference()?;
+        Ok(ObjectName::new(namespace.unwrap_or(default), name))
+    }
+
+    /// Returns the name of the Target, for commands whose context is not that of the management cluster.
+    pub(super) fn full_name(&self) -> Result<ObjectName, String> {
+        let (Some(namespace), name) = self.reference()? else {
+            return Err("name the Target with its namespace, such as fleet/edge-1".to_owned());
+        };
+        let name = ObjectName::new(namespace, name);
+        if name.is_possible() { Ok(name) } else { Err(format!("no Target can be named `{name}`")) }
+    }
+}
+
 /// A cluster, with a runtime for requests to it.
 pub(crate) struct Connection {
     pub runtime: Runtime,

@@ -1,5 +1,6 @@
 //! The command line: one module for each command, and what they share.
 
+pub mod agent;
 pub mod bootstrap;
 pub mod completions;
 pub mod connect;
@@ -15,6 +16,7 @@ pub mod package;
 pub mod package_sync;
 pub mod reference;
 pub mod render;
+pub mod report;
 pub mod run;
 pub mod status;
 pub mod trace;
@@ -28,6 +30,8 @@ use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use solar_explain::escape;
 
+use self::agent::AgentArgs;
+use self::agent::account::AccountArgs;
 use self::bootstrap::BootstrapArgs;
 use self::completions::CompletionsArgs;
 use self::crds::CrdsArgs;
@@ -36,6 +40,7 @@ use self::docs::DocsArgs;
 use self::package::PackageCommand;
 use self::reference::ReferenceArgs;
 use self::render::RenderArgs;
+use self::report::ReportArgs;
 use self::run::RunArgs;
 use self::status::StatusArgs;
 use self::trace::TraceArgs;
@@ -79,6 +84,12 @@ pub enum Command {
     Trace(TraceArgs),
     /// Print the Flux objects that install the Releases of a Target on its cluster
     Bootstrap(BootstrapArgs),
+    /// Create the account of a cluster's agent on the management cluster, and print its kubeconfig
+    AgentAccount(AccountArgs),
+    /// Watch Flux on a target cluster, and keep its TargetReport up to date
+    Agent(AgentArgs),
+    /// Print what runs on a target cluster, as a TargetReport for kubectl apply
+    Report(ReportArgs),
     /// Render a RenderTask manifest to a directory or a .tgz, without a cluster
     Render(RenderArgs),
     /// Render kpt packages without containers or kpt, and move them between folders and a cluster
@@ -142,7 +153,14 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Debug(args) => return checked(args.check(), || debug::run(&args)),
         Command::Status(args) => status::run(&args),
         Command::Trace(args) => return checked(args.reference().map(drop), || trace::run(&args)),
-        Command::Bootstrap(args) => return checked(args.reference().map(drop), || bootstrap::run(&args)),
+        Command::Bootstrap(args) => {
+            return checked(args.target.reference().map(drop), || bootstrap::run(&args));
+        }
+        Command::AgentAccount(args) => {
+            return checked(args.target.reference().map(drop), || agent::account::run(&args));
+        }
+        Command::Agent(args) => return checked(args.target.full_name().map(drop), || agent::run(&args)),
+        Command::Report(args) => return checked(args.target.full_name().map(drop), || report::run(&args)),
         Command::Render(args) => render::run(&args),
         Command::Package(command) => package::run(command),
         Command::Crds(args) => crds::run(&args),

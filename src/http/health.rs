@@ -96,6 +96,11 @@ fn count_targets(app: &App) {
         let labels = [("ready", readiness.status), ("reason", readiness.reason)];
         gauge!("solar_targets", &labels).set(number(count));
     }
+    for (status, reason, count) in cache.installations().iter() {
+        gauge!("solar_targets_installed", "installed" => status, "reason" => reason).set(number(count));
+    }
+    let delay = cache.installations().longest_delay(app.clock.wall());
+    gauge!("solar_targets_longest_installation_seconds").set(delay.as_secs_f64());
     for (reason, wait) in cache.readiness().longest_waits(app.clock.wall()) {
         gauge!("solar_targets_longest_wait_seconds", "reason" => reason).set(wait.as_secs_f64());
     }

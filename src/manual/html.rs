@@ -30,8 +30,8 @@ pub fn page(page: &Page) -> String {
             is_link = address.is_some();
             Some(Event::Start(Tag::Link { link_type, dest_url: address?.into(), title, id }))
         }
-        // The program carries no images, and blocks of HTML are comments for the generator.
-        Event::Start(Tag::Image { .. }) | Event::End(TagEnd::Image) | Event::Html(_) => None,
+        // Blocks of HTML are comments for the generator.
+        Event::Html(_) => None,
         Event::End(TagEnd::Link) => is_link.then_some(event),
         Event::InlineHtml(text) => Some(Event::Text(text)),
         _ => Some(event),

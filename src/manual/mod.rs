@@ -31,6 +31,7 @@ pub const PAGES: &[Page] = &[
     page!("concepts"),
     page!("install"),
     page!("first-cluster"),
+    page!("reports"),
     page!("dev"),
     page!("tasks"),
     page!("operate"),
@@ -39,6 +40,7 @@ pub const PAGES: &[Page] = &[
     page!("packages"),
     page!("conditions"),
     page!("target"),
+    page!("targetreport"),
     page!("release"),
     page!("componentversion"),
     page!("registry"),
@@ -78,6 +80,8 @@ impl Heading {
 impl Page {
     /// Finds a page by its name or its file, in any case.
     pub fn find(name: &str) -> Option<&'static Self> {
+        // As links in the pages spell it.
+        let name = name.trim_start_matches("../");
         let is_named = |page: &&Self| {
             let file = page.path.strip_prefix("docs/").unwrap_or(page.path);
             [page.name, file, page.path].iter().any(|known| known.eq_ignore_ascii_case(name))

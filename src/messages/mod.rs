@@ -8,6 +8,7 @@ pub mod package_revision;
 pub mod profile;
 pub mod registry;
 pub mod registry_actor;
+pub mod release;
 pub mod release_binding;
 pub mod render_artifact;
 pub mod render_pool;

@@ -162,6 +162,16 @@ pub const FAMILIES: &[Family] = &[
         "Targets by status and reason of their Ready condition. Every process that runs the controller for Targets reports it, also on standby and without any Target.",
     ),
     gauge(
+        "solar_targets_installed",
+        &["installed", "reason"],
+        "Targets with a report, by status and reason of their Installed condition. Processes on standby report it, too.",
+    ),
+    gauge(
+        "solar_targets_longest_installation_seconds",
+        &[],
+        "The longest time for which a Target has been Installing, beyond its spec.reportInterval.",
+    ),
+    gauge(
         "solar_targets_longest_wait_seconds",
         &["reason"],
         "How long the longest waiting Target has not been ready, by its current reason. Suspended Targets and those without releases are left out, and wait from when they are resumed or get a release. Processes on standby report it, too.",

@@ -96,6 +96,7 @@ fn dev_with_exit_when_ready_succeeds_when_every_target_is_ready() {
     let printed = text(&ran.stdout);
     assert!(ran.status.success(), "{printed}\n{}", text(&ran.stderr));
     assert!(printed.contains("All 4 Targets are ready"), "{printed}");
+    assert!(printed.contains("Their Releases are installed on 4 simulated clusters"), "{printed}");
     for target in ["edge-1", "edge-2", "lab", "staging"] {
         assert!(printed.contains(&format!("fleet/bootstrap-{target}:v0.0.1")), "{printed}");
     }

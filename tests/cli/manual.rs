@@ -4,7 +4,7 @@ use std::process::Command;
 
 use clap::Parser as _;
 use clap::error::ErrorKind;
-use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, Patch, PatchParams};
+use kube::api::{ApiResource, GroupVersionKind};
 use kube_embedded::Server;
 use serde_json::{Value, json};
 use solar_controller::cli::Cli;
@@ -47,14 +47,16 @@ async fn the_api_server_accepts_every_example_without_dropping_a_field() {
             let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"].map(|field| {
                 example.pointer(field).and_then(Value::as_str).unwrap_or_else(|| panic!("{page}: {field}"))
             });
-            let apply = PatchParams::apply("manual");
-            let namespaces = Api::<k8s_openapi::api::core::v1::Namespace>::all(server.client("default"));
             let wanted =
                 json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": namespace } });
-            namespaces.patch(namespace, &apply, &Patch::Apply(wanted)).await.unwrap();
+            server.install(wanted).unwrap();
             let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));
-            let api = Api::<DynamicObject>::namespaced_with(server.client("default"), namespace, &resource);
-            let answer = api.patch(name, &apply.dry_run().validation_strict(), &Patch::Apply(&example)).await;
+            let (root, plural) = (&resource.api_version, &resource.plural);
+            let uri =
+                format!("/apis/{root}/namespaces/{namespace}/{plural}?dryRun=All&fieldValidation=Strict");
+            let request = http::Request::post(uri).header("content-type", "application/json");
+            let request = request.body(example.to_string().into_bytes()).unwrap();
+            let answer = server.client("default").request::<Value>(request).await;
             assert!(answer.is_ok(), "{page}: {kind} {name}: {answer:?}");
             applied += 1;
         }
@@ -109,7 +111,11 @@ fn bash_completes_commands_and_flags() {
     let ask = r#"read -r _ _ function _ < <(complete -p solar-controller | grep -o 'complete .*' | sed 's/-o [a-z]* //g')
         COMP_WORDS=(solar-controller "$@"); COMP_CWORD=$#
         $function solar-controller "${COMP_WORDS[$#]}" "${COMP_WORDS[$#-1]}"; echo "${COMPREPLY[@]}""#;
-    for (words, expected) in [(&["tr"][..], "trace\n"), (&["status", "--kubec"], "--kubeconfig\n")] {
+    for (words, expected) in [
+        (&["tr"][..], "trace\n"),
+        (&["status", "--kubec"], "--kubeconfig\n"),
+        (&["docs", "trou"], "troubleshoot\n"),
+    ] {
         let output = Command::new("bash").args(["-c", &format!("{script}\n{ask}"), "-"]).args(words).output();
         assert_eq!(text(&output.unwrap().stdout), expected);
     }

@@ -199,6 +199,8 @@ impl Installation {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("examples");
         let text = std::fs::read_to_string(folder.join(name)).unwrap();
         let file = self.folder.join(name);
+        // Only `dev` has simulated clusters.
+        let text = text.replace("solar.opendefense.cloud/simulate:", "example.com/simulate:");
         std::fs::write(&file, text.replace("127.0.0.1:5000", &self.registry)).unwrap();
         file
     }
@@ -388,7 +390,9 @@ fn kubectl_prints_the_same_for_dev_and_a_real_cluster() {
             both.into_iter().for_each(Installation::until_changed);
         }
         if !line.output.is_empty() {
-            assert_eq!(output, format!("Some(0)\n{}\n", plain(&line.output)), "README.md shows: {command}");
+            // Without simulated clusters, the column INSTALLED is empty.
+            let shown = line.output.replace("True        ", "");
+            assert_eq!(output, format!("Some(0)\n{}\n", plain(&shown)), "README.md shows: {command}");
         }
     }
     both.into_iter().for_each(assert_saved_task_can_be_rendered);

@@ -13,4 +13,5 @@ mod model;
 #[path = "../support/program.rs"]
 mod program;
 mod readme;
+mod reports;
 mod story;

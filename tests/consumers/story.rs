@@ -349,7 +349,7 @@ impl Story {
     /// Waits; a failure shows the conditions of all objects.
     fn until(&self, what: &str, reached: impl FnMut() -> bool) {
         let Err(mut text) = wait_until(what, reached) else { return };
-        for kind in ["Target", "OCIRepository", "HelmRelease"] {
+        for kind in ["Target", "TargetReport", "OCIRepository", "HelmRelease"] {
             for object in self.list(kind) {
                 write!(text, "\n{kind} {}: {}", object["metadata"]["name"], object["status"]["conditions"])
                     .unwrap();
@@ -451,6 +451,67 @@ impl Story {
             }
             self.send(Method::POST, &collection(&kind, self.namespace), &object);
         }
+    }
+
+    /// Applies all that `bootstrap --agent` prints, and starts the agent with the printed arguments and accounts.
+    pub fn connect_with_agent(&self, target: &str) -> Process {
+        let folder = test_bed::folder("agent");
+        let save = |name: &str, text: &str| {
+            std::fs::write(folder.join(name), text).unwrap();
+            folder.join(name).display().to_string()
+        };
+        let manifests = self.solar(&["bootstrap", target, "--agent"]);
+        self.kubectl(&["apply", "-f", &save("bootstrap.yaml", &manifests)]);
+        self.kubectl(&[
+            "apply",
+            "-f",
+            &save("secret.yaml", &self.solar(&["agent-account", target, "--secret"])),
+        ]);
+        let secret: k8s_openapi::api::core::v1::Secret = serde_json::from_value(self.send(
+            Method::GET,
+            &format!("/api/v1/namespaces/{}/secrets/solar-agent", self.namespace),
+            &Value::Null,
+        ))
+        .unwrap();
+        let management = String::from_utf8(secret.data.unwrap()["kubeconfig"].0.clone()).unwrap();
+        // There are no nodes, so this process stands in for the pod.
+        let path = format!("/api/v1/namespaces/{}/serviceaccounts/solar-agent/token", self.namespace);
+        let mut of_pod: Value = serde_saphyr::from_str(&management).unwrap();
+        of_pod["users"][0]["user"]["token"] =
+            self.send(Method::POST, &path, &json!({ "spec": {} }))["status"]["token"].take();
+        let deployment = documents(&manifests).into_iter().find(|it| it["kind"] == "Deployment").unwrap();
+        let management = save("kubeconfig", &management);
+        let arguments =
+            deployment["spec"]["template"]["spec"]["containers"][0]["args"].as_array().unwrap().iter();
+        let arguments = arguments.map(|it| text(it).replace("/etc/solar-agent/kubeconfig", &management));
+        let agent =
+            Process::new(Path::new(env!("CARGO_BIN_EXE_solar-controller")), &folder.join("agent.log"));
+        let agent = agent.args(arguments).env("KUBECONFIG", save("pod", &of_pod.to_string()));
+        agent.start();
+        agent
+    }
+
+    /// Runs a command of the program for the namespace, and returns its output.
+    pub fn solar(&self, arguments: &[&str]) -> String {
+        let mut command = crate::program::program();
+        command.args(arguments).args(["-n", self.namespace, "--flux-namespace", self.namespace]);
+        let printed =
+            command.arg("--kubeconfig").arg(self.servers.cluster.kubeconfig(ADMIN)).output().unwrap();
+        assert!(printed.status.success(), "{}", String::from_utf8_lossy(&printed.stderr));
+        String::from_utf8(printed.stdout).unwrap()
+    }
+
+    /// Waits until the condition `Installed` of an object has this reason for its current spec. Returns the message.
+    pub fn until_installed_is(&self, kind: &str, name: &str, reason: &str) -> String {
+        let mut message = String::new();
+        self.until(&format!("Installed of {kind} {name} is {reason}"), || {
+            let object = self.send(Method::GET, &self.path(kind, name), &Value::Null);
+            let mut conditions = object["status"]["conditions"].as_array().into_iter().flatten();
+            let Some(found) = conditions.find(|it| it["type"] == "Installed") else { return false };
+            message = text(&found["message"]);
+            found["reason"] == reason && found["observedGeneration"] == object["metadata"]["generation"]
+        });
+        message
     }
 
     /// Waits until `count` workloads have the value `message`.

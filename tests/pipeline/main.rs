@@ -1,5 +1,6 @@
 //! The pipeline as its users see it: from bindings to charts that can be pulled, and back to nothing.
 
+mod agent;
 mod artifact_protocol;
 mod artifacts;
 mod bad_input;
@@ -11,6 +12,8 @@ mod failures;
 mod fairness;
 #[path = "../fixtures/mod.rs"]
 mod fixtures;
+#[path = "../support/flux_objects.rs"]
+mod flux_objects;
 mod gitops;
 mod hostnames;
 mod invalid_objects;
@@ -30,13 +33,12 @@ mod registry_problems;
 mod registry_status;
 mod rejected_writes;
 mod replaced_charts;
+mod reports;
 mod request_counts;
 mod restore;
 mod scene;
 #[path = "../support/status_edits.rs"]
 mod status_edits;
-#[path = "../support/stored_charts.rs"]
-mod stored_charts;
 #[path = "../support/mod.rs"]
 mod support;
 mod tag_deletion;

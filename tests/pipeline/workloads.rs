@@ -9,10 +9,10 @@ use flux_model::Cluster;
 use oci_embedded::{Fault, RegistryOperation};
 use oci_registry::Digest;
 use serde_json::{Value, json};
+use solar_controller::cli::dev::cluster::StoredCharts;
 use solar_core::layout;
 
 use crate::scene::{HERE, install_platform, install_target, is_ready, kill_and_start, object, pass};
-use crate::stored_charts::StoredCharts;
 use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
 
 const NOTHING: [&str; 0] = [];

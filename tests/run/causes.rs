@@ -8,7 +8,9 @@ use http::HeaderMap;
 use kube_embedded::{Fault as ApiFault, FaultRule, Verb};
 use oci_embedded::{Access, Behaviour, Fault};
 use serde_json::{Value, json};
+use solar_api::names::SIMULATE_LABEL;
 use solar_controller::actors::app::Options;
+use solar_controller::cli::dev::clusters;
 use solar_controller::cli::{Cli, Command, status, trace};
 use solar_controller::http::debug::Debug;
 
@@ -98,6 +100,48 @@ fn credentials_have_expired() {
             new_values(sim).await;
         });
     }
+}
+
+/// Gives the Targets their simulated clusters, and waits until they are installed.
+async fn simulate(sim: &Simulation) -> object_actors::TaskHandle<()> {
+    let clusters = clusters::simulate(sim.client.clone(), sim.store.clone(), sim.running.app.clock);
+    let clusters = sim.running.app.spawner.spawn("clusters", clusters);
+    let is_installed = |sim: &Simulation| {
+        sim.condition("Target", "fleet", "lab", "Installed").is_some_and(|it| it.0 == "True")
+    };
+    sim.until("the cluster is installed", is_installed).await;
+    clusters
+}
+
+#[test]
+fn a_release_fails_on_a_cluster() {
+    for traced in ["target/fleet/lab", "release/fleet/web-next"] {
+        all_name("TargetReport fleet/lab", traced, async |sim| {
+            let _clusters = simulate(sim).await;
+            sim.patch(
+                "targets",
+                "fleet",
+                "lab",
+                json!({ "metadata": { "labels": { SIMULATE_LABEL: "failing" } } }),
+            )
+            .await;
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            let status = run(sim, &["status"]).await;
+            assert_eq!([&status["installed"], &status["failed"]], [3, 1], "{status:#}");
+            let message = "Release fleet/web-next fails on the cluster: simulated: every workload fails on this cluster";
+            assert_eq!(status["causes"][0]["message"], message);
+            assert!(status["causes"][0]["reportedAt"].is_string(), "{status:#}");
+        });
+    }
+}
+
+#[test]
+fn a_cluster_is_silent() {
+    all_name("TargetReport fleet/lab", "target/fleet/lab", async |sim| {
+        let _clusters = simulate(sim).await;
+        let silent = json!({ "metadata": { "labels": { SIMULATE_LABEL: "silent" } }, "spec": { "reportInterval": "5s" } });
+        sim.patch("targets", "fleet", "lab", silent).await;
+    });
 }
 
 #[test]

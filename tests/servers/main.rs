@@ -1,6 +1,7 @@
 //! `run` as users start it, on both API servers: the embedded one and kube-apiserver.
 #![cfg(feature = "dev")]
 
+mod agents;
 mod availability;
 mod cleanup;
 mod credentials;

@@ -36,6 +36,8 @@ const RARE: &[(&str, &str)] = &[
     ("update", "profiles/finalizers"),
     // A Registry that is deleted while it is in use.
     ("patch", "registries/status"),
+    // A report that does not count.
+    ("patch", "targetreports/status"),
     // A repeated event.
     ("patch", "events"),
 ];

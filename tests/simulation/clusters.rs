@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use flux_model::{Cause, Cluster, Event};
 use oci_registry::Digest;
 use serde_json::Value;
+use solar_controller::cli::dev::cluster::StoredCharts;
 use solar_core::layout;
 use solar_core::object::ObjectName;
 
 use crate::registries::Registries;
-use crate::stored_charts::StoredCharts;
 
 /// The clusters, by the repository of their bootstrap charts. A cluster outlives its Target.
 #[derive(Default)]

@@ -76,8 +76,14 @@ pub fn hold(world: &World) -> bool {
         broken.extend(lost_tags(world, &now.tags));
         *checked = now;
     }
+    broken.extend(world.reporters.lock().unwrap().advance(world, &objects(world, "Target")));
     assert!(broken.is_empty(), "{}\n{}", broken.join("\n"), describe(world));
     has_changed
+}
+
+/// Returns an error unless every ready Target shows what its cluster runs.
+pub fn installed(world: &World) -> Result<(), String> {
+    world.reporters.lock().unwrap().settled(&objects(world, "Target"))
 }
 
 /// Tells the clusters which Releases are bound now.

@@ -9,15 +9,13 @@ mod clusters;
 mod deletions;
 mod descriptors;
 mod fleet;
-
 mod invariants;
 mod keeping;
 mod kill;
 mod packages;
 mod pages;
 mod registries;
-#[path = "../support/stored_charts.rs"]
-mod stored_charts;
+mod reports;
 mod story;
 mod trace;
 

@@ -37,6 +37,7 @@ use crate::kill::{Kill, LATEST, Point, Remains};
 use crate::packages::{self, Packages};
 use crate::pages::Pages;
 use crate::registries::Registries;
+use crate::reports::Reporters;
 use crate::trace::{Keep, Summary, Trace};
 
 /// The number of user actions while there are faults: for every fifth seed and those with packages, and for all others.
@@ -113,6 +114,8 @@ pub struct World {
     pub packages: Mutex<Packages>,
     /// The clusters of the Targets.
     pub clusters: Mutex<Clusters>,
+    /// The clusters that report.
+    pub reporters: Mutex<Reporters>,
     /// The fields of Releases that users have changed although Flux cannot do that in place.
     pub disruptive: Mutex<BTreeSet<&'static str>>,
     /// The tags that the controller has deleted.
@@ -282,6 +285,7 @@ impl Story {
             descriptors: Mutex::new(Descriptors::new(epoch)),
             packages: Mutex::default(),
             clusters: Mutex::default(),
+            reporters: Mutex::new(Reporters::new(seed)),
             disruptive: Mutex::default(),
             deletions: Deletions::default(),
             keeping: Keeping::default(),
@@ -500,6 +504,10 @@ impl Story {
             self.restore_from_backup(count);
         }
         let world = self.world.clone();
+        let stirred = world.reporters.lock().unwrap().stir(world.names("Target"));
+        if let Some((target, interval)) = stirred {
+            self.request("PATCH", "Target", &target, &interval).await;
+        }
         let Some(action) = fleet::action(&mut self.rng, self.plan.hot, &|kind| world.names(kind)) else {
             return;
         };
@@ -752,9 +760,14 @@ impl Story {
 
     /// Checks that everything converges after the faults have stopped.
     async fn end(&mut self, running: &Running) {
+        for target in self.world.names("Target") {
+            self.request("PATCH", "Target", &target, &json!({ "spec": { "reportInterval": null } })).await;
+        }
+        self.world.reporters.lock().unwrap().calm();
         self.wait(LATEST).await;
         packages::back_to_draft(&self.world).await;
         self.until(running, "every Target is ready, or says why not", invariants::explained).await;
+        self.until(running, "every ready Target is installed, or says why not", invariants::installed).await;
         self.until(running, "every package is rendered, or says why not", packages::settled).await;
         Self::no_fault_inside(running);
         self.delete_everything().await;

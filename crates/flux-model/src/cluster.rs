@@ -25,6 +25,19 @@ pub struct Cluster {
     events: Vec<Event>,
 }
 
+/// A middle HelmRelease with its workload.
+#[derive(Clone, Copy, Debug)]
+pub struct Release<'a> {
+    /// Its key in the bootstrap chart.
+    pub unique_name: &'a str,
+    /// The digest of the release chart that the bootstrap chart names.
+    pub wanted: Option<&'a str>,
+    /// The digest of the installed release chart.
+    pub installed: Option<&'a str>,
+    /// The workload, if it runs as the installed release chart describes it.
+    pub workload: Option<&'a Workload>,
+}
+
 /// The installed bootstrap chart.
 #[derive(Clone, Debug)]
 struct Bootstrap {
@@ -114,6 +127,33 @@ impl Cluster {
         self.objects.values().filter_map(|object| match &object.installed {
             Some(Installed::Workload(workload)) => Some(&**workload),
             Some(Installed::ReleaseChart(..)) | None => None,
+        })
+    }
+
+    /// Returns the version of the installed bootstrap chart.
+    pub fn version(&self) -> Option<u64> {
+        self.bootstrap.as_ref()?.version
+    }
+
+    /// Returns the releases of the installed bootstrap chart.
+    pub fn releases(&self) -> impl Iterator<Item = Release<'_>> {
+        self.objects.values().filter_map(|object| {
+            let Spec::Middle(middle) = &object.spec else { return None };
+            let installed = match &object.installed {
+                Some(Installed::ReleaseChart(name, inner)) => Some((name, inner)),
+                Some(Installed::Workload(_)) | None => None,
+            };
+            let workload = installed.and_then(|(name, inner)| {
+                self.workload(name).filter(|it| {
+                    it.values == inner.values && it.reference == inner.chart.values.chart.reference
+                })
+            });
+            Some(Release {
+                unique_name: &middle.unique_name,
+                wanted: middle.entry.reference.digest.as_deref(),
+                installed: installed.and_then(|(_, inner)| inner.middle.entry.reference.digest.as_deref()),
+                workload,
+            })
         })
     }
 

@@ -21,7 +21,7 @@ mod event;
 use bytes::Bytes;
 use serde::Deserialize;
 
-pub use cluster::Cluster;
+pub use cluster::{Cluster, Release};
 pub use event::{Cause, Event, Workload};
 
 /// The `ref` of an OCIRepository. The digest takes precedence.

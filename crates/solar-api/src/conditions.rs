@@ -167,6 +167,34 @@ pub mod ready {
     ];
 }
 
+/// `Installed` of a Target with a report, and of the Releases of such Targets.
+pub mod installed {
+    /// The condition's type.
+    pub const TYPE: &str = "Installed";
+    /// The current version runs.
+    pub const UP_TO_DATE: &str = "UpToDate";
+    /// A cluster is behind.
+    pub const INSTALLING: &str = "Installing";
+    /// A chart fails on a cluster, or was suspended or edited there.
+    pub const FAILED: &str = "Failed";
+    /// No recent report says what runs.
+    pub const SILENT: &str = "Silent";
+}
+
+/// `Problem` of a TargetReport. It is absent while the report counts as it is.
+pub mod report_problem {
+    /// The condition's type.
+    pub const TYPE: &str = "Problem";
+    /// No Target has the name of the report.
+    pub const TARGET_NOT_FOUND: &str = "TargetNotFound";
+    /// The report is about an earlier Target with this name.
+    pub const EARLIER_TARGET: &str = "EarlierTarget";
+    /// A newer report has arrived before.
+    pub const OUTDATED: &str = "Outdated";
+    /// The report is from the future. It counts from its arrival.
+    pub const CLOCK_AHEAD: &str = "ClockAhead";
+}
+
 /// `Ready`, `Reconciling` and `Stalled`, for programs that do not know the kind. Every kind with a status has them.
 pub mod summary {
     /// Whether the object has reached its desired state.

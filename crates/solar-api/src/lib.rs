@@ -23,6 +23,7 @@ mod render_task;
 mod schema;
 mod shared;
 mod target;
+mod target_report;
 mod yaml;
 
 pub mod conditions;
@@ -46,7 +47,7 @@ pub use profile::{Profile, ProfileSpec, ProfileStatus};
 pub use reference_grant::{GrantFrom, GrantTo, ReferenceGrant, ReferenceGrantSpec};
 pub use registry::{Registry, RegistrySpec, RegistryStatus, RepositoryLayout};
 pub use registry_binding::{RegistryBinding, RegistryBindingSpec, RegistryBindingStatus};
-pub use release::{Release, ReleaseSpec, ReleaseStatus};
+pub use release::{Release, ReleaseSpec, ReleaseStatus, TargetCounts};
 pub use release_binding::{ReleaseBinding, ReleaseBindingSpec, ReleaseBindingStatus};
 pub use render_artifact::{RenderArtifact, RenderArtifactSpec, RenderArtifactStatus};
 pub use render_binding::{RenderBinding, RenderBindingSpec};
@@ -56,6 +57,7 @@ pub use render_task::{
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference};
 pub use target::{Target, TargetSpec, TargetStatus};
+pub use target_report::{ChartState, ReportedChart, TargetReport, TargetReportSpec, TargetReportStatus};
 pub use yaml::{crd_files, package_crd_files};
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
@@ -85,6 +87,7 @@ pub fn crds() -> Vec<CustomResourceDefinition> {
         RenderBinding::crd(),
         RenderTask::crd(),
         Target::crd(),
+        TargetReport::crd(),
     ];
     crds.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
     crds.iter_mut().for_each(complete);
@@ -103,7 +106,12 @@ fn complete(crd: &mut CustomResourceDefinition) {
 /// Gives new objects a status that no controller has observed. Otherwise `kubectl wait` and Helm could take an object
 /// for ready before the controller has seen it.
 fn mark_unobserved(schema: &mut JSONSchemaProps) {
-    if let Some(status) = schema.properties.as_mut().and_then(|fields| fields.get_mut("status")) {
+    let has_generation = |status: &&mut JSONSchemaProps| {
+        status.properties.iter().any(|it| it.contains_key("observedGeneration"))
+    };
+    if let Some(status) =
+        schema.properties.as_mut().and_then(|it| it.get_mut("status")).filter(has_generation)
+    {
         status.default = Some(JSON(serde_json::json!({ "observedGeneration": -1 })));
     }
 }

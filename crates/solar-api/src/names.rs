@@ -39,6 +39,8 @@ pub const TRACE_PARENT_ANNOTATION: &str = "solar.opendefense.cloud/traceparent";
 pub const LAST_BOOTSTRAP_ANNOTATION: &str = "solar.opendefense.cloud/last-bootstrap-version";
 /// On a RenderBinding whose chart was replaced: when the bootstrap chart without it was ready.
 pub const REPLACED_AT_ANNOTATION: &str = "solar.opendefense.cloud/replaced-at";
+/// On a Target in `dev`: gives it a simulated cluster, which is `running`, `failing` or `silent`.
+pub const SIMULATE_LABEL: &str = "solar.opendefense.cloud/simulate";
 
 /// On a PackageRevision: a new value asks for its content to be rendered.
 pub const PACKAGE_RENDER_REQUEST_ANNOTATION: &str = "porch.kpt.dev/render-request";

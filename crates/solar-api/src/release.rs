@@ -26,6 +26,10 @@ use crate::shared::{JsonObject, ObjectReference};
         type_ = "string",
         json_path = ".status.conditions[?(@.type==\"ComponentVersionResolved\")].status"
     ),
+    printcolumn(name = "Installed", type_ = "integer", json_path = ".status.targets.installed"),
+    printcolumn(name = "Installing", type_ = "integer", json_path = ".status.targets.installing"),
+    printcolumn(name = "Failed", type_ = "integer", json_path = ".status.targets.failed"),
+    printcolumn(name = "Unknown", type_ = "integer", json_path = ".status.targets.unknown"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
@@ -71,7 +75,7 @@ pub struct ReleaseStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The conditions `Ready` and `ComponentVersionResolved`.
+    /// The conditions `Ready`, `ComponentVersionResolved` and `Installed`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
@@ -81,4 +85,20 @@ pub struct ReleaseStatus {
     /// Never set; kept for compatibility.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub render_task_ref: Option<String>,
+    /// The Targets that accept the Release, by the state of its current version. Absent if none of them has a report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub targets: Option<TargetCounts>,
+}
+
+/// Numbers of Targets.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct TargetCounts {
+    /// Targets on which it runs.
+    pub installed: i32,
+    /// Targets that are behind.
+    pub installing: i32,
+    /// Targets on which it fails, or was suspended or edited.
+    pub failed: i32,
+    /// Targets that are silent, or have no report.
+    pub unknown: i32,
 }

@@ -1,6 +1,6 @@
 //! [`Target`].
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
@@ -32,6 +32,11 @@ use crate::shared::{JsonObject, ObjectReference};
         json_path = ".status.conditions[?(@.type==\"Ready\")].reason"
     ),
     printcolumn(name = "Version", type_ = "integer", json_path = ".status.bootstrapVersion"),
+    printcolumn(
+        name = "Installed",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"Installed\")].status"
+    ),
     printcolumn(
         name = "Releases",
         type_ = "string",
@@ -65,6 +70,11 @@ pub struct TargetSpec {
         )
     )]
     pub former_names: Vec<String>,
+    /// How often the cluster reports, such as `30s`, `12h` or `7d`; `5m` by default. After three intervals without a
+    /// report it counts as silent.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
+    pub report_interval: Option<String>,
 }
 
 /// The state of the Target's charts.
@@ -80,7 +90,12 @@ pub struct TargetStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default)]
     pub observed_generation: i64,
-    /// The conditions `RegistryResolved`, `ReleasesResolved`, `ReleasesRendered`, `BootstrapReady` and `Ready`.
+    /// Time of the report on which the last change of `Installed` is based. Earlier reports no longer count.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub report_time: Option<Time>,
+    /// The conditions `RegistryResolved`, `ReleasesResolved`, `ReleasesRendered`, `BootstrapReady`, `Ready` and
+    /// `Installed`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

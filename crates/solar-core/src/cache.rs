@@ -14,6 +14,7 @@ use crate::render_binding::CachedRenderBinding;
 use crate::render_task::CachedRenderTask;
 use crate::table::{AnyTable, CachedObject, HasMeta, IndexKey, Table};
 use crate::target::{CachedTarget, Predecessors, ReadinessCounts};
+use crate::target_report::InstallationCounts;
 use crate::unreadable::UnreadableObjects;
 
 /// Registers the kinds: declares [`Cache`] with a table for each, and implements [`HasTable`]. The function after `then` is
@@ -27,7 +28,10 @@ macro_rules! tables {
             pub $table: Table<$object>,)*
             /// The objects whose current version cannot be parsed.
             pub unreadable: UnreadableObjects,
+            /// The namespaces whose TargetReports the controller may not list; `None` stands for all.
+            pub forbidden_reports: BTreeSet<Option<Arc<str>>>,
             orphaned_bindings: OrphanedBindings,
+            installations: InstallationCounts,
             readiness: ReadinessCounts,
             predecessors: Predecessors,
             interner: Interner,
@@ -75,6 +79,7 @@ macro_rules! tables {
 
 tables! {
     Target in targets: crate::target::CachedTarget, then target_changed;
+    TargetReport in reports: crate::target_report::CachedReport;
     Release in releases: crate::release::CachedRelease;
     ReleaseBinding in release_bindings: crate::release_binding::CachedReleaseBinding;
     Component in components: crate::component::CachedComponent;
@@ -114,6 +119,11 @@ impl Cache {
     /// Returns the number of Targets by readiness.
     pub fn readiness(&self) -> &ReadinessCounts {
         &self.readiness
+    }
+
+    /// Returns the number of Targets by their condition `Installed`.
+    pub fn installations(&self) -> &InstallationCounts {
+        &self.installations
     }
 
     /// Returns what is known about the clusters of deleted Targets.
@@ -211,6 +221,7 @@ mod sealed {
 
 fn target_changed(cache: &mut Cache, old: Option<&CachedTarget>, new: Option<&CachedTarget>) {
     cache.readiness.change(old, new);
+    cache.installations.change(old, new);
     if old.map(|target| &target.meta.uid) == new.map(|target| &target.meta.uid) {
         return;
     }

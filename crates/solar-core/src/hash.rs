@@ -37,6 +37,11 @@ pub fn is_hash8(text: &str) -> bool {
 pub struct PayloadHash(pub(crate) [u8; 32]);
 
 impl PayloadHash {
+    /// Parses a digest such as `sha256:…`.
+    pub fn of_digest(digest: &str) -> Option<Self> {
+        Self::from_hex(digest.strip_prefix("sha256:")?)
+    }
+
     /// Returns the hash of `bytes`.
     pub fn of_bytes(bytes: &[u8]) -> Self {
         Self(Sha256::digest(bytes).into())

@@ -22,7 +22,7 @@
 //! | [`unreadable`], [`payload`] | objects that cannot be parsed, and values that are too large for a chart |
 //! | [`coordinates`], [`layout`], [`content`], [`host`], [`hostname`], [`oci_name`] | addresses and contents of charts |
 //! | [`grant`], [`pull_secret`], [`selector`], [`resolver`] | references between namespaces, and the releases of a Target |
-//! | [`condition`], [`summary`], [`binding`], [`event`], [`quota`] | conditions and events |
+//! | [`condition`], [`summary`], [`binding`], [`event`], [`quota`], [`escape`] | conditions, events and foreign text |
 //! | [`credential`], [`last_secrets`] | registry credentials in Secrets |
 //! | [`moment`], [`backoff`], [`schedule`] | time, retries and periodic checks |
 //! | [`lease`] | leader election |
@@ -38,6 +38,7 @@ pub mod condition;
 pub mod content;
 pub mod coordinates;
 pub mod credential;
+pub mod escape;
 pub mod event;
 pub mod fit;
 pub mod grant;
@@ -78,5 +79,6 @@ pub mod selector;
 pub mod summary;
 pub mod table;
 pub mod target;
+pub mod target_report;
 pub mod triggers;
 pub mod unreadable;

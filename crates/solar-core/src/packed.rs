@@ -100,6 +100,8 @@ const KNOWN: &[&str] = &[
     words::summary::PUSHED,
     summary::DONE,
     render_artifact::PULLABLE,
+    words::installed::TYPE,
+    words::installed::UP_TO_DATE,
 ];
 
 fn low_byte(number: u64) -> u8 {
@@ -244,8 +246,9 @@ macro_rules! pack_fields {
 
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
-    api::TargetStatus { bootstrap_version, chart_url, observed_generation, conditions }
-    api::ReleaseStatus { observed_generation, conditions, effective_unique_name, render_task_ref }
+    api::TargetStatus { bootstrap_version, chart_url, observed_generation, report_time, conditions }
+    api::ReleaseStatus { observed_generation, conditions, effective_unique_name, render_task_ref, targets }
+    api::TargetCounts { installed, installing, failed, unknown }
     api::ComponentVersionStatus { observed_generation, conditions, descriptor_missing_since, observed_recheck }
     api::ProfileStatus { observed_generation, matched_targets, conditions }
     api::RenderTaskStatus { observed_generation, conditions, chart_url, digest, attempts, observed_render_request }

@@ -33,6 +33,8 @@ pub const MISSING: Backoff = seconds(5, 300);
 pub const WATCH: Backoff = Backoff { first: Duration::from_millis(800), longest: Duration::from_secs(30) };
 /// Starting a watch again that has crashed.
 pub const WATCH_RESTART: Backoff = seconds(1, 16);
+/// The requests of an agent. Thousands may lose their connection at once, so the whole delay is random.
+pub const AGENT: Backoff = seconds(1, 60);
 
 /// The longest delay after a failed reconcile.
 pub const LONGEST: Duration = Duration::from_secs(300);

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use jiff::Timestamp;
+
 use crate::actor::{ActorKey, ActorKind};
 use crate::cache::{Cache, HasTable};
 use crate::object::{Meta, ObjectName};
@@ -24,6 +26,12 @@ pub trait Triggers: HasTable {
     fn has_same_status(&self, _other: &Self) -> bool {
         true
     }
+
+    /// Whether the controller also works without the CRD of this kind, or without the permission to list it.
+    const IS_OPTIONAL: bool = false;
+
+    /// Notes when the watch has shown this version.
+    fn arrives(&mut self, _at: Timestamp) {}
 
     /// Prepares a new version for the cache. `live` is true for a watch event and false for an object from a list.
     fn before_insert(&mut self, _old: Option<&Self>, _live: bool) {}
@@ -96,7 +104,7 @@ const MOST_WOKEN_BY_A_STEP: usize = 32;
 pub fn cause_of_work(kind: &str, name: &ObjectName, woken: usize) -> Option<Arc<str>> {
     match kind {
         "RenderTask" | "RenderArtifact" | "RenderBinding" if woken <= MOST_WOKEN_BY_A_STEP => None,
-        "Target" | "ReleaseBinding" | "RegistryBinding" => Some(kind.into()),
+        "Target" | "TargetReport" | "ReleaseBinding" | "RegistryBinding" => Some(kind.into()),
         _ => Some(format!("{kind} {name}").into()),
     }
 }

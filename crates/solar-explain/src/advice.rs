@@ -1,7 +1,7 @@
 //! What to do about a problem: a sentence, a command and a page of the manual.
 
 use serde::Serialize;
-use solar_api::conditions::{oci_cleanup, registry_resolved};
+use solar_api::conditions::{oci_cleanup, registry_resolved, releases_rendered};
 use solar_core::object::ObjectName;
 
 use crate::cause::{Cause, Explanation, Object};
@@ -67,6 +67,28 @@ pub fn of(explanation: &Explanation) -> Advice {
             describe(kind, name),
             "troubleshoot#a-status-cannot-be-written",
         ),
+        Cause::ClusterFails => Advice::new(
+            "Correct the Release, or what the message names on the cluster. Flux tries again by itself.",
+            get("targetreport", name, "-o yaml"),
+            "troubleshoot#a-release-fails-on-a-cluster",
+        ),
+        Cause::ClusterSilent => Advice::new(
+            "Check the agent on that cluster, or send a new report.",
+            "kubectl logs deployment/solar-agent -n flux-system --context CLUSTER",
+            "troubleshoot#a-cluster-is-silent",
+        ),
+        Cause::ClusterBehind => Advice::new(
+            "Wait, or look at what Flux waits for.",
+            get("targetreport", name, "-o yaml"),
+            "troubleshoot#a-cluster-stays-behind",
+        ),
+        _ if explanation.condition.as_ref().is_some_and(|it| it.reason == releases_rendered::HELD_BACK) => {
+            Advice::new(
+                "Undo the edit, or reinstall the workload.",
+                describe(kind, name),
+                "clusters#changes-that-are-held-back",
+            )
+        }
         _ if *kind == "RenderTask" => task(name),
         _ => conditions(kind, name),
     }
@@ -290,8 +312,14 @@ mod tests {
             fight("Target", &name),
             idle_wakes("Target", &name),
         ];
-        let causes =
-            [Cause::Quota(name.clone()), Cause::Finalizer("a".into()), Cause::StatusNotWritten("Target")];
+        let causes = [
+            Cause::Quota(name.clone()),
+            Cause::Finalizer("a".into()),
+            Cause::StatusNotWritten("Target"),
+            Cause::ClusterFails,
+            Cause::ClusterSilent,
+            Cause::ClusterBehind,
+        ];
         let of_causes = causes.map(|cause| {
             let path =
                 vec![crate::Step { object: Object::new("Target", &name), state: String::new(), since: None }];

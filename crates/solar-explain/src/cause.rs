@@ -90,13 +90,26 @@ pub enum Cause {
     Finalizer(Box<str>),
     /// The API server refuses to write the status of this kind.
     StatusNotWritten(&'static str),
+    /// Its cluster has not installed the current charts yet.
+    ClusterBehind,
+    /// A chart fails on the cluster.
+    ClusterFails,
+    /// The cluster does not report.
+    ClusterSilent,
 }
 
 impl Cause {
     /// Returns the name and the state of a cause that many objects can share.
     pub fn shared(&self) -> Option<(String, String)> {
         let (what, state) = match self {
-            Self::Idle | Self::Unprocessed | Self::Progress | Self::Condition | Self::InUse => return None,
+            Self::Idle
+            | Self::Unprocessed
+            | Self::Progress
+            | Self::Condition
+            | Self::InUse
+            | Self::ClusterBehind
+            | Self::ClusterFails
+            | Self::ClusterSilent => return None,
             Self::Missing(object) => (object.to_string(), "does not exist"),
             Self::NotGranted { from, to } => {
                 let state = format!("is missing for references from {from}");
@@ -148,6 +161,11 @@ impl Explanation {
 
     /// Returns whether something has failed. Otherwise the object makes progress, or is meant to be idle.
     pub fn is_broken(&self) -> bool {
-        !matches!(self.cause, Cause::Idle | Cause::Unprocessed | Cause::Progress)
+        !matches!(self.cause, Cause::Idle | Cause::Unprocessed | Cause::Progress | Cause::ClusterBehind)
+    }
+
+    /// Returns the time of the report that shows the cause, if one does.
+    pub fn reported_at(&self) -> Option<Timestamp> {
+        self.path.iter().find(|step| step.object.kind == "TargetReport")?.since
     }
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{
-    deletion_blocked, oci_cleanup, ready, registry_resolved, releases_rendered, render_task as task_reason,
-    summary,
+    deletion_blocked, installed, oci_cleanup, ready, registry_resolved, releases_rendered,
+    render_task as task_reason, summary,
 };
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
@@ -206,7 +206,9 @@ impl<'a> Facts<'a> {
         if status.conditions.is_empty() || status.observed_generation < target.meta.generation {
             return Some(unprocessed(object, &status.conditions));
         }
-        let ready = &unready(&status.conditions)?;
+        let Some(ready) = &unready(&status.conditions) else {
+            return self.cluster(object, &status.conditions);
+        };
         let (reason, registry) = (&*ready.reason, &target.registry);
         let is_unresolved = ready.type_ == registry_resolved::TYPE;
         let cause = match reason {
@@ -231,6 +233,24 @@ impl<'a> Facts<'a> {
         let next =
             self.awaited_chart(object, ready).or_else(|| self.blamed_object(object, ready)).or_else(lack);
         Some(own.then(next))
+    }
+
+    /// Explains why the cluster of a ready Target does not run its charts.
+    fn cluster(self, target: &Object, conditions: &[Condition]) -> Option<Explanation> {
+        let installed = condition::find(conditions, installed::TYPE).filter(|it| it.status != "True")?;
+        let cause = match &*installed.reason {
+            installed::FAILED => Cause::ClusterFails,
+            installed::SILENT => Cause::ClusterSilent,
+            _ => Cause::ClusterBehind,
+        };
+        let state = format!("is not installed: {}", installed.reason);
+        let mut own = Explanation { cause, ..reported(target, &state, Cause::Condition, installed) };
+        let observation = self.cache.reports.get(&target.name).and_then(|report| report.observation.as_ref());
+        if let Some(observation) = observation.filter(|_| own.is_broken()) {
+            let object = Object::new("TargetReport", &target.name);
+            own.path.push(Step { object, state: "was observed".to_owned(), since: Some(observation.time()) });
+        }
+        Some(own)
     }
 
     /// Explains the task or the artifact that a Target waits for: a failed one, or else the oldest. The Target may have other

@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Serialize;
 use solar_api::TargetStatus;
-use solar_api::conditions::ready;
+use solar_api::conditions::{installed, ready};
 use solar_core::object::ObjectName;
 use solar_core::unreadable::Unreadable;
 use solar_core::{condition, target};
@@ -17,6 +17,8 @@ use crate::explain::{STATUS_NOT_WRITTEN, Unwritten};
 pub const PATIENCE: SignedDuration = SignedDuration::from_mins(1);
 /// Reason of Targets that the controller has not processed since their last change.
 pub const NOT_RECONCILED: &str = "NotReconciled";
+/// Reason of Targets with a chart that fails on the cluster. `Failed` alone means the bootstrap chart's task.
+pub const INSTALL_FAILED: &str = "InstallFailed";
 /// Reason of Targets that are being deleted.
 pub const DELETING: &str = "Deleting";
 /// The longest message that is kept of each Target.
@@ -28,7 +30,9 @@ const MAX_MESSAGE: usize = 300;
 pub enum Phase {
     /// It needs the action of a user, or a successful retry.
     Failed,
-    /// Charts are being rendered.
+    /// Its cluster does not report.
+    Silent,
+    /// Charts are being rendered or installed.
     Updating,
     /// It is suspended, or has no Releases.
     Idle,
@@ -81,6 +85,24 @@ impl State {
                 since: last_edit(metadata, status),
             };
         };
+        if let Some(installed) =
+            condition::find(conditions, installed::TYPE).filter(|_| ready.status == "True")
+        {
+            let (phase, reason) = match &*installed.reason {
+                installed::UP_TO_DATE => (Phase::Ready, installed::UP_TO_DATE),
+                installed::FAILED => (Phase::Failed, INSTALL_FAILED),
+                installed::SILENT => (Phase::Silent, installed::SILENT),
+                _ => (Phase::Updating, installed::INSTALLING),
+            };
+            let message =
+                installed.message.chars().take(if phase == Phase::Ready { 0 } else { MAX_MESSAGE }).collect();
+            return Self {
+                phase,
+                reason: reason.to_owned(),
+                message,
+                since: Some(installed.last_transition_time.0),
+            };
+        }
         let phase = match &*ready.reason {
             _ if ready.status == "True" => Phase::Ready,
             ready::SUSPENDED | solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS => Phase::Idle,
@@ -123,7 +145,11 @@ pub struct Summary {
     pub targets: usize,
     /// How many are ready.
     pub ready: usize,
-    /// How many are being rendered or deleted.
+    /// How many of those report that they run their charts. The others have no report.
+    pub installed: usize,
+    /// How many have a cluster that has stopped reporting.
+    pub silent: usize,
+    /// How many are being rendered, installed or deleted.
     pub updating: usize,
     /// How many need the action of a user, or a successful retry.
     pub failed: usize,
@@ -146,6 +172,9 @@ pub struct SampledCause {
     pub message: String,
     /// Namespace and name of the Target.
     pub example: String,
+    /// The time of the report that shows the cause.
+    #[serde(rename = "reportedAt", skip_serializing_if = "Option::is_none")]
+    pub reported_at: Option<Timestamp>,
 }
 
 impl Summary {
@@ -156,7 +185,7 @@ impl Summary {
             .iter()
             .flat_map(|it| it.groups.iter().map(move |group| (&it.name, group)))
             .collect();
-        groups.retain(|(_, group)| group.phase == Phase::Failed || group.is_overdue(now));
+        groups.retain(|(_, group)| group.phase <= Phase::Silent || group.is_overdue(now));
         groups.sort_by_key(|(_, group)| group.urgency());
         groups.into_iter().map(|(namespace, group)| ObjectName::new(&**namespace, &*group.oldest)).collect()
     }
@@ -217,11 +246,13 @@ pub fn summary(fleet: &Fleet) -> Summary {
         match state.phase {
             Phase::Ready => {
                 summary.ready += 1;
+                summary.installed += usize::from(state.reason == installed::UP_TO_DATE);
                 namespace.ready += 1;
                 continue;
             }
             Phase::Updating => summary.updating += 1,
             Phase::Failed => summary.failed += 1,
+            Phase::Silent => summary.silent += 1,
             Phase::Idle => {}
         }
         let new = || Group {

@@ -7,7 +7,7 @@
 
 pub mod advice;
 mod cause;
-pub mod escape;
+pub use solar_core::escape;
 mod explain;
 pub mod fleet;
 mod references;

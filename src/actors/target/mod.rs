@@ -14,6 +14,7 @@ use solar_api::{Registry, RenderBinding, RenderTask, Target};
 use solar_core::actor::ActorKey;
 use solar_core::backoff::FailedCheck;
 use solar_core::object::ObjectName;
+use solar_core::release::{RELEASE, Verdict};
 use solar_core::release_binding::RELEASE_BINDING;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::target::{
@@ -31,6 +32,7 @@ use super::finalizers::{ensure, protect, remove_own};
 use super::pending_writes::{self, ObjectMemory};
 use super::unreadable;
 use crate::adapters::kubernetes::{Expect, Regarding};
+use crate::messages::release::ReleaseMessage;
 use crate::messages::release_binding::ReleaseBindingMessage;
 use crate::messages::target::TargetMessage;
 
@@ -56,6 +58,7 @@ impl Reconciler for TargetKind {
         store_lookup_result(ctx, &target);
         let plan = plan(ctx, &target);
         let told = tell_bindings(ctx, &target, &plan.acceptances)?;
+        tell_releases(ctx, &plan.verdicts)?;
         if take_steps(ctx, target, plan.steps).await? {
             // The refusal has to be written to the status.
             return Ok(Action::requeue(Duration::ZERO));
@@ -158,6 +161,21 @@ fn tell_bindings(
         }
     }
     Ok(next.map(|next| next.duration_since(now)))
+}
+
+/// Tells Releases their state on the cluster, so that they can count their Targets.
+fn tell_releases(
+    ctx: &Context<TargetKind>,
+    verdicts: &[(ObjectName, Verdict)],
+) -> Result<(), ReconcileError> {
+    for (release, verdict) in verdicts {
+        let to = ActorKey::new(RELEASE, release.clone());
+        match ctx.send(&to, ReleaseMessage::Verdict(*verdict)) {
+            Ok(()) | Err(Undelivered::NotRunning) => {}
+            Err(undelivered) => return Err(ReconcileError::Undelivered { to, undelivered }),
+        }
+    }
+    Ok(())
 }
 
 /// Returns whether `action` should be taken now, and records it if so.

@@ -16,6 +16,11 @@ pub(super) fn is_not_found(error: &watcher::Error) -> bool {
     status.code == 404
 }
 
+/// Returns whether a list was refused for lack of a permission.
+pub(super) fn is_list_forbidden(error: &watcher::Error) -> bool {
+    matches!(error, watcher::Error::InitialListFailed(kube::Error::Api(status)) if status.code == 403)
+}
+
 /// Returns whether the API server does not know the requested resource version yet.
 pub(super) fn is_ahead(error: &watcher::Error) -> bool {
     let (watcher::Error::WatchStartFailed(kube::Error::Api(status)) | watcher::Error::WatchError(status)) =

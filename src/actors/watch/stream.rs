@@ -19,7 +19,7 @@ use solar_core::triggers::{Affected, Triggers, cause_of_work};
 use solar_core::unreadable::Unreadable;
 use tracing::Span;
 
-use super::errors::{describe, is_ahead, is_not_found};
+use super::errors::{describe, is_ahead, is_list_forbidden, is_not_found};
 use super::{Scopes, of_scope, tell_root};
 use crate::actors::app::App;
 use crate::actors::observed::WatchState;
@@ -129,6 +129,9 @@ impl Stream {
                     if let Some(listed) = listed.take() {
                         affected.keys.extend(app.cache.sweep::<R>(self.scope.as_deref(), &listed));
                     }
+                    if R::IS_OPTIONAL {
+                        app.cache.set_reports_forbidden(self.scope.as_ref(), false);
+                    }
                     affected.wake();
                     if self.scopes.listed(self.scope.as_ref()) && !tell_root(&self.root, kind).await {
                         return;
@@ -147,6 +150,27 @@ impl Stream {
                     app.observed.watch(&name, |state| state.changed(object.version()));
                     // The annotation belongs to an earlier change.
                     self.wake::<R>(kind, &object.meta, None, &app.cache.remove::<R>(&object.name()));
+                }
+                Err(error) if R::IS_OPTIONAL && (is_not_found(&error) || is_list_forbidden(&error)) => {
+                    let is_forbidden = is_list_forbidden(&error);
+                    app.cache.set_reports_forbidden(self.scope.as_ref(), is_forbidden);
+                    if !std::mem::replace(&mut refused, true) {
+                        let (watch, error) = (of_scope(kind, self.scope.as_deref()), describe(&error));
+                        tracing::info!(
+                            watch,
+                            error,
+                            "an optional kind cannot be listed; continuing without it"
+                        );
+                    }
+                    // This is no problem of the process.
+                    app.observed.watches().remove(&name);
+                    affected.keys.extend(app.cache.sweep::<R>(self.scope.as_deref(), &BTreeSet::new()));
+                    affected.wake();
+                    if self.scopes.listed(self.scope.as_ref()) && !tell_root(&self.root, kind).await {
+                        return;
+                    }
+                    events.set(watch());
+                    tokio::time::sleep(backoff.wait()).await;
                 }
                 Err(error) => {
                     affected.wake();
@@ -193,7 +217,8 @@ impl Stream {
     {
         let kind = kind_name::<K>();
         match cached {
-            Ok(cached) => {
+            Ok(mut cached) => {
+                cached.arrives(self.app.clock.wall());
                 // Changes that arrive while another process is the leader are handled by that process.
                 let leads = self.app.leads();
                 let (affected, keeper) = self.app.cache.apply(cached, live && leads);
@@ -261,8 +286,8 @@ impl Stream {
                 // For an API group without any CRD, the API server answers 404 in plain text, without a reason.
                 let missing = matches!(error, kube::Error::Api(status) if status.code == 404);
                 let advice = match (missing, K::group(&()) == solar_api::GROUP) {
-                    (true, true) => "install the definitions of crds/; ",
-                    (true, false) => "install the definitions of crds/packages/; ",
+                    (true, true) => "install the CRDs in crds/; ",
+                    (true, false) => "install the CRDs in crds/packages/; ",
                     (false, _) => "",
                 };
                 tracing::warn!(watch, error = text, "objects cannot be listed; {advice}retrying");

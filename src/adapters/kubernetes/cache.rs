@@ -3,7 +3,7 @@
 use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::ops::Deref;
-use std::sync::{RwLock, RwLockReadGuard, RwLockWriteGuard, TryLockError};
+use std::sync::{Arc, RwLock, RwLockReadGuard, RwLockWriteGuard, TryLockError};
 use std::time::Duration;
 
 use solar_core::actor::{ActorKey, ActorKind};
@@ -113,6 +113,16 @@ impl SharedCache {
         cache.unreadable.insert(R::KIND, object);
         readability_changed::<R>(&cache, &name, &mut affected);
         affected
+    }
+
+    /// Notes whether the controller lacks the permission to list the TargetReports of a namespace, or of all.
+    pub fn set_reports_forbidden(&self, namespace: Option<&Arc<str>>, is_forbidden: bool) {
+        let scopes = &mut self.write().forbidden_reports;
+        if is_forbidden {
+            scopes.insert(namespace.cloned());
+        } else {
+            scopes.remove(&namespace.cloned());
+        }
     }
 
     /// Removes the object `name`. Returns the affected actors.

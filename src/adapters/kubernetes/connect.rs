@@ -3,6 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use http::Uri;
 use kube::client::ClientBuilder;
 use kube::config::{AuthInfo, InClusterError, Kubeconfig, KubeconfigError};
@@ -129,6 +131,23 @@ impl Cluster {
     /// Returns the address of the API server.
     pub fn url(&self) -> &Uri {
         &self.config.cluster_url
+    }
+
+    /// Returns how to reach and verify the API server, without any credentials.
+    pub fn address(&self) -> kube::config::Cluster {
+        let pem = |der: &Vec<u8>| {
+            let text = STANDARD.encode(der);
+            let lines: Vec<_> = text.as_bytes().chunks(64).map(String::from_utf8_lossy).collect();
+            format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
+        };
+        let authorities = self.config.root_cert.as_ref().map(|all| all.iter().map(pem).collect::<String>());
+        kube::config::Cluster {
+            server: Some(self.config.cluster_url.to_string().trim_end_matches('/').to_owned()),
+            certificate_authority_data: authorities.map(|pem| STANDARD.encode(pem)),
+            tls_server_name: self.config.tls_server_name.clone(),
+            insecure_skip_tls_verify: self.config.accept_invalid_certs.then_some(true),
+            ..kube::config::Cluster::default()
+        }
     }
 
     /// Returns the namespace of the pod, or of the kubeconfig's context.

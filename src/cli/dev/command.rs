@@ -12,6 +12,7 @@ use solar_core::object::ObjectName;
 use tokio::net::TcpListener;
 use tokio::time::Instant;
 
+use super::clusters;
 use super::examples::{self, Example, REGISTRY_PASSWORD, REGISTRY_USER};
 use super::folder::Folder;
 use super::progress;
@@ -145,6 +146,7 @@ struct Stack {
     // Both stop when this is dropped.
     servers: [TaskHandle<std::io::Result<()>>; 2],
     _serving: Serving,
+    _clusters: TaskHandle<()>,
     _folder: Folder,
 }
 
@@ -167,9 +169,7 @@ impl Stack {
         marks.push(("API and registry", Instant::now()));
         // The server must not answer requests before it knows these kinds.
         for crd in solar_api::crds().into_iter().chain(solar_api::package_crds()) {
-            server.apply_crd(crd).map_err(|error| {
-                format!("the API server refused the custom resource definitions: {error}")
-            })?;
+            server.apply_crd(crd).map_err(|error| format!("the API server refused the CRDs: {error}"))?;
         }
         marks.push(("definitions", Instant::now()));
         let servers = serve(&spawner, &server, api_listener, &store, registry_listener);
@@ -186,6 +186,9 @@ impl Stack {
         });
         let running = start_controller(args, &server, spawner.clone(), arbiters)?;
         let serving = endpoints.serve(&spawner, &running);
+        let clusters =
+            clusters::simulate(server.client_for("clusters", "default"), store.clone(), running.app.clock);
+        let clusters = spawner.spawn("simulated clusters", clusters);
         marks.push(("controller", Instant::now()));
         let (expected, versions) = if args.no_examples {
             (Vec::new(), Vec::new())
@@ -208,6 +211,7 @@ impl Stack {
             store,
             servers,
             _serving: serving,
+            _clusters: clusters,
             _folder: folder,
         })
     }
@@ -273,6 +277,7 @@ async fn attend(
     let ready = async {
         let ready = async {
             progress::until_ready(&running.app, expected).await;
+            progress::until_installed(&running.app, expected).await;
             progress::until_checked(&running.app, &stack.versions).await;
         };
         tokio::time::timeout(args.timeout, ready).await.is_ok()
@@ -290,6 +295,10 @@ async fn attend(
                 expected.len(),
                 began.elapsed().as_secs_f64()
             ));
+        }
+        let installed = progress::installed(&running.app, expected);
+        if installed > 0 {
+            say(&format!("Their Releases are installed on {installed} simulated clusters"));
         }
     } else {
         let problem = not_ready(args.timeout, running, expected);

@@ -1,5 +1,7 @@
 //! `solar-controller dev`, and the example objects that tests use as well.
 
+pub mod cluster;
+pub mod clusters;
 mod command;
 mod examples;
 mod folder;

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use solar_api::conditions::installed::{self, FAILED, UP_TO_DATE};
+use solar_api::names::SIMULATE_LABEL;
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::target::CachedTarget;
@@ -64,6 +66,27 @@ pub(super) async fn until(
     while !reached(&stages(shared, expected)) {
         tokio::time::sleep(INTERVAL).await;
     }
+}
+
+/// Waits until the simulated clusters of `expected` have installed their charts, or say why not.
+pub(super) async fn until_installed(shared: &Arc<App>, expected: &[ObjectName]) {
+    let is_waiting = |target: &Arc<CachedTarget>| {
+        let is_active = target.labels.get(SIMULATE_LABEL).is_some_and(|mode| mode != "silent");
+        let conditions = target.status.get().conditions;
+        is_active
+            && condition::find(&conditions, installed::TYPE)
+                .is_none_or(|it| ![UP_TO_DATE, FAILED].contains(&&*it.reason))
+    };
+    while expected.iter().any(|name| shared.cache.read().targets.get(name).is_some_and(is_waiting)) {
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+/// Returns how many of `expected` are installed.
+pub(super) fn installed(shared: &Arc<App>, expected: &[ObjectName]) -> usize {
+    let cache = shared.cache.read();
+    let targets = expected.iter().filter_map(|name| cache.targets.get(name));
+    targets.filter(|target| condition::is_true(&target.status.get().conditions, installed::TYPE)).count()
 }
 
 /// Waits until each ComponentVersion has the condition `Available`, and prints it.

@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn every_kind_has_a_table_in_the_manual() {
-        for crd in solar_api::crds() {
+        for crd in solar_api::crds().into_iter().chain(solar_api::package_crds()) {
             let marker = format!("{START}{} -->", crd.spec.names.kind);
             assert!(crate::manual::PAGES.iter().any(|page| page.text.contains(&marker)), "{marker}");
         }

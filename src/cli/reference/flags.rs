@@ -1,5 +1,6 @@
 //! Generates docs/flags.md from the command line.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
@@ -36,19 +37,16 @@ fn section(page: &mut String, name: &str, command: &Command, described: &mut Vec
     let about = command.get_about().map(ToString::to_string).unwrap_or_default();
     // Writing to a String does not fail.
     let _ = write!(page, "\n## solar-controller {name}\n\n{about}.\n");
-    let (mut own, mut shared) = (String::new(), Vec::<(String, Vec<String>)>::new());
+    let (mut own, mut shared) = (String::new(), BTreeMap::<String, Vec<String>>::new());
     for arg in command.get_arguments() {
         let row = row(arg);
-        match (described.iter().find(|(known, _)| *known == row), arg.get_long()) {
-            (Some((_, first)), Some(long)) => match shared.iter_mut().find(|(command, _)| command == first) {
-                Some((_, flags)) => flags.push(format!("`--{long}`")),
-                None => shared.push((first.clone(), vec![format!("`--{long}`")])),
-            },
-            _ => {
-                own.push_str(&row);
-                described.push((row, name.to_owned()));
-            }
-        }
+        let known = described.iter().find(|(known, _)| *known == row);
+        let (Some((_, first)), Some(long)) = (known, arg.get_long()) else {
+            own.push_str(&row);
+            described.push((row, name.to_owned()));
+            continue;
+        };
+        shared.entry(first.clone()).or_default().push(format!("`--{long}`"));
     }
     if name == "dev" {
         page.push_str(

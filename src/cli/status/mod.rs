@@ -86,6 +86,7 @@ impl Details {
                 .filter(solar_explain::Explanation::is_broken)?;
             let cause = SampledCause {
                 subject: found.subject(),
+                reported_at: found.reported_at(),
                 message: found.message,
                 example: target.to_string(),
             };
@@ -195,7 +196,7 @@ fn refused(error: watcher::Error, args: &StatusArgs, url: &str) -> String {
     };
     match problem {
         Problem::NotFound => format!(
-            "the definition of Targets is not installed in the cluster {url}: install it, or correct --context"
+            "the CRD of Targets is not installed in the cluster {url}: install it, or correct --context"
         ),
         Problem::Forbidden(why) if args.namespace.is_none() => {
             format!("you may not list the Targets of all namespaces: {why}; choose one with --namespace")

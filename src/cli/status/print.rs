@@ -21,6 +21,13 @@ pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_
         return "There are no Targets here.\n".to_owned();
     }
     let mut text = verdict(summary, terminal) + "\n";
+    if summary.installed > 0 {
+        let others = match summary.ready - summary.installed {
+            0 => String::new(),
+            others => format!(", {} without a report", grouped(others)),
+        };
+        text.extend([format!("Of the ready ones: {} installed{others}\n", grouped(summary.installed))]);
+    }
     if summary.updating > 0 {
         text.push_str(&progress(summary));
     }
@@ -40,10 +47,15 @@ pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_
         // Writing to a String does not fail.
         let _ = writeln!(text, "All Targets of {} {more}namespaces are ready.", grouped(good.len()));
     }
-    for (at, SampledCause { subject, message, example }) in summary.causes.iter().enumerate() {
+    for (at, SampledCause { subject, message, example, reported_at }) in summary.causes.iter().enumerate() {
+        let reported =
+            reported_at.map(|time| format!(", reported {} ago", age(time, now))).unwrap_or_default();
         let (gap, word) = (if at == 0 { "\n" } else { "" }, terminal.paint(Color::Bad, "Cause:"));
-        let _ =
-            writeln!(text, "{gap}{word} {}", escape::line(&format!("{subject} (for {example}): {message}")));
+        let _ = writeln!(
+            text,
+            "{gap}{word} {}",
+            escape::line(&format!("{subject} (for {example}{reported}): {message}"))
+        );
     }
     if let Some(warning) = &summary.warning {
         let _ = writeln!(text, "\n{} {warning}", terminal.paint(Color::Bad, "Warning:"));
@@ -66,10 +78,11 @@ fn help(summary: &Summary, now: Timestamp) -> Option<(&'static str, String)> {
 }
 
 fn verdict(summary: &Summary, terminal: Terminal) -> String {
-    let Summary { targets, ready, updating, failed, .. } = summary;
-    let idle = targets - ready - updating - failed;
+    let Summary { targets, ready, updating, failed, silent, .. } = summary;
+    let idle = targets - ready - updating - failed - silent;
     let parts = [
         (*failed, "failed", Color::Bad),
+        (*silent, "silent", Color::Bad),
         (*updating, "updating", Color::Waiting),
         (idle, "suspended or without Releases", Color::Dim),
         (*ready, "ready", Color::Good),
@@ -101,7 +114,7 @@ fn add_rows(namespace: &Namespace, now: Timestamp, rows: &mut Vec<[Cell; 7]>) {
     let mut start = [Cell::from(&*namespace.name), ready.into()];
     for group in &namespace.groups {
         let color = match group.phase {
-            Phase::Failed => Color::Bad,
+            Phase::Failed | Phase::Silent => Color::Bad,
             Phase::Updating => Color::Waiting,
             Phase::Idle | Phase::Ready => Color::Dim,
         };

@@ -7,11 +7,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResourceExt, Resource};
 use serde::Serialize;
 use solar_api::conditions::{
-    accepted, available, deletion_blocked, package_revision, ready, registry_ready, render_task, summary,
+    accepted, available, deletion_blocked, installed, package_revision, ready, registry_ready, render_task,
+    summary,
 };
 use solar_api::{
     Component, ComponentVersion, PackageRevision, Profile, Registry, RegistryBinding, Release,
-    ReleaseBinding, RenderArtifact, RenderBinding, RenderTask, Target,
+    ReleaseBinding, RenderArtifact, RenderBinding, RenderTask, Target, TargetReport,
 };
 use solar_core::condition;
 
@@ -29,6 +30,8 @@ pub(super) const UNUSABLE: &str = "Unusable";
 const RENDERING: &str = "Rendering";
 /// Reason of a finding: no chart is at the tag yet.
 const NOT_PUSHED: &str = "NotPushed";
+/// Reason of a finding: a report says what ran at its time.
+const OBSERVED: &str = "Observed";
 /// Reason of a finding: the object is being deleted.
 pub(super) const DELETING: &str = "Deleting";
 
@@ -147,10 +150,12 @@ fn importance(condition: &Condition) -> State {
     match (&*condition.type_, &*condition.reason) {
         // A choice of the user.
         (available::TYPE, available::NO_DIGEST) => State::Ready,
-        // The message names another object, which has a finding of its own.
-        (accepted::TYPE, accepted::MISSING_DEPENDENCIES | accepted::TARGET_NOT_RESOLVED) => State::Waiting,
+        // The message names another object, which has a finding of its own, or the cluster is behind.
+        (accepted::TYPE, accepted::MISSING_DEPENDENCIES | accepted::TARGET_NOT_RESOLVED)
+        | (installed::TYPE, installed::INSTALLING) => State::Waiting,
         // The Target installs another Release instead. Charts can be pushed, although not deleted.
         (accepted::TYPE, _) | (summary::READY, registry_ready::DELETION_FAILED) => State::Notice,
+        (installed::TYPE, installed::SILENT) => State::Failed,
         (_, reason) if ready::HARMLESS.contains(&reason) => State::Waiting,
         _ if condition.status == "Unknown" => State::Waiting,
         _ => State::Failed,
@@ -213,7 +218,41 @@ macro_rules! conditions {
     )*};
 }
 
-conditions!(Profile, Release, ReleaseBinding, RegistryBinding, ComponentVersion);
+conditions!(Profile, ReleaseBinding, RegistryBinding, ComponentVersion);
+
+impl Traced for Release {
+    status!();
+
+    /// `Installed` sums up all Targets, which have findings of their own.
+    fn findings(&self) -> Vec<Finding> {
+        failures(self.conditions()).filter(|finding| finding.type_ != installed::TYPE).collect()
+    }
+
+    fn detail(&self) -> String {
+        condition::find(self.conditions(), installed::TYPE).map(|it| it.message.clone()).unwrap_or_default()
+    }
+}
+
+impl Traced for TargetReport {
+    fn conditions(&self) -> &[Condition] {
+        self.status.as_ref().map_or(&[], |status| &status.conditions)
+    }
+
+    fn is_reconciled(&self) -> bool {
+        true
+    }
+
+    fn findings(&self) -> Vec<Finding> {
+        let observed = self.spec.observed_at.as_ref().map(|time| {
+            let message = format!("bootstrap version {}", self.spec.bootstrap_version);
+            Finding { since: Some(time.0), ..Finding::new(State::Notice, OBSERVED, message) }
+        });
+        observed
+            .into_iter()
+            .chain(self.conditions().iter().map(|it| Finding::of(it, State::Notice)))
+            .collect()
+    }
+}
 
 impl Traced for PackageRevision {
     status!();

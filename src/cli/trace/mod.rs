@@ -1,6 +1,7 @@
 //! `solar-controller trace`: an object with everything that it depends on, and why it is not ready.
 
 mod cause;
+mod cluster;
 mod kinds;
 mod objects;
 mod print;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use solar_api::{
     Component, ComponentVersion, PackageRevision, Profile, Registry, RegistryBinding, Release,
-    ReleaseBinding, RenderArtifact, RenderBinding, RenderTask, Target,
+    ReleaseBinding, RenderArtifact, RenderBinding, RenderTask, Target, TargetReport,
 };
 use solar_core::cache::{Cache, HasTable};
 use solar_core::component_version::CachedComponentVersion;
@@ -12,7 +12,7 @@ use solar_core::object::ObjectName;
 use solar_core::package_revision::CachedPackageRevision;
 use solar_core::unreadable::Unreadable;
 use solar_core::{component, profile, registry, registry_binding, release, release_binding};
-use solar_core::{render_artifact, render_binding, render_task, target};
+use solar_core::{render_artifact, render_binding, render_task, target, target_report};
 use solar_explain::{Explanation, Facts, Object, Unwritten, explain};
 
 use super::kinds::{Finding, MISSING};
@@ -41,6 +41,7 @@ impl<K> Default for Found<K> {
 #[allow(missing_docs, reason = "the names say it")]
 pub(super) struct Objects {
     pub targets: Found<Target>,
+    pub reports: Found<TargetReport>,
     pub profiles: Found<Profile>,
     pub releases: Found<Release>,
     pub release_bindings: Found<ReleaseBinding>,
@@ -72,6 +73,7 @@ impl Objects {
         }
         insert! {
             targets as target::CachedTarget,
+            reports as target_report::CachedReport,
             profiles as profile::CachedProfile,
             releases as release::CachedRelease,
             release_bindings as release_binding::CachedReleaseBinding,

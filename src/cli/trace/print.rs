@@ -36,7 +36,15 @@ impl Help {
     /// Returns the help for the cause in a tree.
     pub fn of(cause: &Node, tree: &Node) -> Self {
         if let Some(explanation) = &cause.explanation
-            && matches!(explanation.cause, Cause::Quota(_) | Cause::Finalizer(_) | Cause::StatusNotWritten(_))
+            && matches!(
+                explanation.cause,
+                Cause::Quota(_)
+                    | Cause::Finalizer(_)
+                    | Cause::StatusNotWritten(_)
+                    | Cause::ClusterBehind
+                    | Cause::ClusterFails
+                    | Cause::ClusterSilent
+            )
         {
             let Advice { fix, command, docs } = advice::of(explanation);
             return Self { purpose: fix.trim_end_matches('.').to_owned(), command, docs };
@@ -112,6 +120,9 @@ pub(super) fn section(kind: &str, finding: &Finding) -> &'static str {
     if finding.reason == DELETING {
         return "protection";
     }
+    if finding.reason == releases_rendered::HELD_BACK {
+        return "clusters#changes-that-are-held-back";
+    }
     match &*finding.type_ {
         registry_resolved::TYPE if kind == "RegistryBinding" => {
             "bindings#registryresolved-of-a-registrybinding"
@@ -132,6 +143,7 @@ pub(super) fn section(kind: &str, finding: &Finding) -> &'static str {
             "Target" => "target#ready",
             "Registry" => "registry#ready",
             "Release" => "release",
+            "ComponentVersion" if finding.reason == MISSING => "release#conditions",
             "ComponentVersion" => "componentversion",
             "Profile" => "profile#conditions",
             "PackageRevision" => "packages#conditions-annotations-and-labels",
@@ -148,7 +160,7 @@ pub(super) fn text(tree: &Node, terminal: Terminal, now: Timestamp) -> String {
     let mut text = table(&rows, terminal);
     if let Some(cause) = tree.cause() {
         text.push('\n');
-        text.push_str(&explain(cause, tree, terminal));
+        text.push_str(&explain(cause, tree, terminal, now));
     }
     text
 }
@@ -224,11 +236,13 @@ fn title(node: &Node, root: &Node) -> String {
     }
 }
 
-fn explain(cause: &Node, tree: &Node, terminal: Terminal) -> String {
+fn explain(cause: &Node, tree: &Node, terminal: Terminal, now: Timestamp) -> String {
     let Some(finding) = cause.worst() else { return String::new() };
     let Help { purpose, command, docs } = Help::of(cause, tree);
     let word = terminal.paint(color(finding.state), "Cause:");
     let colon = if finding.reason == MISSING { "" } else { ":" };
     let (title, message) = (escape::line(&cause.subject()), escape::line(&finding.message));
-    format!("{word} {title}{colon} {message}\n{purpose}:\n  {command}\nDocumentation:\n  {docs}\n")
+    let reported = cause.explanation.as_ref().and_then(|explanation| explanation.reported_at());
+    let reported = reported.map(|time| format!("Reported {} ago.\n", age(time, now))).unwrap_or_default();
+    format!("{word} {title}{colon} {message}\n{reported}{purpose}:\n  {command}\nDocumentation:\n  {docs}\n")
 }

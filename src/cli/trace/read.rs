@@ -40,7 +40,7 @@ impl Refusal {
         if let kube::Error::Api(status) = &error
             && status.is_not_found()
         {
-            // Without a definition the path is unknown, and the response names no object.
+            // Without a CRD the path is unknown, and the response names no object.
             let names_object = status.details.as_ref().is_some_and(|details| !details.name.is_empty());
             return if names_object { Self::Absent } else { Self::Undefined };
         }
@@ -51,7 +51,7 @@ impl Refusal {
         let kind = kind_name::<K>();
         match self {
             Self::Absent => format!("this {kind} does not exist"),
-            Self::Undefined => format!("the definition of {kind} is not installed in this cluster"),
+            Self::Undefined => format!("the CRD of {kind} is not installed in this cluster"),
             Self::Problem(problem) => problem.to_string(),
         }
     }
@@ -231,6 +231,7 @@ impl Objects {
     async fn read(&mut self, client: &Client, wanted: &[(&'static str, ObjectName)]) {
         tokio::join!(
             self.targets.read(client, wanted),
+            self.reports.read(client, wanted),
             self.profiles.read(client, wanted),
             self.releases.read(client, wanted),
             self.release_bindings.read(client, wanted),

@@ -16,6 +16,7 @@ use solar_core::{layout, names, render_task};
 use solar_explain::{Cause, Explanation, Object, named_artifacts};
 
 use super::cause::{self, blamed};
+use super::cluster;
 use super::kinds::{self, Finding, Kind, MISSING, NOT_RECONCILED, State, Traced};
 use super::objects::{Found, Objects};
 use crate::adapters::kubernetes::kind_name;
@@ -67,16 +68,16 @@ impl Node {
     }
 
     /// A line about several objects.
-    fn line(state: State, detail: impl Into<String>) -> Self {
+    pub fn line(state: State, detail: impl Into<String>) -> Self {
         Self { detail: detail.into(), state, ..Self::default() }
     }
 
-    fn with(mut self, children: impl IntoIterator<Item = Self>) -> Self {
+    pub fn with(mut self, children: impl IntoIterator<Item = Self>) -> Self {
         self.children.extend(children);
         self
     }
 
-    fn has(&self, reason: &str) -> bool {
+    pub fn has(&self, reason: &str) -> bool {
         self.findings.iter().any(|finding| finding.reason == reason)
     }
 
@@ -177,7 +178,7 @@ impl Node {
 
 impl<K: Traced> Found<K> {
     /// Returns the node of an object without children.
-    fn node(&self, name: &ObjectName) -> Node {
+    pub fn node(&self, name: &ObjectName) -> Node {
         let kind = kind_name::<K>();
         if let Some(object) = self.objects.get(name) {
             let node = Node::new(kind, name, kinds::findings(object));
@@ -328,6 +329,7 @@ impl<'o> Trace<'o> {
             .with(releases)
             .with(bootstrap)
             .with(awaited)
+            .with(cluster::report(objects, name, None, self.shows_all))
             .with(gaps.into_iter().flatten())
     }
 
@@ -359,7 +361,8 @@ impl<'o> Trace<'o> {
     /// Returns the Target with the chart of one of its Releases.
     fn bound_target(&self, bound: &CachedReleaseBinding) -> Node {
         let repository = layout::release_repository(&bound.target.namespace, &bound.release);
-        self.other_target(&bound.target).with(self.task(&bound.target, &repository))
+        let report = cluster::report(self.objects, &bound.target, Some(&bound.release), self.shows_all);
+        self.other_target(&bound.target).with(self.task(&bound.target, &repository)).with(report)
     }
 
     fn binding(&self, name: &ObjectName) -> Node {

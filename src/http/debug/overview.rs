@@ -1,11 +1,12 @@
 //! `/debug`: what is stuck, on what, since when, and what to do.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use jiff::Timestamp;
 use object_actors::{ReconcileReason, Snapshot};
 use serde::Serialize;
+use solar_api::conditions::installed::UP_TO_DATE;
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::table::IndexKey;
 use solar_core::target::TARGET;
@@ -69,6 +70,8 @@ pub struct Overview {
     /// Targets that are not ready and are missing in `problems` and `blockers`, because there are too many.
     skipped_targets: usize,
     targets: Vec<Readiness>,
+    /// The number of Targets with a report, by the reason of their condition `Installed`.
+    installed: BTreeMap<&'static str, usize>,
     /// The number of actors by kind and state.
     totals: Totals,
     /// The shared parts, with the background tasks of all actors.
@@ -173,10 +176,15 @@ impl Survey {
         }
     }
 
-    /// Follows what each unready Target waits for. Also returns how many Targets were skipped. The
+    /// Follows what each Target waits for that is not ready or not installed. Also returns how many Targets were skipped. The
     /// cache is locked for one Target at a time.
     fn chains(&self, view: &View<'_>) -> (Vec<Chain>, usize) {
-        let unready: VecDeque<_> = view.cache.read().readiness().unready().cloned().collect();
+        let unready: VecDeque<_> = {
+            let cache = view.cache.read();
+            let unready: BTreeSet<_> = cache.readiness().unready().collect();
+            let behind = cache.installations().behind().filter(|target| !unready.contains(target));
+            cache.readiness().unready().chain(behind).cloned().collect()
+        };
         let chain = |target| chain(view, &self.parts, &ActorKey::new(TARGET, target));
         let start = Instant::now();
         from_both_ends(unready, chain, || start.elapsed() > FOLLOWING)
@@ -324,6 +332,8 @@ impl Overview {
             .filter(|(_, count)| *count > 0)
             .map(|(readiness, count)| Readiness { ready: readiness.status, reason: readiness.reason, count })
             .collect();
+        let installed =
+            view.cache.read().installations().iter().map(|(_, reason, count)| (reason, count)).collect();
         Self {
             version: VERSION,
             time: facts.now,
@@ -337,6 +347,7 @@ impl Overview {
             blocker_count,
             skipped_targets: facts.skipped_targets,
             targets,
+            installed,
             totals,
             parts: facts.parts,
             rates: None,
@@ -375,7 +386,13 @@ impl Overview {
         if self.is_locked {
             return "The Targets cannot be counted".to_owned();
         }
-        format!("{} of {all} Targets are ready", count("True"))
+        let ready = format!("{} of {all} Targets are ready", count("True"));
+        match self.installed.values().sum::<usize>() {
+            0 => ready,
+            reporting => {
+                format!("{ready}. {} of {reporting} with a report are installed", self.installed[UP_TO_DATE])
+            }
+        }
     }
 }
 

@@ -389,6 +389,10 @@ impl Problem {
         if let Some(since) = self.since {
             lines.push(("since", format!("{} ({since:.0})", short(between(since, now))).into()));
         }
+        let report = self.chain.iter().find(|link| link.what.starts_with("TargetReport "));
+        if let Some(observed) = report.and_then(|report| report.since) {
+            lines.push(("reported", format!("{} ago", short(between(observed, now))).into()));
+        }
         if self.chain.len() > 1 {
             let links: Vec<_> = self.chain.iter().map(|link| link.what.as_str()).collect();
             lines.push((if self.affected > 1 { "example" } else { "path" }, links.join(" → ").into()));

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use solar_api::ReleaseStatus;
-use solar_api::conditions::component_version_resolved as reason;
+use solar_api::conditions::{component_version_resolved as reason, installed};
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
+use super::tally::{self, Tally};
 use crate::cache::Cache;
-use crate::condition::Wanted;
+use crate::condition::{self, Wanted};
 use crate::grant;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
@@ -58,24 +59,33 @@ pub fn resolve(cache: &Cache, release: &CachedRelease, watched: Option<&[Arc<str
     }
 }
 
-/// Returns the new status, or `None` if it has not changed.
+/// Returns the new status, or `None` if it has not changed. Without a `tally`, what it says about Targets stays.
 pub fn status(
     cache: &Cache,
     release: &CachedRelease,
     resolved: &Resolved,
+    tally: Option<Tally>,
     now: Timestamp,
 ) -> Option<ReleaseStatus> {
     let stored = release.status.get();
     let generation = release.meta.generation;
-    let wanted = [wanted(release, resolved)];
-    let conditions = Summary::default().updated(&stored.conditions, &wanted, generation, now);
-    let effective_unique_name =
-        effective_unique_name(cache, release, resolved).or_else(|| stored.effective_unique_name.clone());
-    if conditions.is_none() && effective_unique_name == stored.effective_unique_name {
-        return None;
+    let mut status = stored.clone();
+    condition::set(&mut status.conditions, &wanted(release, resolved), generation, now);
+    Summary::default().apply(&mut status.conditions, generation, now);
+    if let Some(Tally { counts, .. }) = tally {
+        status.targets = counts;
+        match counts {
+            Some(counts) => {
+                condition::set(&mut status.conditions, &tally::condition(counts), generation, now);
+            }
+            None => status.conditions.retain(|condition| condition.type_ != installed::TYPE),
+        }
     }
-    let conditions = conditions.unwrap_or(stored.conditions);
-    Some(ReleaseStatus { observed_generation: Some(generation), conditions, effective_unique_name, ..stored })
+    status.effective_unique_name =
+        effective_unique_name(cache, release, resolved).or(status.effective_unique_name);
+    let is_same = condition::same(&stored.conditions, &status.conditions)
+        && ReleaseStatus { conditions: status.conditions.clone(), ..stored } == status;
+    (!is_same).then_some(ReleaseStatus { observed_generation: Some(generation), ..status })
 }
 
 /// Returns the Release's own unique name, or that of its component if the ComponentVersion can be used.

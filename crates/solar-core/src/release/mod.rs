@@ -2,7 +2,9 @@
 
 mod cached;
 mod decide;
+mod tally;
 pub(crate) mod triggers;
 
 pub use cached::{CachedRelease, RELEASE};
 pub use decide::{Resolved, resolve, status};
+pub use tally::{Tally, Verdict, Verdicts, WARM_UP, debounce, tally};

@@ -5,6 +5,7 @@ use crate::cache::Cache;
 use crate::grant;
 use crate::profile::{self, PROFILE, PROFILE_BINDINGS};
 use crate::protection::Protected;
+use crate::release::RELEASE;
 use crate::release_binding::{CachedReleaseBinding, RELEASE_BINDING};
 use crate::target::TARGET;
 use crate::triggers::{Affected, Triggers, add, has_changed, protect};
@@ -53,6 +54,10 @@ impl Triggers for CachedReleaseBinding {
                     add(to, PROFILE_BINDINGS, &binding.target);
                 }
             }
+        }
+        // The Release counts its Targets, if any of them reports.
+        if !cache.reports.is_empty() {
+            old.iter().chain(&new).for_each(|binding| add(to, RELEASE, &binding.release));
         }
         protect(to, Protected::Release, old, new, |binding| Some(binding.release.clone()));
     }

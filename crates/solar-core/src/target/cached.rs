@@ -1,6 +1,7 @@
 //! The cached part of a Target.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
@@ -13,6 +14,7 @@ use crate::object::{Meta, ObjectName, annotation};
 use crate::packed::Packed;
 use crate::payload::{Excess, Field};
 use crate::table::{CachedObject, IndexKey};
+use crate::target_report;
 
 /// The actors of Targets.
 pub const TARGET: ActorKind = ActorKind("Target");
@@ -34,6 +36,8 @@ pub struct CachedTarget {
     pub created: i64,
     /// The earlier Targets of this cluster, the oldest first.
     pub former_names: Box<[ObjectName]>,
+    /// How often its cluster reports.
+    pub report_interval: Duration,
     /// The identities that annotations state, by unique name.
     pub stated_identities: Box<[(Box<str>, Box<str>)]>,
     /// Whether the suspend annotation is `"true"`.
@@ -73,6 +77,7 @@ impl From<&api::Target> for CachedTarget {
                 .iter()
                 .map(|name| meta.name.sibling(name.as_str()))
                 .collect(),
+            report_interval: target_report::interval(target.spec.report_interval.as_deref()),
             stated_identities: stated.collect(),
             labels: target.metadata.labels.clone().unwrap_or_default(),
             registry: ObjectName::referred(&target.spec.render_registry_ref, &meta.name.namespace),

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::cached::CachedTarget;
 use super::installation::Record;
+use super::installed::{self, Installed};
 use super::owned::Owned;
 use super::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::view::View;
@@ -32,10 +33,6 @@ pub fn decide(
     let owned = Owned::of(&view);
     if target.meta.terminating {
         return deletion::plan(&view, &owned);
-    }
-    if target.suspended {
-        let steps = status::suspended(&view).into_iter().collect();
-        return TargetPlan { steps, ..TargetPlan::default() };
     }
     plan_live(&view, &owned)
 }
@@ -74,9 +71,29 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         &release_charts,
         rendered.all_rendered(),
     );
-    let status = status::of(view, owned, &registry, &releases, &rendered, &bootstrap_chart);
-    let outdated =
-        outdated::plan(view, owned, registry.usable.as_deref(), &releases, &release_charts, &bootstrap_chart);
+    let installed = Installed::of(view, &releases, &release_charts, &bootstrap_chart);
+    let verdicts = installed.as_ref().map(|installed| installed.verdicts(&releases)).unwrap_or_default();
+    let ask_for_report = installed.as_ref().and_then(Installed::ask_again);
+    let mut status = if view.target.suspended {
+        status::suspended(view)
+    } else {
+        status::of(view, owned, &registry, &releases, &rendered, &bootstrap_chart)
+    };
+    installed::set(&mut status, installed.as_ref());
+    if view.target.suspended {
+        let steps = status::write(view, &status).into_iter().collect();
+        return TargetPlan { steps, verdicts, wake_after: ask_for_report, ..TargetPlan::default() };
+    }
+    let needed = installed.as_ref().map(Installed::needed).unwrap_or_default();
+    let outdated = outdated::plan(
+        view,
+        owned,
+        registry.usable.as_deref(),
+        &releases,
+        &release_charts,
+        &bootstrap_chart,
+        &needed,
+    );
 
     let mut steps = Vec::new();
     if !view.target.meta.has_finalizer(solar_api::names::TARGET_FINALIZER) {
@@ -102,6 +119,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         release_charts.ask_again(),
         bootstrap_chart.ask_again(),
         outdated.due_in,
+        ask_for_report,
         conditions::next_check(view, &status),
     ];
     let is_preparing = release_charts.is_rendering() || bootstrap_chart.is_preparing();
@@ -114,6 +132,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         steps,
         missing: removed.chain(release_charts.lost_secrets).collect(),
         acceptances: releases.acceptances,
+        verdicts,
         begun: begun.unwrap_or_default(),
         is_preparing,
         wake_after: earliest(waits),

@@ -15,6 +15,7 @@
 //! | `begun` | the version of the charts that is finished before newer input is taken |
 //! | `outdated`, `deletion` | charts and tasks to delete |
 //! | `conditions`, `status`, `readiness` | the status, and the number of Targets by readiness |
+//! | `installed` | what the report of the cluster means for the Target and its Releases |
 //! | `events`, `condition_events`, `acceptance` | events, and the condition `Accepted` of ReleaseBindings |
 //! | `state` | what the actor keeps between reconciles |
 //! | `task_spec`, `confirm` | the specs of new tasks, and checks before steps that cannot be undone |
@@ -34,6 +35,7 @@ mod grace;
 mod history;
 pub mod identities;
 mod installation;
+mod installed;
 mod outdated;
 mod owned;
 mod plan;

@@ -10,6 +10,7 @@ use solar_api::RenderTaskType;
 use super::bootstrap_chart::BootstrapState;
 use super::chart::Stage;
 use super::grace;
+use super::installed::Needed;
 use super::owned::{self, Owned};
 use super::plan::TargetStep;
 use super::release_charts::ReleaseCharts;
@@ -35,7 +36,7 @@ pub(super) struct Outdated {
 /// Nothing is deleted until the new bootstrap chart is ready. Then outdated tasks are deleted at once. An outdated
 /// chart is kept for the grace period after its replacement, because clusters check for a new bootstrap chart only now
 /// and then. It is also kept as long as one of the last bootstrap versions uses it, so that a cluster can be rolled
-/// back.
+/// back, and while the cluster reports that it needs the chart.
 pub(super) fn plan(
     view: &View<'_>,
     owned: &Owned,
@@ -43,6 +44,7 @@ pub(super) fn plan(
     releases: &Releases,
     release_charts: &ReleaseCharts,
     bootstrap_chart: &BootstrapState,
+    needed: &Needed,
 ) -> Outdated {
     let mut wanted = Wanted::default();
     let current =
@@ -63,8 +65,9 @@ pub(super) fn plan(
     let mut stale = Outdated::default();
     let (mut bindings, mut bootstrap_bindings) = (Vec::new(), Vec::new());
     for chart in &old {
-        let is_kept =
-            oldest.is_some_and(|oldest| chart.replaced.last_version >= oldest) && chart.lies_in(registry);
+        let is_kept = oldest.is_some_and(|oldest| chart.replaced.last_version >= oldest)
+            && chart.lies_in(registry)
+            || needed.contains(|| chart.artifact?.status.get().digest);
         let left = chart.grace.filter(|_| !chart.is_unusable(registry));
         // The end of the grace period also counts for charts that are kept: then they take the place of older ones.
         stale.due_in = stale.due_in.into_iter().chain(left).min();

@@ -15,6 +15,7 @@ use crate::event::NewEvent;
 use crate::hash::PayloadHash;
 use crate::object::{ObjectName, Revision};
 use crate::pull_access::PullAccess;
+use crate::release::Verdict;
 use crate::render_binding::Replaced;
 
 /// Options for Targets, set once at start.
@@ -132,6 +133,8 @@ pub struct TargetPlan {
     pub steps: Vec<TargetStep>,
     /// The `Accepted` conditions of the Target's ReleaseBindings.
     pub acceptances: Vec<Acceptance>,
+    /// The state of each accepted Release on the cluster, if the Target has a report.
+    pub verdicts: Vec<(ObjectName, Verdict)>,
     /// What the current charts contain, and the next ones would not.
     pub missing: Vec<Missing>,
     /// The charts that later plans finish, even if their input changes.

@@ -35,7 +35,7 @@ pub(super) struct ReleaseChart {
     pub(super) state: ChartState,
     secrets: BTreeMap<Box<str>, Option<PullAccess>>,
     drops_secret: bool,
-    is_superseded: bool,
+    pub(super) is_superseded: bool,
 }
 
 /// A host without a RegistryBinding, for which a chart has to wait.

@@ -2,7 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
-use solar_api::conditions::ready;
+use solar_api::conditions::{installed, ready};
 
 use super::bootstrap_chart::BootstrapState;
 use super::cached::CachedTarget;
@@ -93,6 +93,7 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
     let stored = target.status.get();
     let is_ready = |status: &api::TargetStatus| condition::is_true(&status.conditions, ready::TYPE);
     let is_progress = !is_ready(&stored)
+        && !condition::is_true(&stored.conditions, installed::TYPE)
         && !is_ready(status)
         && failure(&status.conditions).is_none()
         && stored.chart_url == status.chart_url;
@@ -103,13 +104,13 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
     (is_progress && !is_needed).then_some(at)
 }
 
-/// Returns the step for a suspended Target. Only the condition `Ready` changes.
-pub(super) fn suspended(view: &View<'_>) -> Option<TargetStep> {
+/// Returns the status of a suspended Target. Only the condition `Ready` changes.
+pub(super) fn suspended(view: &View<'_>) -> api::TargetStatus {
     let mut status = view.target.status.get();
     let message = format!(
         "The Target is suspended: remove the annotation {} to continue",
         api::names::SUSPEND_ANNOTATION
     );
     set_ready(view, &mut status, &Wanted::no(ready::TYPE, ready::SUSPENDED, message), false);
-    write(view, &status)
+    status
 }

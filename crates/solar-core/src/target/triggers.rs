@@ -14,6 +14,7 @@ use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
 use crate::table::IndexKey;
 use crate::target::{CachedTarget, TARGET};
+use crate::target_report::TARGET_REPORT;
 use crate::triggers::{Affected, Triggers, add, existence_changed, has_changed, protect};
 
 impl Triggers for CachedTarget {
@@ -35,6 +36,9 @@ impl Triggers for CachedTarget {
             || old.map(annotated) != new.map(annotated)
         {
             add(to, TARGET, &name);
+        }
+        if cache.reports.get(&name).is_some() {
+            add(to, TARGET_REPORT, &name);
         }
         protect(to, Protected::Registry, old, new, |target| Some(target.registry.clone()));
         // The first Target of a Registry, and the end of the last one, change what is checked.

@@ -96,9 +96,11 @@ proptest! {
             bootstrap_version: numbers.0,
             chart_url: a.clone(),
             observed_generation: numbers.1,
+            report_time: time.clone(),
             conditions: conditions.clone(),
         })?;
         comes_back(api::ReleaseStatus {
+            targets: numbers.2.map(|failed| api::TargetCounts { installed: 1, installing: 2, failed, unknown: 4 }),
             observed_generation: None,
             conditions: conditions.clone(),
             effective_unique_name: a.clone(),

@@ -87,6 +87,42 @@ spec:
             runbook: solar-controller docs troubleshoot#targets-are-not-ready-for-a-long-time
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#targets-are-not-ready-for-a-long-time
 
+        # Flux retries every 5 minutes.
+        - alert: SolarInstallationFails
+          expr: max by (namespace, job) (solar_targets_installed{reason="Failed"}) > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: A Release fails on a cluster.
+            description: '{{ $value }} Targets report a chart that fails, or that was suspended or edited.'
+            runbook: solar-controller docs troubleshoot#a-release-fails-on-a-cluster
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-release-fails-on-a-cluster
+
+        # The time for the cluster's next report does not count.
+        - alert: SolarInstallationStuck
+          expr: max by (namespace, job) (solar_targets_longest_installation_seconds) > 1800
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: A cluster stays behind its Target.
+            description: 'It has been overdue for {{ $value | humanizeDuration }}.'
+            runbook: solar-controller docs troubleshoot#a-cluster-stays-behind
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-stays-behind
+
+        # A silent cluster has missed three reports.
+        - alert: SolarClusterSilent
+          expr: max by (namespace, job) (solar_targets_installed{reason="Silent"}) > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: A cluster does not report.
+            description: 'Nothing is known about the clusters of {{ $value }} Targets.'
+            runbook: solar-controller docs troubleshoot#a-cluster-is-silent
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-is-silent
+
         # If a registry hangs, renders still end after --render-timeout (5 min), but none succeeds.
         - alert: SolarRendersStuck
           expr: |

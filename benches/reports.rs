@@ -1,0 +1,177 @@
+//! The cost of reports, with the embedded servers: the memory and the writes of `run` for a fleet before and after it
+//! reports, and the memory of an agent with 200 Releases. An argument sets the number of Targets. Asserts nothing.
+#![allow(
+    clippy::disallowed_methods,
+    clippy::cast_precision_loss,
+    clippy::print_stdout,
+    reason = "a measurement"
+)]
+
+#[path = "../tests/support/flux_objects.rs"]
+mod flux_objects;
+#[path = "../tests/support/program.rs"]
+mod program;
+#[path = "../tests/servers/test_cluster.rs"]
+#[allow(dead_code, reason = "tests use all of it")]
+mod test_cluster;
+
+use std::time::Duration;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use serde_json::{Value, json};
+use solar_api::{TargetReport, TargetReportSpec};
+use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
+
+use crate::program::Program;
+use crate::test_cluster::{ServerKind, TestCluster};
+
+const RELEASES: [&str; 3] = ["one", "two", "three"];
+/// Long enough for actors to be passivated.
+const IDLE_TIME: Duration = Duration::from_secs(20);
+
+fn main() {
+    agent();
+    fleet(std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(10_000));
+}
+
+/// Returns a line of /proc/PID/status in MiB.
+fn memory(process: u32, field: &str) -> f64 {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).unwrap_or_default();
+    let kib =
+        status.lines().find_map(|line| line.strip_prefix(field)?.split_whitespace().next()?.parse().ok());
+    kib.unwrap_or(f64::NAN) / 1_024.0
+}
+
+/// Sums the series that start with `name` and contain `part`.
+fn metric(program: &Program, name: &str, part: &str) -> f64 {
+    let text = program::get(&program.metrics, "/metrics").1;
+    let series = text.lines().filter(|line| line.starts_with(name) && line.contains(part));
+    series.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok()).sum()
+}
+
+fn object(cluster: &TestCluster, kind: &str, name: &str, spec: Value) -> Value {
+    let metadata = json!({ "name": name, "namespace": cluster.namespace("fleet") });
+    json!({ "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec })
+}
+
+fn agent() {
+    let cluster = TestCluster::new(ServerKind::Embedded, "agent").unwrap();
+    let server = cluster.embedded_server().unwrap();
+    cluster.install_examples();
+    for crd in flux_objects::flux_crds() {
+        server.apply_crd(crd).unwrap();
+    }
+    server
+        .install(json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "flux-system" } }))
+        .unwrap();
+    let install = |version: &str| {
+        let mut objects = flux_objects::level("bootstrap", &json!({}), version).to_vec();
+        for name in (0..200).map(|number| format!("release-{number}")) {
+            let middle =
+                json!({ "meta.helm.sh/release-name": "bootstrap", "solar.opendefense.cloud/release": name });
+            let inner =
+                json!({ "meta.helm.sh/release-name": name, "solar.opendefense.cloud/component": "app" });
+            objects.extend(flux_objects::level(&name, &middle, version));
+            objects.extend(flux_objects::level(&format!("{name}-app"), &inner, version));
+        }
+        for object in objects {
+            server.install(object).unwrap();
+        }
+    };
+    install("0.0.1");
+    let mut command = program::program();
+    command.args(["agent", &format!("{}/lab", cluster.namespace("fleet"))]);
+    for flag in ["--kubeconfig", "--management-kubeconfig"] {
+        command.arg(flag).arg(cluster.path("kubeconfig"));
+    }
+    let agent = Program::start(command, cluster.folder.path());
+    for version in 1..=5 {
+        let chart = format!("0.0.{version}");
+        install(&chart);
+        cluster.until("the agent has reported", Some(&agent.log), || {
+            let report = cluster.get(&cluster.fleet("targetreports/lab")).unwrap_or_default();
+            let releases = report["spec"]["releases"].as_array().into_iter().flatten();
+            releases.filter(|it| it["state"] == "Installed" && it["chartVersion"] == *chart).count() == 200
+        });
+    }
+    let [resident, peak, own] = ["VmRSS:", "VmHWM:", "RssAnon:"].map(|field| memory(agent.id(), field));
+    println!(
+        "an agent with 200 Releases after five upgrades: {resident:.1} MiB, peak {peak:.1} MiB, without its code {own:.1} MiB"
+    );
+}
+
+fn fleet(targets: usize) {
+    let cluster = TestCluster::new(ServerKind::Embedded, "reports").unwrap();
+    let server = cluster.embedded_server().unwrap();
+    cluster.install_examples_of(|kind| !matches!(kind, "Target" | "Release" | "ReleaseBinding" | "Profile"));
+    let install = |kind, name: &str, spec| server.install(object(&cluster, kind, name, spec)).unwrap();
+    for name in RELEASES {
+        install(
+            "Release",
+            name,
+            json!({ "componentVersionRef": { "name": "podinfo-6.7.0" }, "uniqueName": name }),
+        );
+    }
+    for target in (0..targets).map(|number| format!("target-{number}")) {
+        for release in RELEASES {
+            let spec = json!({ "targetRef": { "name": target }, "releaseRef": { "name": release } });
+            install("ReleaseBinding", &format!("{target}-{release}"), spec);
+        }
+        let registry = json!({ "name": "charts", "namespace": cluster.namespace("platform") });
+        install("Target", &target, json!({ "renderRegistryRef": registry, "reportInterval": "1h" }));
+    }
+    let flags = ["--leader-elect=false", "--stale-grace=1h", "--keep-bootstraps=3"];
+    let program = cluster.run("run", &flags);
+    let all = targets as f64;
+    let until = |name: &str, part: &str, count: f64| {
+        while metric(&program, name, part) < count {
+            cluster.pause(Duration::from_secs(1));
+        }
+    };
+    let writes = || {
+        ["create", "patch", "delete"]
+            .map(|verb| metric(&program, "solar_api_requests_total", verb))
+            .iter()
+            .sum::<f64>()
+    };
+    // Returns the memory and the writes once the controller is idle.
+    let idle = || {
+        cluster.pause(IDLE_TIME);
+        (memory(program.id(), "VmRSS:"), writes())
+    };
+    let report = || {
+        for target in server.objects("Target") {
+            let mut edge = SimulatedCluster::default();
+            edge.install(target["status"]["chartURL"].as_str().unwrap(), &StoredCharts(vec![&cluster.store]));
+            let (observed_at, target_uid) =
+                (Some(Time(server.now())), target["metadata"]["uid"].as_str().map(Into::into));
+            let report =
+                TargetReport::new("", TargetReportSpec { observed_at, target_uid, ..edge.report(false) });
+            install("TargetReport", target["metadata"]["name"].as_str().unwrap(), json!(report.spec));
+        }
+        until("solar_targets_installed", "UpToDate", all);
+    };
+    let change = |number: u32| {
+        cluster.patch(&cluster.fleet("releases/one"), &json!({ "spec": { "values": { "a": number } } }));
+        until("solar_oci_requests_total", "push_manifest", all * f64::from(number + 1));
+        until("solar_targets{", "ready=\"True\"", all);
+    };
+    until("solar_targets{", "ready=\"True\"", all);
+    let (first, at_start) = idle();
+    println!("{targets} Targets with three Releases each, without reports: {first:.0} MiB");
+    change(1);
+    let (without, after_change) = idle();
+    println!(
+        "a change without reports: {:.2} writes per Target, then {without:.0} MiB",
+        (after_change - at_start) / all
+    );
+    report();
+    let (with, reported) = idle();
+    println!("with reports: {with:.0} MiB, which is {:.0} MiB more", with - without);
+    report();
+    let (_, after_heartbeats) = idle();
+    println!("a heartbeat of each: {:.0} writes", after_heartbeats - reported);
+    change(2);
+    report();
+    println!("a change with reports: {:.2} writes per Target", (idle().1 - after_heartbeats) / all);
+}

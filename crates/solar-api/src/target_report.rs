@@ -1,0 +1,143 @@
+//! [`TargetReport`].
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::schema;
+
+/// What runs on the cluster of the Target with the same name.
+#[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[kube(
+    group = "solar.opendefense.cloud",
+    version = "v1alpha1",
+    kind = "TargetReport",
+    namespaced,
+    status = "TargetReportStatus",
+    derive = "PartialEq",
+    category = "solar",
+    doc = "What runs on the cluster of the Target with the same name.",
+    printcolumn(name = "Version", type_ = "integer", json_path = ".spec.bootstrapVersion"),
+    printcolumn(name = "Observed", type_ = "date", json_path = ".spec.observedAt"),
+    printcolumn(
+        name = "Problem",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"Problem\")].reason"
+    ),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
+)]
+#[serde(rename_all = "camelCase")]
+pub struct TargetReportSpec {
+    /// When the cluster was observed. Absent before its first report.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub observed_at: Option<Time>,
+    /// UID of the Target, if the reporter knows it.
+    #[serde(default, rename = "targetUID", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub target_uid: Option<String>,
+    /// Version of the installed bootstrap chart; 0 if there is none.
+    #[serde(default)]
+    pub bootstrap_version: i64,
+    /// The bootstrap chart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub bootstrap: Option<ReportedChart>,
+    /// The release charts with their workloads.
+    #[serde(default)]
+    #[schemars(length(max = TargetReportSpec::MAX_RELEASES))]
+    pub releases: Vec<ReportedChart>,
+}
+
+impl TargetReportSpec {
+    /// The most releases in a report.
+    pub const MAX_RELEASES: usize = 2_000;
+}
+
+/// A chart on a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ReportedChart {
+    /// The unique name of the Release, or `bootstrap`.
+    #[schemars(length(max = ReportedChart::MAX_NAME))]
+    pub name: String,
+    /// The state of the attempted chart, or else of the installed one.
+    pub state: ChartState,
+    /// Since when it has been in this state.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub since: Option<Time>,
+    /// Digest of the installed chart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 71), regex(pattern = r"^sha256:[0-9a-f]{64}$"))]
+    pub digest: Option<String>,
+    /// Digest of the chart that Flux tries to install, if it is another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 71), regex(pattern = r"^sha256:[0-9a-f]{64}$"))]
+    pub attempted_digest: Option<String>,
+    /// Version of the workload's installed chart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = ReportedChart::MAX_NAME))]
+    pub chart_version: Option<String>,
+    /// Version of the application in that chart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = ReportedChart::MAX_NAME))]
+    pub app_version: Option<String>,
+    /// Why it is not installed, usually in Flux's words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
+    pub message: Option<String>,
+}
+
+impl ReportedChart {
+    /// The longest name or version.
+    pub const MAX_NAME: usize = 253;
+    /// The longest message.
+    pub const MAX_MESSAGE: usize = 1_024;
+}
+
+/// The state of a chart on a cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum ChartState {
+    /// It runs.
+    Installed,
+    /// Flux is installing, upgrading or uninstalling it.
+    #[default]
+    Installing,
+    /// Flux cannot install it.
+    Failed,
+    /// Flux cannot fetch it.
+    FetchFailed,
+    /// One of its Flux objects is suspended.
+    Suspended,
+    /// One of its Flux objects was edited on the cluster.
+    Edited,
+}
+
+impl ChartState {
+    /// Returns the value as it is written in the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Installed => "Installed",
+            Self::Installing => "Installing",
+            Self::Failed => "Failed",
+            Self::FetchFailed => "FetchFailed",
+            Self::Suspended => "Suspended",
+            Self::Edited => "Edited",
+        }
+    }
+
+    /// Returns whether somebody has to act.
+    pub fn is_problem(self) -> bool {
+        !matches!(self, Self::Installed | Self::Installing)
+    }
+}
+
+/// What is wrong with the report itself.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct TargetReportStatus {
+    /// The condition `Problem`. Absent while the report counts as it is.
+    #[serde(default)]
+    #[schemars(schema_with = "schema::conditions")]
+    pub conditions: Vec<Condition>,
+}

@@ -1,0 +1,157 @@
+//! The cached part of a TargetReport.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
+use solar_api::{self as api, ChartState};
+
+use crate::actor::ActorKind;
+use crate::escape;
+use crate::hash::PayloadHash;
+use crate::interner::Interner;
+use crate::object::Meta;
+use crate::table::{CachedObject, IndexKey};
+
+/// The actors of TargetReports.
+pub const TARGET_REPORT: ActorKind = ActorKind("TargetReport");
+
+/// The number of problems in a report whose messages are kept.
+const MAX_MESSAGES: usize = 10;
+
+/// A TargetReport.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CachedReport {
+    /// Metadata.
+    pub meta: Meta,
+    /// The newest observation that the watch has shown; `None` before the first report.
+    pub observation: Option<Observation>,
+    /// Whether the stored report is older than `observation`.
+    pub is_outdated: bool,
+    /// Conditions as stored.
+    pub conditions: Vec<Condition>,
+}
+
+/// The content of a report.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Observation {
+    /// When it was observed, by the reporter's clock.
+    pub observed_at: Timestamp,
+    /// When it was written, by the clock of the API server or the controller.
+    pub arrived_at: Option<Timestamp>,
+    /// The uid of its Target, if it is known.
+    pub target_uid: Option<Box<str>>,
+    /// The installed bootstrap version.
+    pub version: i64,
+    /// The bootstrap chart.
+    pub bootstrap: Chart,
+    /// The release charts.
+    pub releases: Box<[Chart]>,
+}
+
+/// A chart on a cluster. Its texts are escaped.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Chart {
+    /// The unique name.
+    pub name: Arc<str>,
+    /// The state of [`Self::subject`].
+    pub state: ChartState,
+    /// The digest of the installed chart.
+    pub installed: Option<PayloadHash>,
+    /// The digest of the chart that Flux tries to install instead.
+    pub attempted: Option<PayloadHash>,
+    /// The cause of a problem.
+    pub message: Option<Box<str>>,
+}
+
+impl Chart {
+    fn of(chart: &api::ReportedChart, messages_left: &mut usize) -> Self {
+        let digest = |digest: &Option<String>| PayloadHash::of_digest(digest.as_deref()?);
+        let message = chart.message.as_deref().filter(|_| chart.state.is_problem() && *messages_left > 0);
+        *messages_left -= usize::from(message.is_some());
+        Self {
+            name: escape::line(&chart.name).into(),
+            state: chart.state,
+            installed: digest(&chart.digest),
+            attempted: digest(&chart.attempted_digest),
+            message: message.map(|message| escape::line(message).into()),
+        }
+    }
+
+    /// Returns the digest of the chart that the state describes.
+    pub fn subject(&self) -> Option<PayloadHash> {
+        self.attempted.or(self.installed)
+    }
+}
+
+impl Observation {
+    /// Returns the content of a report, or `None` if it is empty.
+    pub fn of(spec: &api::TargetReportSpec) -> Option<Self> {
+        let mut messages_left = MAX_MESSAGES;
+        Some(Self {
+            observed_at: spec.observed_at.as_ref()?.0,
+            arrived_at: None,
+            target_uid: spec.target_uid.as_deref().map(Into::into),
+            version: spec.bootstrap_version,
+            bootstrap: Chart::of(&spec.bootstrap.clone().unwrap_or_default(), &mut messages_left),
+            releases: spec.releases.iter().map(|chart| Chart::of(chart, &mut messages_left)).collect(),
+        })
+    }
+
+    /// Returns the time from which the report counts. It is never later than its arrival, so a clock that is ahead can
+    /// neither keep a cluster alive nor lock out its later reports.
+    pub fn time(&self) -> Timestamp {
+        self.arrived_at.map_or(self.observed_at, |arrived| arrived.min(self.observed_at))
+    }
+
+    /// Returns whether `other` only differs in its times.
+    pub fn is_repeated_by(&self, other: &Self) -> bool {
+        let Self { observed_at: _, arrived_at: _, target_uid, version, bootstrap, releases } = self;
+        (target_uid, version, bootstrap, releases)
+            == (&other.target_uid, &other.version, &other.bootstrap, &other.releases)
+    }
+
+    /// Returns the digests of all charts that the cluster runs or tries to install.
+    pub fn digests(&self) -> impl Iterator<Item = PayloadHash> {
+        self.releases
+            .iter()
+            .chain([&self.bootstrap])
+            .flat_map(|chart| [chart.installed, chart.attempted])
+            .flatten()
+    }
+}
+
+/// Returns when the API server has stored `spec.observedAt` of a report, if it tracks that.
+pub fn arrival(report: &ObjectMeta) -> Option<Timestamp> {
+    let writes = report.managed_fields.iter().flatten();
+    let writes = writes
+        .filter(|it| it.fields_v1.as_ref().is_some_and(|it| it.0["f:spec"]["f:observedAt"].is_object()));
+    writes.filter_map(|write| Some(write.time.as_ref()?.0)).max()
+}
+
+impl From<&api::TargetReport> for CachedReport {
+    fn from(report: &api::TargetReport) -> Self {
+        let arrived_at = arrival(&report.metadata);
+        Self {
+            meta: Meta::of(&report.metadata),
+            observation: Observation::of(&report.spec).map(|it| Observation { arrived_at, ..it }),
+            is_outdated: false,
+            conditions: report.status.as_ref().map(|status| status.conditions.clone()).unwrap_or_default(),
+        }
+    }
+}
+
+impl CachedObject for CachedReport {
+    fn conditions(&self) -> Vec<Condition> {
+        self.conditions.clone()
+    }
+    fn share(&mut self, with: &mut Interner) {
+        with.name(&mut self.meta.name);
+        if let Some(Observation { bootstrap, releases, .. }) = &mut self.observation {
+            releases.iter_mut().chain([bootstrap]).for_each(|chart| with.text(&mut chart.name));
+        }
+    }
+    fn index(&self) -> Vec<IndexKey> {
+        Vec::new()
+    }
+}

@@ -1,0 +1,173 @@
+//! Whether a report counts.
+
+use std::fmt;
+use std::time::Duration;
+
+use jiff::{SignedDuration, SpanRelativeTo, Timestamp};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use solar_api::conditions::{installed, report_problem};
+
+use super::cached::{CachedReport, Observation};
+use crate::condition::{self, Wanted};
+use crate::target::CachedTarget;
+
+/// How often a cluster reports, unless its Target says otherwise.
+pub const DEFAULT_INTERVAL: Duration = Duration::from_mins(5);
+/// A cluster is silent after this many intervals without a report.
+const MISSED_REPORTS: u32 = 3;
+/// How far a clock may be ahead without a remark.
+const TOLERATED_SKEW: SignedDuration = SignedDuration::from_mins(1);
+
+/// Returns the duration in `spec.reportInterval`.
+pub fn interval(text: Option<&str>) -> Duration {
+    let parse =
+        |text: &str| text.parse::<jiff::Span>().ok()?.to_duration(SpanRelativeTo::days_are_24_hours()).ok();
+    text.and_then(parse)
+        .filter(SignedDuration::is_positive)
+        .map_or(DEFAULT_INTERVAL, SignedDuration::unsigned_abs)
+}
+
+/// Why nothing is known about a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Silence {
+    /// The controller may not read reports.
+    Forbidden,
+    /// The report is empty.
+    NeverReported,
+    /// The report is about an earlier Target.
+    EarlierTarget,
+    /// The report has replaced a newer one, whose content was lost with a restart.
+    Outdated,
+    /// The last report has this time.
+    Since(Timestamp),
+}
+
+impl fmt::Display for Silence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Forbidden => f.write_str("The controller may not list TargetReports: correct its role"),
+            Self::NeverReported => f.write_str("The cluster has not reported yet: start its agent"),
+            Self::EarlierTarget => {
+                f.write_str("The last report is about an earlier Target with this name: send a new one")
+            }
+            Self::Outdated => f.write_str("An older report has replaced a newer one: send a new one"),
+            Self::Since(time) => write!(
+                f,
+                "The cluster has not reported since {time}: check its agent, or set spec.reportInterval if it reports less often"
+            ),
+        }
+    }
+}
+
+impl CachedReport {
+    /// Returns the last observation of the cluster of `target`, however old it is.
+    pub fn of_target(&self, target: &CachedTarget) -> Result<&Observation, Silence> {
+        let observation = self.observation.as_ref().ok_or(Silence::NeverReported)?;
+        let is_own = match &observation.target_uid {
+            Some(uid) => *uid == target.meta.uid,
+            // A disconnected cluster does not know the uid.
+            None => observation.time().as_second() >= target.created,
+        };
+        if is_own { Ok(observation) } else { Err(Silence::EarlierTarget) }
+    }
+}
+
+/// Returns the observation that counts, and for how much longer.
+pub fn standing<'r>(
+    report: &'r CachedReport,
+    target: &CachedTarget,
+    now: Timestamp,
+) -> Result<(&'r Observation, Duration), Silence> {
+    let observation = report.of_target(target)?;
+    let time = observation.time();
+    if target.status.get().report_time.is_some_and(|newest| time < newest.0) {
+        return Err(Silence::Outdated);
+    }
+    let age = Duration::try_from(now.duration_since(time)).unwrap_or_default();
+    let left = (target.report_interval * MISSED_REPORTS).checked_sub(age).filter(|left| !left.is_zero());
+    Ok((observation, left.ok_or(Silence::Since(time))?))
+}
+
+/// Returns whether the stored condition `Installed` says that the cluster is silent, or `None` if there is none.
+pub fn is_shown_as_silent(target: &CachedTarget) -> Option<bool> {
+    condition::find(&target.status.get().conditions, installed::TYPE).map(|it| it.reason == installed::SILENT)
+}
+
+/// The next steps for a report.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Plan {
+    /// Whether the Target has to notice that its cluster has fallen silent, or has returned.
+    pub wakes_target: bool,
+    /// The conditions of the report, if they change.
+    pub conditions: Option<Vec<Condition>>,
+    /// When the cluster is silent unless another report arrives.
+    pub silent_in: Option<Duration>,
+}
+
+/// Decides the next steps for `report`, whose Target is `target`.
+pub fn plan(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp) -> Plan {
+    let silent_in = target.and_then(|target| Some(standing(report, target, now).ok()?.1));
+    let shown = target.filter(|target| !target.meta.terminating).and_then(is_shown_as_silent);
+    let mut conditions = report.conditions.clone();
+    match problem(report, target, now) {
+        // Without a generation, which each heartbeat increases.
+        Some(problem) => {
+            condition::put(
+                &mut conditions,
+                Condition { observed_generation: None, ..problem.condition(0, Time(now)) },
+            );
+        }
+        None => conditions.retain(|condition| condition.type_ != report_problem::TYPE),
+    }
+    let is_changed = !condition::same(&conditions, &report.conditions) && !report.meta.terminating;
+    Plan {
+        wakes_target: shown == Some(silent_in.is_some()),
+        conditions: is_changed.then_some(conditions),
+        silent_in,
+    }
+}
+
+/// Returns the condition `Problem` of a report. Its message has no time, so that heartbeats cause no write.
+fn problem(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp) -> Option<Wanted> {
+    let is_ahead = |it: &Observation| it.observed_at.duration_since(it.time()) > TOLERATED_SKEW;
+    let silence = target.map(|target| standing(report, target, now).err());
+    let (reason, message) = match silence {
+        None => (
+            report_problem::TARGET_NOT_FOUND,
+            "No Target has this namespace and name, so the report has no effect",
+        ),
+        Some(Some(Silence::EarlierTarget)) => (
+            report_problem::EARLIER_TARGET,
+            "The report is older than its Target or has another targetUID, so it does not count: send a new one",
+        ),
+        Some(silence) if report.is_outdated || silence == Some(Silence::Outdated) => (
+            report_problem::OUTDATED,
+            "A newer report has arrived before, so this one does not count: send a new one",
+        ),
+        Some(_) if report.observation.as_ref().is_some_and(is_ahead) => (
+            report_problem::CLOCK_AHEAD,
+            "spec.observedAt is in the future, so the report counts from its arrival: correct the reporter's clock",
+        ),
+        Some(_) => return None,
+    };
+    Some(Wanted::yes(report_problem::TYPE, reason, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_interval_has_units_up_to_days() {
+        for (text, seconds) in [
+            (None, 300),
+            (Some("30s"), 30),
+            (Some("1h30m"), 5_400),
+            (Some("5m0s"), 300),
+            (Some("7d"), 604_800),
+            (Some("x"), 300),
+        ] {
+            assert_eq!(interval(text).as_secs(), seconds, "{text:?}");
+        }
+    }
+}

@@ -1,0 +1,93 @@
+//! The state of one HelmRelease with its OCIRepository.
+
+use jiff::Timestamp;
+use solar_api::ChartState;
+
+use crate::objects::{Common, Condition, HelmRelease, OciRepository};
+
+/// Reasons of a HelmRelease that waits for its source. The source says whether that is a failure.
+const WAITING: [&str; 2] = ["SourceNotReady", "ArtifactFailed"];
+
+/// A state with its cause.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Finding {
+    pub state: ChartState,
+    pub message: Option<String>,
+    pub since: Option<Timestamp>,
+}
+
+impl Finding {
+    pub fn new(state: ChartState, message: String) -> Self {
+        Self { state, message: Some(message), since: None }
+    }
+
+    pub fn waits_for(kind: &str, name: &str) -> Self {
+        Self::new(ChartState::Installing, format!("Waits for {kind} {name}"))
+    }
+
+    fn of(state: ChartState, condition: &Condition) -> Self {
+        let message = (state != ChartState::Installed).then(|| condition.message.clone());
+        Self { state, message, since: condition.since }
+    }
+}
+
+/// Returns what somebody has done to an object on the cluster.
+fn interference(kind: &str, object: &Common) -> Option<Finding> {
+    let name = &object.name;
+    if object.is_suspended {
+        return Some(Finding::new(ChartState::Suspended, format!("{kind} {name} has spec.suspend")));
+    }
+    let editor = object.editor.as_ref()?;
+    Some(Finding::new(ChartState::Edited, format!("{editor} has changed the spec of {kind} {name}")))
+}
+
+fn failure(condition: Option<&Condition>) -> Option<&Condition> {
+    condition.filter(|condition| condition.holds == Some(false))
+}
+
+/// Returns the state of the chart that `source` names. Without a source, it is that of the last attempt.
+pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Finding {
+    let (name, ready) = (&release.common.name, release.common.ready.as_ref());
+    let of_source = || interference("OCIRepository", &source?.common);
+    if let Some(finding) = interference("HelmRelease", &release.common).or_else(of_source) {
+        return finding;
+    }
+    if release.common.is_deleting {
+        let uninstalls =
+            || Finding::new(ChartState::Installing, format!("HelmRelease {name} is being uninstalled"));
+        return failure(ready).map_or_else(uninstalls, |failed| Finding::of(ChartState::Failed, failed));
+    }
+    if let Some(source) = source {
+        match &source.common.ready {
+            Some(failed) if failed.holds == Some(false) => {
+                return Finding::of(ChartState::FetchFailed, failed);
+            }
+            Some(ready) if ready.holds == Some(true) => {}
+            _ => return Finding::waits_for("OCIRepository", &source.common.name),
+        }
+    }
+    let wanted = source.map_or(release.attempted_digest.as_deref(), OciRepository::digest);
+    let is_attempted = release.attempted_digest.as_deref() == wanted;
+    let is_deployed =
+        release.deployed.as_ref().is_some_and(|it| it.is_latest && it.digest.as_deref() == wanted);
+    // `Released` keeps the cause during a retry or a rollback, but also during the first attempt with the next chart.
+    let names_attempt =
+        |it: &&Condition| release.attempted_version.as_ref().is_some_and(|v| it.message.contains(v));
+    let released = failure(release.released.as_ref()).filter(names_attempt);
+    match (ready, released) {
+        (Some(ready), _) if ready.holds == Some(true) && is_deployed => {
+            Finding::of(ChartState::Installed, ready)
+        }
+        (Some(ready), _) if ready.holds == Some(true) => Finding::waits_for("HelmRelease", name),
+        // It has not tried the chart of its source yet.
+        _ if !is_attempted && release.attempted_digest.is_some() => Finding::waits_for("HelmRelease", name),
+        (_, Some(failed)) => Finding::of(ChartState::Failed, failed),
+        (Some(ready), None)
+            if ready.holds == Some(false) && (source.is_none() || !WAITING.contains(&&*ready.reason)) =>
+        {
+            Finding::of(ChartState::Failed, ready)
+        }
+        (Some(ready), None) => Finding::of(ChartState::Installing, ready),
+        (None, None) => Finding::waits_for("HelmRelease", name),
+    }
+}

@@ -1,0 +1,12 @@
+//! From the objects of Flux on a cluster to the content of a TargetReport. The commands `report` and `agent` share it.
+//!
+//! A cluster has three levels of HelmReleases, each with an OCIRepository: `bootstrap`, one for each release chart (the
+//! middle), and one for each workload (the inner). A release is installed if both of its levels are Ready with the chart
+//! of their source, and the inner one belongs to the release chart that the middle one has deployed.
+
+mod level;
+mod objects;
+mod report;
+
+pub use objects::{BOOTSTRAP, HelmRelease, OciRepository, REQUESTED_AT_ANNOTATION};
+pub use report::{Flux, report, without_flux};

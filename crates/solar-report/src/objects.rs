@@ -1,0 +1,179 @@
+//! The parts of Flux's objects that a report needs. A missing or unexpected field reads as absent, so that any version of
+//! Flux can be read. Values are never kept.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use serde_json::Value;
+
+/// The name of the top HelmRelease and its OCIRepository.
+pub const BOOTSTRAP: &str = "bootstrap";
+/// A new value makes Flux reconcile an object at once.
+pub const REQUESTED_AT_ANNOTATION: &str = "reconcile.fluxcd.io/requestedAt";
+/// The field manager with which Flux writes the objects of charts.
+const FLUX_MANAGER: &str = "helm-controller";
+
+fn text(value: &Value) -> Option<String> {
+    value.as_str().filter(|text| !text.is_empty()).map(ToOwned::to_owned)
+}
+
+fn annotation(object: &Value, name: &str) -> Option<String> {
+    text(&object["metadata"]["annotations"][name])
+}
+
+/// A condition that describes the current generation of its object.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Condition {
+    /// `None` stands for Unknown.
+    pub holds: Option<bool>,
+    pub reason: String,
+    pub message: String,
+    pub since: Option<Timestamp>,
+}
+
+impl Condition {
+    fn current(object: &Value, type_: &str) -> Option<Self> {
+        let found = object["status"]["conditions"].as_array()?.iter().find(|it| it["type"] == type_)?;
+        let generation = found.get("observedGeneration").unwrap_or(&object["status"]["observedGeneration"]);
+        (*generation == object["metadata"]["generation"]).then(|| Self {
+            holds: found["status"].as_str().and_then(|status| status.to_lowercase().parse().ok()),
+            reason: text(&found["reason"]).unwrap_or_default(),
+            message: text(&found["message"]).unwrap_or_default(),
+            since: found["lastTransitionTime"].as_str().and_then(|time| time.parse().ok()),
+        })
+    }
+}
+
+/// What both kinds have.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Common {
+    pub name: String,
+    pub is_deleting: bool,
+    pub is_suspended: bool,
+    /// The field manager that has changed the spec from its chart.
+    pub editor: Option<String>,
+    /// The version of the release chart that contains the object. Charts before template version 3 do not stamp it.
+    pub stamp: Option<String>,
+    pub ready: Option<Condition>,
+}
+
+impl Common {
+    fn of(object: &Value) -> Self {
+        Self {
+            name: text(&object["metadata"]["name"]).unwrap_or_default(),
+            is_deleting: !object["metadata"]["deletionTimestamp"].is_null(),
+            is_suspended: object["spec"]["suspend"] == true,
+            editor: editor(object),
+            stamp: annotation(object, "solar.opendefense.cloud/release-chart"),
+            ready: Condition::current(object, "Ready"),
+        }
+    }
+}
+
+/// Returns a manager that owns fields of the spec which Flux does not own. Returns `None` if Flux has not written the spec.
+fn editor(object: &Value) -> Option<String> {
+    let writes = object["metadata"]["managedFields"].as_array()?;
+    let fields = |write: &Value| {
+        let mut paths = BTreeSet::new();
+        add_paths(&write["fieldsV1"]["f:spec"], "", &mut paths);
+        paths.remove("/f:suspend");
+        paths
+    };
+    let of_flux: BTreeSet<_> =
+        writes.iter().filter(|it| it["manager"] == FLUX_MANAGER).flat_map(fields).collect();
+    let edit = writes.iter().find(|write| !of_flux.is_empty() && !fields(write).is_subset(&of_flux))?;
+    Some(text(&edit["manager"]).unwrap_or_default())
+}
+
+fn add_paths(fields: &Value, parent: &str, to: &mut BTreeSet<String>) {
+    for (name, inner) in fields.as_object().into_iter().flatten().filter(|(name, _)| *name != ".") {
+        let path = format!("{parent}/{name}");
+        add_paths(inner, &path, to);
+        to.insert(path);
+    }
+}
+
+/// A Helm release in the history of a HelmRelease.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Deployed {
+    pub digest: Option<String>,
+    /// Flux appends `+` and a part of the digest.
+    pub chart_version: Option<String>,
+    pub app_version: Option<String>,
+    /// Whether it is the last attempt, with its values.
+    pub is_latest: bool,
+}
+
+/// A HelmRelease.
+#[derive(Clone, Debug, PartialEq)]
+pub struct HelmRelease {
+    pub(crate) common: Common,
+    /// The Helm release that contains it.
+    pub(crate) owner: Option<String>,
+    /// The unique name, on the middle level.
+    pub(crate) unique_name: Option<String>,
+    pub(crate) is_workload: bool,
+    /// The name of its OCIRepository.
+    pub(crate) source: Option<String>,
+    pub(crate) released: Option<Condition>,
+    pub(crate) deployed: Option<Deployed>,
+    pub(crate) attempted_version: Option<String>,
+    pub(crate) attempted_digest: Option<String>,
+}
+
+impl From<&Value> for HelmRelease {
+    fn from(object: &Value) -> Self {
+        let status = &object["status"];
+        let history = status["history"].as_array().into_iter().flatten();
+        let deployed =
+            history.enumerate().find(|(_, it)| it["status"] == "deployed").map(|(at, it)| Deployed {
+                digest: text(&it["ociDigest"]),
+                chart_version: text(&it["chartVersion"]),
+                app_version: text(&it["appVersion"]),
+                is_latest: at == 0 && it["configDigest"] == status["lastAttemptedConfigDigest"],
+            });
+        Self {
+            common: Common::of(object),
+            owner: annotation(object, "meta.helm.sh/release-name"),
+            unique_name: annotation(object, "solar.opendefense.cloud/release"),
+            is_workload: annotation(object, "solar.opendefense.cloud/component").is_some(),
+            source: text(&object["spec"]["chartRef"]["name"]),
+            released: Condition::current(object, "Released"),
+            deployed,
+            attempted_version: text(&status["lastAttemptedRevision"]),
+            attempted_digest: text(&status["lastAttemptedRevisionDigest"]),
+        }
+    }
+}
+
+/// An OCIRepository.
+#[derive(Clone, Debug, PartialEq)]
+pub struct OciRepository {
+    pub(crate) common: Common,
+    /// The digest in its spec.
+    pub(crate) pinned: Option<String>,
+    /// What it has fetched: `TAG@DIGEST`, or a digest.
+    revision: Option<String>,
+}
+
+impl From<&Value> for OciRepository {
+    fn from(object: &Value) -> Self {
+        Self {
+            common: Common::of(object),
+            pinned: text(&object["spec"]["ref"]["digest"]),
+            revision: text(&object["status"]["artifact"]["revision"]),
+        }
+    }
+}
+
+impl OciRepository {
+    /// Returns the tag that it has fetched.
+    pub fn tag(&self) -> Option<&str> {
+        Some(self.revision.as_deref()?.split_once('@')?.0)
+    }
+
+    /// Returns the digest that it has fetched.
+    pub(crate) fn digest(&self) -> Option<&str> {
+        self.revision.as_deref()?.rsplit('@').next()
+    }
+}

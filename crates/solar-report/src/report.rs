@@ -1,0 +1,157 @@
+//! Combines the levels into a report.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use solar_api::{ChartState, ReportedChart, TargetReportSpec};
+use solar_core::hash::PayloadHash;
+use solar_core::{condition, escape};
+
+use crate::level::{self, Finding};
+use crate::objects::{BOOTSTRAP, HelmRelease, OciRepository};
+
+/// The number of releases that get a message. `kubectl apply` refuses objects above 256 KiB.
+const MAX_MESSAGES: usize = 50;
+
+/// The objects in the namespace of Flux, by name.
+#[derive(Clone, Copy, Debug)]
+pub struct Flux<'a> {
+    /// The HelmReleases.
+    pub releases: &'a BTreeMap<String, HelmRelease>,
+    /// The OCIRepositories.
+    pub sources: &'a BTreeMap<String, OciRepository>,
+}
+
+/// Returns the report of a cluster, without its time.
+pub fn report(flux: Flux<'_>) -> TargetReportSpec {
+    let Some(top) = flux.releases.get(BOOTSTRAP) else {
+        return without_flux(
+            "the HelmRelease bootstrap does not exist: apply the output of `solar-controller bootstrap`",
+        );
+    };
+    let mut workloads: BTreeMap<&str, Vec<&HelmRelease>> = BTreeMap::new();
+    for inner in flux.releases.values().filter(|release| release.is_workload) {
+        workloads.entry(inner.owner.as_deref().unwrap_or_default()).or_default().push(inner);
+    }
+    let mut releases = Vec::new();
+    for middle in flux.releases.values().filter(|it| it.owner.as_deref() == Some(BOOTSTRAP)) {
+        let inners = workloads.remove(&*middle.common.name).unwrap_or_default();
+        releases.push(flux.release(middle, &inners));
+    }
+    // A workload outlives its release chart until it is uninstalled.
+    for inner in workloads.into_values().flatten().filter(|inner| inner.common.is_deleting) {
+        let left = chart(&inner.common.name, level::of(inner, None));
+        releases.push(with_versions(left, inner));
+    }
+    // Problems come first, so that the limits cut what matters least.
+    releases.sort_by_key(|release| (!release.state.is_problem(), release.state == ChartState::Installed));
+    releases.truncate(TargetReportSpec::MAX_RELEASES);
+    releases.iter_mut().skip(MAX_MESSAGES).for_each(|release| release.message = None);
+    let version = top.deployed.as_ref().and_then(|it| it.chart_version.as_deref()?.split('+').next());
+    let version = version.and_then(|version| version.rsplit('.').next()?.parse().ok());
+    TargetReportSpec {
+        bootstrap_version: version.unwrap_or_default(),
+        bootstrap: Some(flux.with_digests(chart(BOOTSTRAP, flux.level(top)), top)),
+        releases,
+        ..TargetReportSpec::default()
+    }
+}
+
+/// Returns the report of a cluster on which no bootstrap chart can run, because of `cause`.
+pub fn without_flux(cause: &str) -> TargetReportSpec {
+    let bootstrap = chart(BOOTSTRAP, Finding::new(ChartState::Failed, cause.to_owned()));
+    TargetReportSpec { bootstrap: Some(bootstrap), ..TargetReportSpec::default() }
+}
+
+impl<'a> Flux<'a> {
+    fn source(self, release: &HelmRelease) -> Option<&'a OciRepository> {
+        self.sources.get(release.source.as_ref()?)
+    }
+
+    fn level(self, release: &HelmRelease) -> Finding {
+        let (source, name) = (self.source(release), release.source.as_deref().unwrap_or_default());
+        match level::of(release, source) {
+            // Helm creates the HelmRelease before its source.
+            Finding { state: ChartState::Failed, .. }
+                if source.is_none()
+                    && release.common.ready.as_ref().is_some_and(|it| it.reason == "ArtifactFailed") =>
+            {
+                Finding::waits_for("OCIRepository", name)
+            }
+            finding => finding,
+        }
+    }
+
+    /// Returns the entry of a release chart and its workload.
+    fn release(self, middle: &HelmRelease, inners: &[&HelmRelease]) -> ReportedChart {
+        let own = self.level(middle);
+        let of_workloads = inners.iter().map(|inner| self.workload(middle, inner));
+        let workload =
+            of_workloads.max_by_key(|it| (it.state.is_problem(), it.state != ChartState::Installed));
+        let finding = match (own.state, workload) {
+            (ChartState::Installed, Some(workload)) => workload,
+            (ChartState::Installed, None) => {
+                Finding::waits_for("the workload of HelmRelease", &middle.common.name)
+            }
+            // The release charts of early templates wait for their workload, and only say that they timed out.
+            (ChartState::Failed, Some(workload)) if workload.state.is_problem() => workload,
+            _ => own,
+        };
+        let name = middle.unique_name.as_ref().unwrap_or(&middle.common.name);
+        inners
+            .iter()
+            .fold(self.with_digests(chart(name, finding), middle), |it, inner| with_versions(it, inner))
+    }
+
+    /// Returns the state of a workload. A success or failure with an earlier release chart does not count.
+    fn workload(self, middle: &HelmRelease, inner: &HelmRelease) -> Finding {
+        let finding = self.level(inner);
+        let stamp = &inner.common.stamp;
+        let is_current = stamp.is_none()
+            || *stamp == middle.attempted_version
+                && self.source(inner).is_some_and(|it| it.common.stamp == *stamp);
+        match finding.state {
+            ChartState::Installed | ChartState::Failed | ChartState::FetchFailed if !is_current => {
+                Finding::waits_for("HelmRelease", &inner.common.name)
+            }
+            _ => finding,
+        }
+    }
+
+    fn with_digests(self, chart: ReportedChart, release: &HelmRelease) -> ReportedChart {
+        let valid =
+            |digest: Option<&str>| digest.filter(|it| PayloadHash::of_digest(it).is_some()).map(Into::into);
+        let installed = release.deployed.as_ref().and_then(|deployed| deployed.digest.as_deref());
+        let wanted = match self.source(release) {
+            Some(source) => source.pinned.as_deref().or(source.digest()),
+            None => release.attempted_digest.as_deref(),
+        };
+        ReportedChart {
+            digest: valid(installed),
+            attempted_digest: valid(wanted.filter(|_| wanted != installed)),
+            ..chart
+        }
+    }
+}
+
+fn chart(name: &str, finding: Finding) -> ReportedChart {
+    ReportedChart {
+        name: fit(name, ReportedChart::MAX_NAME),
+        state: finding.state,
+        since: finding.since.map(Time),
+        message: finding.message.map(|message| fit(&message, ReportedChart::MAX_MESSAGE)),
+        ..ReportedChart::default()
+    }
+}
+
+fn with_versions(chart: ReportedChart, workload: &HelmRelease) -> ReportedChart {
+    let Some(deployed) = &workload.deployed else { return chart };
+    let version = deployed.chart_version.as_deref().and_then(|version| version.split('+').next());
+    let [chart_version, app_version] =
+        [version, deployed.app_version.as_deref()].map(|it| it.map(|it| fit(it, ReportedChart::MAX_NAME)));
+    ReportedChart { chart_version, app_version, ..chart }
+}
+
+fn fit(text: &str, limit: usize) -> String {
+    condition::fit_text(&escape::line(text), limit)
+}

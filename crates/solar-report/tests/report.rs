@@ -1,0 +1,192 @@
+//! Reports from Flux's objects: real ones, and each step of an upgrade.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use serde_json::{Value, json};
+use solar_api::ChartState::{self, Edited, Failed, FetchFailed, Installed, Installing, Suspended};
+use solar_api::TargetReportSpec;
+use solar_report::{Flux, report};
+
+fn report_of(objects: &[Value]) -> TargetReportSpec {
+    fn of_kind<'a, T: From<&'a Value>>(objects: &'a [Value], kind: &str) -> BTreeMap<String, T> {
+        let found = objects.iter().filter(|object| object["kind"] == kind);
+        found.map(|object| (object["metadata"]["name"].as_str().unwrap().to_owned(), object.into())).collect()
+    }
+    report(Flux { releases: &of_kind(objects, "HelmRelease"), sources: &of_kind(objects, "OCIRepository") })
+}
+
+#[test]
+fn real_helm_releases_are_reported_with_the_cause_of_their_workload() {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/vectors/flux/helmreleases.yaml");
+    let Ok(text) = std::fs::read_to_string(&path) else {
+        return eprintln!("skipped: {} does not exist", path.display());
+    };
+    let report = report_of(serde_saphyr::from_str::<Value>(&text).unwrap()["items"].as_array().unwrap());
+    assert_eq!((report.bootstrap_version, report.bootstrap.unwrap().state), (10, Installed));
+    let expected = [
+        ("app", Failed, "Helm upgrade failed for release web/bootstrap-app-app"),
+        ("bad", Failed, "broken on purpose"),
+        ("bad2", Failed, "broken on purpose"),
+        ("missing", Failed, "failed to determine artifact digest"),
+        ("second", Installed, ""),
+    ];
+    assert_eq!(report.releases.len(), expected.len());
+    for (release, (name, state, cause)) in report.releases.iter().zip(expected) {
+        assert_eq!((&*release.name, release.state), (name, state));
+        assert!(release.message.as_deref().unwrap_or_default().contains(cause), "{release:?}");
+    }
+    let second = &report.releases[4];
+    assert_eq!(
+        (second.chart_version.as_deref(), second.app_version.as_deref()),
+        (Some("1.0.0"), Some("app-1.0.0"))
+    );
+    assert!(second.digest.as_ref().unwrap().starts_with("sha256:15608cef37ea"));
+}
+
+fn digest(digit: char) -> String {
+    format!("sha256:{}", String::from(digit).repeat(64))
+}
+
+fn condition(type_: &str, status: &str, reason: &str, message: &str) -> Value {
+    json!({ "type": type_, "status": status, "reason": reason, "message": message, "observedGeneration": 1 })
+}
+
+/// A HelmRelease and its OCIRepository that have installed a chart.
+fn level(name: &str, annotations: Value, version: &str, digit: char) -> [Value; 2] {
+    let of_flux = json!({ "manager": "helm-controller", "fieldsV1": { "f:spec": { "f:interval": {} } } });
+    let metadata =
+        json!({ "name": name, "generation": 1, "annotations": annotations, "managedFields": [of_flux] });
+    let conditions = [condition("Ready", "True", "Succeeded", "")];
+    let history = json!({ "status": "deployed", "ociDigest": digest(digit), "chartVersion": version, "configDigest": "c" });
+    let status = json!({
+        "conditions": conditions, "history": [history], "lastAttemptedConfigDigest": "c",
+        "lastAttemptedRevision": version, "lastAttemptedRevisionDigest": digest(digit),
+    });
+    let spec = json!({ "chartRef": { "name": name }, "values": { "password": "hunter2" } });
+    let fetched =
+        json!({ "conditions": conditions, "artifact": { "revision": format!("tag@{}", digest(digit)) } });
+    [
+        json!({ "kind": "HelmRelease", "metadata": metadata, "spec": spec, "status": status }),
+        json!({ "kind": "OCIRepository", "metadata": metadata, "status": fetched }),
+    ]
+}
+
+const MIDDLE: usize = 2;
+const MIDDLE_SOURCE: usize = 3;
+const INNER: usize = 4;
+const INNER_SOURCE: usize = 5;
+
+/// The report of a cluster that runs `web`, after merge patches of its objects.
+fn after(changes: &[(usize, Value)]) -> TargetReportSpec {
+    let middle =
+        json!({ "meta.helm.sh/release-name": "bootstrap", "solar.opendefense.cloud/release": "web" });
+    let inner = json!({
+        "meta.helm.sh/release-name": "bootstrap-web",
+        "solar.opendefense.cloud/component": "app",
+        "solar.opendefense.cloud/release-chart": "0.0.2-x+2222",
+    });
+    let mut objects = [
+        level("bootstrap", json!({}), "0.0.7+1111", '1'),
+        level("bootstrap-web", middle, "0.0.2-x+2222", '2'),
+        level("bootstrap-web-app", inner, "6.7.1+3333", '3'),
+        level("foreign", json!({ "meta.helm.sh/release-name": "other" }), "1.0.0", '4'),
+    ]
+    .concat();
+    for (at, patch) in changes {
+        json_patch::merge(&mut objects[*at], patch);
+    }
+    report_of(&objects)
+}
+
+#[test]
+fn a_release_is_only_installed_if_both_levels_have_the_current_chart_and_values() {
+    let says = |conditions: &[Value]| json!({ "status": { "conditions": conditions } });
+    let ready = |status, reason| says(&[condition("Ready", status, reason, "why")]);
+    let retries = |message| {
+        says(&[
+            condition("Ready", "Unknown", "Progressing", ""),
+            condition("Released", "False", "UpgradeFailed", message),
+        ])
+    };
+    let old_stamp = || json!({ "metadata": { "annotations": { "solar.opendefense.cloud/release-chart": "0.0.1-y+9999" } } });
+    let fetched = || json!({ "status": { "artifact": { "revision": digest('9') } } });
+    let written = |field: &str| {
+        let write =
+            |manager, field: &str| json!({ "manager": manager, "fieldsV1": { "f:spec": { field: {} } } });
+        json!({ "metadata": { "managedFields": [write("helm-controller", "f:interval"), write("kubectl-edit", field)] } })
+    };
+    let cases: Vec<(Vec<(usize, Value)>, ChartState)> = vec![
+        (vec![], Installed),
+        (vec![(MIDDLE_SOURCE, json!({ "metadata": { "generation": 2 } }))], Installing),
+        (vec![(MIDDLE_SOURCE, fetched())], Installing),
+        (vec![(MIDDLE, json!({ "metadata": { "generation": 2 } }))], Installing),
+        (vec![(INNER, json!({ "metadata": { "generation": 2 } }))], Installing),
+        (vec![(INNER, json!({ "status": { "lastAttemptedConfigDigest": "new" } }))], Installing),
+        (vec![(INNER, old_stamp())], Installing),
+        (vec![(INNER_SOURCE, old_stamp())], Installing),
+        (vec![(INNER_SOURCE, fetched())], Installing),
+        (vec![(INNER_SOURCE, json!({ "kind": "gone" }))], Installing),
+        (vec![(INNER, json!({ "kind": "gone" }))], Installing),
+        (vec![(MIDDLE, json!({ "metadata": { "deletionTimestamp": "2026-01-01T00:00:00Z" } }))], Installing),
+        (vec![(INNER, ready("False", "SourceNotReady"))], Installing),
+        (
+            vec![(MIDDLE, ready("False", "ArtifactFailed")), (MIDDLE_SOURCE, json!({ "kind": "gone" }))],
+            Installing,
+        ),
+        (vec![(INNER, ready("False", "UpgradeFailed"))], Failed),
+        (vec![(MIDDLE, ready("False", "InstallFailed"))], Failed),
+        (vec![(INNER_SOURCE, ready("False", "OCIArtifactPullFailed"))], FetchFailed),
+        (vec![(INNER, retries("chart app@6.7.1+3333: why"))], Failed),
+        // The failures of earlier versions.
+        (vec![(INNER, retries("chart app@6.7.0+9999: why"))], Installing),
+        (vec![(INNER, ready("False", "UpgradeFailed")), (INNER, old_stamp())], Installing),
+        (vec![(INNER, ready("False", "UpgradeFailed")), (INNER_SOURCE, fetched())], Installing),
+        (vec![(INNER, ready("False", "UpgradeFailed")), (MIDDLE_SOURCE, fetched())], Installing),
+        (vec![(INNER, json!({ "spec": { "suspend": true } }))], Suspended),
+        (vec![(MIDDLE_SOURCE, json!({ "spec": { "suspend": true } }))], Suspended),
+        (vec![(INNER, written("f:values"))], Edited),
+        (vec![(INNER, written("f:interval"))], Installed),
+        (vec![(INNER, written("f:suspend"))], Installed),
+    ];
+    for (changes, expected) in cases {
+        let report = after(&changes);
+        let states: Vec<_> = report.releases.iter().map(|release| (&*release.name, release.state)).collect();
+        assert_eq!(states, [("web", expected)], "{changes:?}");
+    }
+}
+
+#[test]
+fn a_report_names_digests_and_versions_but_no_values() {
+    let report = after(&[(
+        MIDDLE_SOURCE,
+        json!({ "metadata": { "generation": 2 }, "spec": { "ref": { "digest": digest('9') } } }),
+    )]);
+    let expected = json!({
+        "bootstrapVersion": 7,
+        "bootstrap": { "name": "bootstrap", "state": "Installed", "digest": digest('1') },
+        "releases": [{
+            "name": "web", "state": "Installing", "digest": digest('2'), "attemptedDigest": digest('9'),
+            "chartVersion": "6.7.1", "message": "Waits for OCIRepository bootstrap-web",
+        }],
+    });
+    assert_eq!(json!(report), expected);
+}
+
+#[test]
+fn a_workload_is_reported_until_it_is_uninstalled() {
+    let deleting = json!({ "metadata": { "deletionTimestamp": "2026-01-01T00:00:00Z" } });
+    let report = after(&[(MIDDLE, json!({ "kind": "gone" })), (INNER, deleting)]);
+    assert_eq!((&*report.releases[0].name, report.releases[0].state), ("bootstrap-web-app", Installing));
+}
+
+#[test]
+fn a_message_is_escaped_and_fits_the_schema() {
+    let message = format!("\x1b[2J\n{}", "ü".repeat(500_000));
+    let report = after(&[(
+        INNER,
+        json!({ "status": { "conditions": [condition("Ready", "False", "X", &message)] } }),
+    )]);
+    let message = report.releases[0].message.as_ref().unwrap();
+    assert!(message.starts_with("\\u001b[2J üü") && message.len() <= 1_024, "{message}");
+}

@@ -1,0 +1,213 @@
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: targetreports.solar.opendefense.cloud
+spec:
+  group: solar.opendefense.cloud
+  names:
+    categories:
+    - solar
+    kind: TargetReport
+    plural: targetreports
+    singular: targetreport
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.bootstrapVersion
+      name: Version
+      type: integer
+    - jsonPath: .spec.observedAt
+      name: Observed
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Problem")].reason
+      name: Problem
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    name: v1alpha1
+    schema:
+      openAPIV3Schema:
+        description: What runs on the cluster of the Target with the same name.
+        properties:
+          spec:
+            description: What runs on the cluster of the Target with the same name.
+            properties:
+              bootstrap:
+                description: The bootstrap chart.
+                nullable: true
+                properties:
+                  appVersion:
+                    description: Version of the application in that chart.
+                    maxLength: 253
+                    nullable: true
+                    type: string
+                  attemptedDigest:
+                    description: Digest of the chart that Flux tries to install, if it is another one.
+                    maxLength: 71
+                    nullable: true
+                    pattern: ^sha256:[0-9a-f]{64}$
+                    type: string
+                  chartVersion:
+                    description: Version of the workload's installed chart.
+                    maxLength: 253
+                    nullable: true
+                    type: string
+                  digest:
+                    description: Digest of the installed chart.
+                    maxLength: 71
+                    nullable: true
+                    pattern: ^sha256:[0-9a-f]{64}$
+                    type: string
+                  message:
+                    description: Why it is not installed, usually in Flux's words.
+                    maxLength: 1024
+                    nullable: true
+                    type: string
+                  name:
+                    description: The unique name of the Release, or `bootstrap`.
+                    maxLength: 253
+                    type: string
+                  since:
+                    description: Since when it has been in this state.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  state:
+                    description: The state of the attempted chart, or else of the installed one.
+                    enum:
+                    - Installed
+                    - Installing
+                    - Failed
+                    - FetchFailed
+                    - Suspended
+                    - Edited
+                    type: string
+                required:
+                - name
+                - state
+                type: object
+              bootstrapVersion:
+                default: 0
+                description: Version of the installed bootstrap chart; 0 if there is none.
+                format: int64
+                type: integer
+              observedAt:
+                description: When the cluster was observed. Absent before its first report.
+                format: date-time
+                nullable: true
+                type: string
+              releases:
+                default: []
+                description: The release charts with their workloads.
+                items:
+                  description: A chart on a cluster.
+                  properties:
+                    appVersion:
+                      description: Version of the application in that chart.
+                      maxLength: 253
+                      nullable: true
+                      type: string
+                    attemptedDigest:
+                      description: Digest of the chart that Flux tries to install, if it is another one.
+                      maxLength: 71
+                      nullable: true
+                      pattern: ^sha256:[0-9a-f]{64}$
+                      type: string
+                    chartVersion:
+                      description: Version of the workload's installed chart.
+                      maxLength: 253
+                      nullable: true
+                      type: string
+                    digest:
+                      description: Digest of the installed chart.
+                      maxLength: 71
+                      nullable: true
+                      pattern: ^sha256:[0-9a-f]{64}$
+                      type: string
+                    message:
+                      description: Why it is not installed, usually in Flux's words.
+                      maxLength: 1024
+                      nullable: true
+                      type: string
+                    name:
+                      description: The unique name of the Release, or `bootstrap`.
+                      maxLength: 253
+                      type: string
+                    since:
+                      description: Since when it has been in this state.
+                      format: date-time
+                      nullable: true
+                      type: string
+                    state:
+                      description: The state of the attempted chart, or else of the installed one.
+                      enum:
+                      - Installed
+                      - Installing
+                      - Failed
+                      - FetchFailed
+                      - Suspended
+                      - Edited
+                      type: string
+                  required:
+                  - name
+                  - state
+                  type: object
+                maxItems: 2000
+                type: array
+              targetUID:
+                description: UID of the Target, if the reporter knows it.
+                maxLength: 64
+                nullable: true
+                type: string
+            type: object
+          status:
+            description: What is wrong with the report itself.
+            nullable: true
+            properties:
+              conditions:
+                default: []
+                description: The condition `Problem`. Absent while the report counts as it is.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed.
+                      format: date-time
+                      type: string
+                    message:
+                      description: A human-readable message.
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition was set for.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Reason for the status, as one CamelCase word.
+                      type: string
+                    status:
+                      description: True, False or Unknown.
+                      type: string
+                    type:
+                      description: Type of the condition, in CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                  x-kubernetes-map-type: atomic
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+            type: object
+        required:
+        - spec
+        title: TargetReport
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}

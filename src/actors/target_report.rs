@@ -1,0 +1,65 @@
+//! The actor of a TargetReport: wakes the Target when its cluster falls silent or returns, and says why a report does not
+//! count. Heartbeats end here, so they cost the Target no reconcile.
+
+use std::convert::Infallible;
+
+use object_actors::{Action, Context, ReconcileReason, Reconciler};
+use solar_api::{TargetReport, TargetReportStatus};
+use solar_core::actor::ActorKey;
+use solar_core::cache::Cache;
+use solar_core::object::ObjectName;
+use solar_core::target::TARGET;
+use solar_core::target_report::{self, TARGET_REPORT};
+
+use super::app::App;
+use super::error::ReconcileError;
+use super::explain::{Explain, status_change};
+use super::pending_writes::write_status;
+use crate::adapters::kubernetes::Expect;
+
+/// The actors of TargetReports.
+pub struct TargetReportKind;
+
+impl Reconciler for TargetReportKind {
+    const KIND: &'static str = TARGET_REPORT.0;
+    type App = App;
+    type Message = Infallible;
+    type Memory = ();
+    type BackgroundResult = ();
+    type Error = ReconcileError;
+
+    async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
+        let (app, name) = (&ctx.app, &ctx.key.object);
+        let (report, target) = {
+            let cache = app.cache.read();
+            (cache.reports.get(name).cloned(), cache.targets.get(name).cloned())
+        };
+        let Some(report) = report else { return Ok(Action::await_change()) };
+        let plan = target_report::plan(&report, target.as_deref(), app.clock.wall());
+        if plan.wakes_target {
+            let key = ActorKey::new(TARGET, name.clone());
+            app.actors.wake_for(&key, ReconcileReason::RelatedChange, Some(Self::KIND.into()));
+        }
+        if let Some(conditions) = plan.conditions {
+            let expect =
+                Expect { uid: &report.meta.uid, resource_version: Some(&report.meta.resource_version) };
+            let stored = TargetReportStatus { conditions: report.conditions.clone() };
+            write_status::<_, TargetReport, _>(ctx, expect, &stored, &TargetReportStatus { conditions })
+                .await?;
+        }
+        Ok(plan.silent_in.into())
+    }
+
+    fn may_forget(_: &App, _: &ActorKey, (): &mut ()) -> bool {
+        true
+    }
+}
+
+impl Explain for TargetReportKind {
+    fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
+        let report = cache.reports.get(name)?;
+        let plan = target_report::plan(report, cache.targets.get(name).map(AsRef::as_ref), app.clock.wall());
+        let write = plan.conditions.map(|wanted| status_change(&report.conditions, &wanted));
+        Some(plan.wakes_target.then(|| "Wake the Target.".to_owned()).into_iter().chain(write).collect())
+    }
+}

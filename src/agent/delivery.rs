@@ -1,0 +1,140 @@
+//! Writes the report when it is due.
+
+use jiff::SignedDuration;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::Client;
+use kube::api::{Api, PatchParams, PostParams};
+use serde_json::json;
+use solar_api::{TargetReport, TargetReportSpec};
+use solar_core::object::ObjectName;
+use solar_core::target_report::{DEFAULT_INTERVAL, arrival};
+use solar_report::{Flux, HelmRelease, OciRepository, report};
+use tokio::sync::watch::Receiver;
+
+use super::follow::Listing;
+use super::schedule::Schedule;
+use super::{Agent, ProblemLog, Target, flux};
+use crate::adapters::kubernetes::{Problem, json_patch};
+
+const FIELD_MANAGER: &str = "solar-agent";
+/// A larger difference to the clock of the management cluster is corrected. A request takes less time.
+const TOLERATED_SKEW: SignedDuration = SignedDuration::from_secs(30);
+const WHAT: &str = "write the report";
+
+/// Returns the report without its time, or `None` while the state of the cluster is unknown. Then the agent is silent.
+fn current(releases: &Listing<HelmRelease>, sources: &Listing<OciRepository>) -> Option<TargetReportSpec> {
+    match (releases, sources) {
+        (Listing::Current(releases), Listing::Current(sources)) => Some(report(Flux { releases, sources })),
+        (Listing::Lost(Problem::NotFound), _) | (_, Listing::Lost(Problem::NotFound)) => {
+            Some(flux::missing())
+        }
+        _ => None,
+    }
+}
+
+/// Delivers reports forever.
+pub(super) async fn deliver(
+    agent: &Agent,
+    mut releases: Receiver<Listing<HelmRelease>>,
+    mut sources: Receiver<Listing<OciRepository>>,
+    mut targets: Receiver<Listing<Target>>,
+) {
+    let (mut schedule, mut log) = (Schedule::new(agent.rng("reports")), ProblemLog::default());
+    let mut writer = Writer { agent, client: None, skew: SignedDuration::ZERO };
+    let mut target = None;
+    loop {
+        let has_target = match &*targets.borrow_and_update() {
+            Listing::Current(found) => {
+                target = found.values().next().cloned();
+                true
+            }
+            // The last known Target stays.
+            Listing::Lost(_) => true,
+            Listing::Pending => false,
+        };
+        let report =
+            current(&releases.borrow_and_update(), &sources.borrow_and_update()).filter(|_| has_target);
+        let report = report
+            .map(|it| TargetReportSpec { target_uid: target.as_ref().and_then(|it| it.uid.clone()), ..it });
+        let interval = target.as_ref().map_or(DEFAULT_INTERVAL, |target| target.interval);
+        let now = agent.clock.now();
+        let due = report.as_ref().map(|report| schedule.due(report, interval, now));
+        if let Some(report) = report.filter(|_| due <= Some(now)) {
+            match writer.write(&report).await {
+                Ok(()) => {
+                    log.succeeded(WHAT);
+                    schedule.sent(report, agent.clock.now());
+                }
+                Err(problem) => {
+                    log.failed(WHAT, problem);
+                    schedule.failed(agent.clock.now());
+                }
+            }
+            continue;
+        }
+        tokio::select! {
+            biased;
+            _ = releases.changed() => {}
+            _ = sources.changed() => {}
+            _ = targets.changed() => {}
+            () = tokio::time::sleep_until(agent.clock.instant(due.unwrap_or(now))), if due.is_some() => {}
+        }
+    }
+}
+
+struct Writer<'a> {
+    agent: &'a Agent,
+    /// The client of the last write, if that succeeded.
+    client: Option<Client>,
+    /// How far the clock of the management cluster is ahead of this one.
+    skew: SignedDuration,
+}
+
+impl Writer<'_> {
+    async fn write(&mut self, report: &TargetReportSpec) -> Result<(), String> {
+        let client = match self.client.take() {
+            Some(client) => client,
+            None => (self.agent.management)().await?,
+        };
+        let now = self.agent.clock.wall();
+        let observed = now.saturating_add(self.skew).unwrap_or(now);
+        let spec = TargetReportSpec { observed_at: Some(Time(observed)), ..report.clone() };
+        let stored = store(&client, &self.agent.target, spec).await?;
+        let error = arrival(&stored.metadata).map(|arrived| arrived.duration_since(observed));
+        if let Some(error) = error.filter(|error| error.abs() > TOLERATED_SKEW) {
+            self.skew = self.skew.saturating_add(error);
+            return Err(format!(
+                "this clock differs by {:#} from that of the management cluster, which is used from now on",
+                self.skew.abs()
+            ));
+        }
+        self.client = Some(client);
+        Ok(())
+    }
+}
+
+/// Replaces the content of the TargetReport `name`. Creates the report if it is missing and the account may do that.
+///
+/// # Errors
+/// Says why it cannot be stored.
+pub async fn store(
+    client: &Client,
+    name: &ObjectName,
+    spec: TargetReportSpec,
+) -> Result<TargetReport, String> {
+    let api = Api::<TargetReport>::namespaced(client.clone(), &name.namespace);
+    let field_manager = Some(FIELD_MANAGER.to_owned());
+    // Replaces the whole spec, whoever wrote it before.
+    let patch = json_patch(json!([{ "op": "add", "path": "/spec", "value": spec }]));
+    let params = PatchParams { field_manager: field_manager.clone(), ..PatchParams::default() };
+    match api.patch(&name.name, &params, &patch).await.map_err(Problem::from) {
+        Err(Problem::NotFound) => {
+            let params = PostParams { field_manager, ..PostParams::default() };
+            api.create(&params, &TargetReport::new(&name.name, spec)).await.map_err(|error| {
+                    let problem = Problem::from(error);
+                    format!("TargetReport {name} does not exist ({problem}): run `solar-controller agent-account {name}`")
+                })
+        }
+        stored => stored.map_err(|problem| problem.to_string()),
+    }
+}

@@ -1,0 +1,122 @@
+//! The agent: watches Flux on one cluster, and keeps the TargetReport of that cluster up to date.
+//!
+//! Three watches keep the newest state of their objects, and nothing is queued. The report is computed from that state
+//! when it is due, so an outage piles up nothing.
+
+mod delivery;
+mod fetch;
+pub mod flux;
+mod follow;
+mod schedule;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::BoxFuture;
+use kube::Client;
+use kube::api::ApiResource;
+use kube::runtime::watcher;
+use serde_json::Value;
+use solar_core::object::ObjectName;
+use solar_core::target_report;
+use tokio::sync::watch;
+
+pub use self::delivery::store;
+use self::follow::{Listing, Source, follow};
+use crate::adapters::clock::Clock;
+use crate::adapters::rng;
+
+/// Creates a client. It is called again after each failure, so that a renewed kubeconfig takes effect.
+pub type Connect = Arc<dyn Fn() -> BoxFuture<'static, Result<Client, String>> + Send + Sync>;
+
+/// The agent of one cluster.
+pub struct Agent {
+    /// The Target of the cluster.
+    pub target: ObjectName,
+    /// Connects to the cluster.
+    pub cluster: Connect,
+    /// The namespace of Flux's objects.
+    pub flux_namespace: String,
+    /// Connects to the management cluster.
+    pub management: Connect,
+    /// Whether to ask Flux to fetch each new bootstrap chart at once.
+    pub requests_fetches: bool,
+    /// The clock of this machine.
+    pub clock: Clock,
+    /// Seed of the delays.
+    pub seed: u64,
+}
+
+/// What the agent needs of its Target.
+#[derive(Clone, Debug, PartialEq)]
+struct Target {
+    uid: Option<String>,
+    interval: Duration,
+    /// The tag of the current bootstrap chart.
+    tag: Option<String>,
+}
+
+impl From<&Value> for Target {
+    fn from(target: &Value) -> Self {
+        let url = target["status"]["chartURL"].as_str();
+        Self {
+            uid: target["metadata"]["uid"].as_str().map(Into::into),
+            interval: target_report::interval(target["spec"]["reportInterval"].as_str()),
+            tag: url.and_then(|url| url.rsplit_once(':')).map(|(_, tag)| tag.to_owned()),
+        }
+    }
+}
+
+impl Agent {
+    /// Runs forever.
+    pub async fn run(&self) {
+        let (releases, sources, target) = (channel(), channel(), channel());
+        let of_flux = |resource| Source {
+            connect: &self.cluster,
+            namespace: &self.flux_namespace,
+            resource,
+            config: watcher::Config::default(),
+        };
+        let own_target = Source {
+            connect: &self.management,
+            namespace: &self.target.namespace,
+            resource: ApiResource::erase::<solar_api::Target>(&()),
+            // RBAC allows a list by name only with this selector.
+            config: watcher::Config::default().fields(&format!("metadata.name={}", self.target.name)),
+        };
+        tokio::join!(
+            follow(of_flux(flux::helm_releases()), &releases, self.rng("releases")),
+            follow(of_flux(flux::oci_repositories()), &sources, self.rng("sources")),
+            follow(own_target, &target, self.rng("target")),
+            Box::pin(delivery::deliver(self, releases.subscribe(), sources.subscribe(), target.subscribe())),
+            Box::pin(fetch::request_fetches(self, sources.subscribe(), target.subscribe())),
+        );
+    }
+
+    fn rng(&self, purpose: &str) -> fastrand::Rng {
+        rng::seeded(self.seed, &format!("{} {purpose}", self.target))
+    }
+}
+
+fn channel<T>() -> watch::Sender<Listing<T>> {
+    watch::Sender::new(Listing::Pending)
+}
+
+/// Logs a problem once, and its end.
+#[derive(Default)]
+struct ProblemLog(Option<String>);
+
+impl ProblemLog {
+    fn failed(&mut self, what: &str, problem: String) {
+        if self.0.as_ref() != Some(&problem) {
+            tracing::warn!(problem, "cannot {what}; trying again");
+            self.0 = Some(problem);
+        }
+    }
+
+    fn succeeded(&mut self, what: &str) {
+        if self.0.take().is_some() {
+            tracing::info!("can {what} again");
+        }
+    }
+}

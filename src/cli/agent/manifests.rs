@@ -1,0 +1,111 @@
+//! The objects that run the agent on its cluster.
+
+use solar_core::object::ObjectName;
+
+use super::{KUBECONFIG_KEY, NAME};
+use crate::cli::bootstrap::{BootstrapArgs, quoted};
+
+/// Returns the account, the role and the Deployment of the agent as YAML.
+pub(in crate::cli) fn agent_manifests(target: &ObjectName, args: &BootstrapArgs) -> String {
+    let local = concat!("solar-controller:", env!("CARGO_PKG_VERSION"));
+    let (image, policy) =
+        args.agent_image.as_deref().map_or((local, "Never"), |image| (image, "IfNotPresent"));
+    let flags = [
+        "agent".to_owned(),
+        target.to_string(),
+        format!("--management-kubeconfig=/etc/{NAME}/{KUBECONFIG_KEY}"),
+        format!("--flux-namespace={}", args.flux_namespace),
+        "--log-format=json".to_owned(),
+    ];
+    let flags = flags.into_iter().chain(args.read_only.then(|| "--read-only".to_owned()));
+    let flags = flags.map(|flag| quoted(&flag)).collect::<Vec<_>>().join("\n            - ");
+    let fetch = if args.read_only {
+        ""
+    } else {
+        "  # Asks Flux to fetch a new version at once. This also allows changing the address; --read-only leaves it out.
+  - apiGroups: [source.toolkit.fluxcd.io]
+    resources: [ocirepositories]
+    resourceNames: [bootstrap]
+    verbs: [patch]
+"
+    };
+    let (image, namespace) = (quoted(image), quoted(&args.flux_namespace));
+    let metadata = format!("metadata:\n  name: {NAME}\n  namespace: {namespace}");
+    format!(
+        "---
+# The agent needs the Secret {NAME}, which `solar-controller agent-account {target} --secret` prints.
+apiVersion: v1
+kind: ServiceAccount
+{metadata}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+{metadata}
+rules:
+  - apiGroups: [helm.toolkit.fluxcd.io]
+    resources: [helmreleases]
+    verbs: [list, watch]
+  - apiGroups: [source.toolkit.fluxcd.io]
+    resources: [ocirepositories]
+    verbs: [list, watch]
+{fetch}---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+{metadata}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: {NAME}
+subjects:
+  - kind: ServiceAccount
+    name: {NAME}
+    namespace: {namespace}
+---
+apiVersion: apps/v1
+kind: Deployment
+{metadata}
+spec:
+  replicas: 1
+  strategy:
+    type: Recreate
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: {NAME}
+  template:
+    metadata:
+      labels:
+        app.kubernetes.io/name: {NAME}
+    spec:
+      serviceAccountName: {NAME}
+      securityContext:
+        runAsNonRoot: true
+        seccompProfile:
+          type: RuntimeDefault
+      containers:
+        - name: agent
+          image: {image}
+          imagePullPolicy: {policy}
+          args:
+            - {flags}
+          resources:
+            requests:
+              cpu: 10m
+              memory: 24Mi
+            limits:
+              memory: 128Mi
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities:
+              drop: [ALL]
+          volumeMounts:
+            - name: management
+              mountPath: /etc/{NAME}
+              readOnly: true
+      volumes:
+        - name: management
+          secret:
+            secretName: {NAME}
+"
+    )
+}

@@ -1,0 +1,129 @@
+//! A simulated cluster: the model of Flux, which installs real charts but runs nothing.
+
+use bytes::Bytes;
+use flux_model::{Charts, Event, Reference, Release};
+use oci_embedded::RegistryStore;
+use oci_registry::{Address, Digest, chart_layer};
+use solar_api::{ChartState, ReportedChart, TargetReportSpec};
+
+/// A workload with this value fails, with the value as its message.
+const FAILURE_VALUE: &str = "simulatedFailure";
+
+/// The charts of these registries. Hosts are ignored, because release charts are pulled by digest.
+pub struct StoredCharts<'a>(pub Vec<&'a RegistryStore>);
+
+impl StoredCharts<'_> {
+    /// Returns the digest of the chart at an `oci://` address with a tag.
+    pub fn digest(&self, url: &str) -> Option<Digest> {
+        let tag = oci_registry::Reference::Tag(url.rsplit_once(':')?.1.parse().ok()?);
+        let repository = Address::parse(url)?.repository;
+        self.0.iter().find_map(|store| store.resolve(&repository, &tag))
+    }
+
+    /// Returns the packaged chart whose manifest has this digest.
+    pub fn chart(&self, repository: &str, digest: &Digest) -> Option<Bytes> {
+        self.0.iter().find_map(|store| {
+            let manifest = store.manifest(repository, &oci_registry::Reference::Digest(digest.clone()))?;
+            store.blob(repository, &chart_layer(&manifest)?.0)
+        })
+    }
+}
+
+impl Charts for StoredCharts<'_> {
+    fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes> {
+        let (_, repository) = url.strip_prefix("oci://")?.split_once('/')?;
+        self.chart(repository, &reference.digest.as_ref()?.parse().ok()?)
+    }
+}
+
+/// A simulated cluster.
+#[derive(Debug, Default)]
+pub struct SimulatedCluster {
+    model: flux_model::Cluster,
+    /// The digest of the installed bootstrap chart.
+    installed: Option<String>,
+    /// The digest of a later one that its guard has refused.
+    refused: Option<String>,
+}
+
+impl SimulatedCluster {
+    /// Installs the bootstrap chart at `url`. Nothing changes if it cannot be pulled.
+    pub fn install(&mut self, url: &str, charts: &StoredCharts<'_>) {
+        let pulled = charts
+            .digest(url)
+            .and_then(|it| Some((charts.chart(&Address::parse(url)?.repository, &it)?, it)));
+        let Some((chart, digest)) = pulled else { return };
+        let events = self.model.install(&chart, charts);
+        let digest = Some(digest.as_str().to_owned());
+        if events.iter().any(|event| matches!(event, Event::Refused { .. })) {
+            self.refused = digest;
+        } else {
+            (self.installed, self.refused) = (digest, None);
+        }
+    }
+
+    /// Returns whether the guard of the last chart has refused it.
+    pub fn has_refused(&self) -> bool {
+        self.refused.is_some()
+    }
+
+    /// Returns the model.
+    pub fn model(&self) -> &flux_model::Cluster {
+        &self.model
+    }
+
+    /// Returns its report, without a time. If the cluster `is_failing`, all its workloads fail.
+    pub fn report(&self, is_failing: bool) -> TargetReportSpec {
+        let (state, message) = match (&self.installed, &self.refused) {
+            (_, Some(_)) => (
+                ChartState::Failed,
+                Some("simulated: Flux would uninstall workloads that run under other names"),
+            ),
+            (Some(_), None) => (ChartState::Installed, None),
+            (None, None) => (ChartState::Installing, None),
+        };
+        let bootstrap = ReportedChart {
+            name: solar_report::BOOTSTRAP.to_owned(),
+            state,
+            digest: self.installed.clone(),
+            attempted_digest: self.refused.clone(),
+            message: message.map(Into::into),
+            ..ReportedChart::default()
+        };
+        TargetReportSpec {
+            bootstrap_version: self
+                .model
+                .version()
+                .and_then(|version| version.try_into().ok())
+                .unwrap_or_default(),
+            bootstrap: Some(bootstrap),
+            releases: self.model.releases().map(|release| entry(release, is_failing)).collect(),
+            ..TargetReportSpec::default()
+        }
+    }
+}
+
+fn entry(release: Release<'_>, is_failing: bool) -> ReportedChart {
+    let running = release.workload.filter(|_| release.installed == release.wanted);
+    let (state, cause) = match running.map(|workload| &workload.values[FAILURE_VALUE]) {
+        None => (ChartState::FetchFailed, Some("the chart cannot be pulled".to_owned())),
+        Some(_) if is_failing => {
+            (ChartState::Failed, Some("every workload fails on this cluster".to_owned()))
+        }
+        Some(value) if value.is_null() => (ChartState::Installed, None),
+        Some(value) => {
+            (ChartState::Failed, Some(value.as_str().map_or_else(|| value.to_string(), Into::into)))
+        }
+    };
+    let fit =
+        |cause| solar_core::condition::fit_text(&format!("simulated: {cause}"), ReportedChart::MAX_MESSAGE);
+    ReportedChart {
+        name: release.unique_name.to_owned(),
+        state,
+        digest: release.installed.map(Into::into),
+        attempted_digest: release.wanted.filter(|_| release.wanted != release.installed).map(Into::into),
+        chart_version: release.workload.and_then(|workload| workload.reference.tag.clone()),
+        message: cause.map(fit),
+        ..ReportedChart::default()
+    }
+}

@@ -1,0 +1,80 @@
+//! Gives each Target with the label `solar.opendefense.cloud/simulate` a simulated cluster, and writes its reports.
+
+use std::collections::BTreeMap;
+use std::pin::pin;
+
+use futures::StreamExt as _;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::Api;
+use kube::runtime::watcher::{self, Event};
+use kube::{Client, ResourceExt as _};
+use oci_embedded::RegistryStore;
+use solar_api::names::SIMULATE_LABEL;
+use solar_api::{Target, TargetReportSpec};
+use solar_core::object::ObjectName;
+use solar_core::{retry, target_report};
+use tokio::time::Instant;
+
+use super::cluster::{SimulatedCluster, StoredCharts};
+use crate::adapters::clock::Clock;
+use crate::adapters::kubernetes::{Seen, Whole};
+use crate::agent;
+
+#[derive(Default)]
+struct Edge {
+    cluster: SimulatedCluster,
+    /// The last report, without its time.
+    report: TargetReportSpec,
+    /// When to repeat it; `None` while the cluster is silent.
+    next: Option<Instant>,
+    interval: std::time::Duration,
+}
+
+impl Edge {
+    fn follow(&mut self, target: &Target, store: &RegistryStore) {
+        let mode = target.labels().get(SIMULATE_LABEL).map_or("", String::as_str);
+        let url = target.status.as_ref().and_then(|status| status.chart_url.as_deref());
+        let Some(url) = url.filter(|_| mode != "silent") else { return self.next = None };
+        self.cluster.install(url, &StoredCharts(vec![store]));
+        let report = TargetReportSpec { target_uid: target.uid(), ..self.cluster.report(mode == "failing") };
+        let interval = target_report::interval(target.spec.report_interval.as_deref());
+        if self.next.is_none() || report != self.report || interval != self.interval {
+            (self.report, self.interval, self.next) = (report, interval, Some(Instant::now()));
+        }
+    }
+}
+
+/// Simulates the clusters forever. They pull their charts from `store`.
+pub async fn simulate(client: Client, store: RegistryStore, clock: Clock) {
+    let targets = Api::<Seen<Target, Whole<Target>>>::all(client.clone());
+    let mut events = pin!(watcher::watcher(targets, watcher::Config::default().labels(SIMULATE_LABEL)));
+    let mut edges: BTreeMap<ObjectName, Edge> = BTreeMap::new();
+    loop {
+        let next = edges.values().filter_map(|edge| edge.next).min();
+        tokio::select! {
+            biased;
+            () = tokio::time::sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {
+                for (name, edge) in edges.iter_mut().filter(|(_, edge)| edge.next.is_some() && edge.next <= next) {
+                    edge.next = Some(Instant::now() + edge.interval);
+                    let report = TargetReportSpec { observed_at: Some(Time(clock.wall())), ..edge.report.clone() };
+                    if let Err(problem) = agent::store(&client, name, report).await {
+                        tracing::debug!(%name, %problem, "a simulated cluster cannot report");
+                    }
+                }
+            }
+            event = events.next() => match event {
+                Some(Ok(Event::Apply(seen) | Event::InitApply(seen))) => {
+                    if let Ok(Whole(target)) = &seen.cached {
+                        edges.entry(seen.name()).or_default().follow(target, &store);
+                    }
+                }
+                Some(Ok(Event::Delete(seen))) => drop(edges.remove(&seen.name())),
+                // The list shows the Targets that are left.
+                Some(Ok(Event::Init)) => edges.values_mut().for_each(|edge| edge.next = None),
+                Some(Ok(Event::InitDone)) => {}
+                Some(Err(_)) => tokio::time::sleep(retry::WATCH.first).await,
+                None => return,
+            },
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The agent and `report` with the real Flux.
+
+use serde_json::{Value, json};
+
+use crate::story::Story;
+
+fn with_release(namespace: &'static str) -> Option<Story> {
+    let story = Story::new(namespace)?;
+    story.create_release("web", json!({ "values": { "name": "web", "message": "first" } }));
+    story.bind("edge", "web");
+    story.controller.start();
+    story.next_chart("edge");
+    Some(story)
+}
+
+/// `make bench` runs this with `--nocapture` for the figure in docs/performance.md.
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the printed figure is real time")]
+fn with_an_agent_installed_means_that_the_changed_workload_runs() {
+    let Some(story) = with_release("agent") else { return };
+    let agent = story.connect_with_agent("edge");
+    story.until_installed_is("Target", "edge", "UpToDate");
+    let mut times = ["a", "b", "c", "d", "e"].map(|message| {
+        let began = std::time::Instant::now();
+        story.edit("Release", "web", json!({ "values": { "message": message } }));
+        story.until_installed_is("Release", "web", "Installing");
+        story.until_installed_is("Target", "edge", "UpToDate");
+        let took = began.elapsed();
+        assert_eq!(story.values("web")["message"], message);
+        took
+    });
+    times.sort();
+    println!("from a patch to Installed=True: median {:.1?} of {times:.1?}", times[2]);
+
+    story.edit("Release", "web", json!({ "values": { "broken": true } }));
+    let message = story.until_installed_is("Target", "edge", "Failed");
+    assert!(
+        message.starts_with("Release agent/web fails on the cluster: ")
+            && message.contains("broken on purpose"),
+        "{message}"
+    );
+    story.edit("Release", "web", json!({ "values": { "broken": null, "message": "corrected" } }));
+    story.kubectl(&["wait", "release/web", "--for=condition=Installed", "--timeout=2m"]);
+    assert_eq!(story.values("web")["message"], "corrected");
+
+    story.edit("HelmRelease", "bootstrap-app-app", json!({ "suspend": true }));
+    assert!(story.until_installed_is("Target", "edge", "Failed").contains("is suspended on the cluster"));
+    story.edit("HelmRelease", "bootstrap-app-app", json!({ "suspend": false }));
+    story.until_installed_is("Target", "edge", "UpToDate");
+    story.edit("HelmRelease", "bootstrap-app-app", json!({ "values": { "message": "by hand" } }));
+    assert!(story.until_installed_is("Target", "edge", "Failed").contains("was edited on the cluster"));
+
+    story.delete("ReleaseBinding", "edge-web");
+    story.until_installed_is("Target", "edge", "UpToDate");
+    story.until_running(0, "by hand");
+    assert!(!agent.log().contains("orbidden"), "a permission is missing: {}", agent.log());
+}
+
+#[test]
+fn a_carried_report_can_be_applied_with_kubectl() {
+    let Some(story) = with_release("carried") else { return };
+    let file = test_bed::folder("carried-report").join("report.yaml");
+    let carry = || {
+        let printed = story.solar(&["report", "edge"]);
+        std::fs::write(&file, &printed).unwrap();
+        story.kubectl(&["apply", "-f", file.to_str().unwrap()]);
+        serde_saphyr::from_str::<Value>(&printed).unwrap()["spec"].take()
+    };
+    carry();
+    assert!(
+        story
+            .until_installed_is("Target", "edge", "Failed")
+            .contains("the HelmRelease bootstrap does not exist")
+    );
+    story.apply_bootstrap("edge", &json!({}));
+    test_bed::wait_until("the report shows the workload", || carry()["releases"][0]["state"] == "Installed")
+        .unwrap();
+    story.until_installed_is("Target", "edge", "UpToDate");
+    assert_eq!(carry()["releases"][0]["chartVersion"], "1.0.0");
+}

@@ -1,0 +1,193 @@
+//! The agent between two embedded API servers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::FutureExt as _;
+use kube_embedded::{Fault, FaultPlan, FaultRule, Server, Verb};
+use object_actors::{Spawner, TaskHandle};
+use serde_json::{Value, json};
+use solar_controller::adapters::clock::Clock;
+use solar_controller::adapters::kubernetes::bounded;
+use solar_controller::agent::{Agent, Connect};
+use solar_core::object::ObjectName;
+
+use crate::flux_objects::{flux_crds, level};
+use crate::scene::pass;
+use crate::support::{object, on_paused_time, test_servers};
+
+struct Scene {
+    cluster: Server,
+    management: Server,
+    agent: Option<TaskHandle<()>>,
+}
+
+impl Scene {
+    /// A cluster without Flux, and its Target.
+    fn new() -> Self {
+        let (cluster, management) = (test_servers().0, test_servers().0);
+        for (server, name) in [(&cluster, "flux-system"), (&management, "fleet")] {
+            server
+                .install(json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } }))
+                .unwrap();
+        }
+        let scene = Self { cluster, management, agent: None };
+        scene.set_chart(1);
+        scene
+    }
+
+    async fn running(requests_fetches: bool) -> Self {
+        let mut scene = Self::new();
+        scene.install_flux();
+        scene.start(requests_fetches);
+        pass(Duration::from_secs(2)).await;
+        assert_eq!(scene.report()["bootstrapVersion"], 1);
+        scene
+    }
+
+    fn start(&mut self, requests_fetches: bool) {
+        let connect = |server: &Server| -> Connect {
+            let server = server.clone();
+            Arc::new(move || std::future::ready(Ok(bounded(server.service_for("agent"), "default"))).boxed())
+        };
+        let agent = Agent {
+            target: ObjectName::new("fleet", "one"),
+            cluster: connect(&self.cluster),
+            flux_namespace: "flux-system".to_owned(),
+            management: connect(&self.management),
+            requests_fetches,
+            clock: Clock::simulated(self.management.now()),
+            seed: 1,
+        };
+        self.agent = Some(Spawner::default().spawn("agent", async move { Box::pin(agent.run()).await }));
+    }
+
+    fn install_flux(&self) {
+        for crd in flux_crds() {
+            self.cluster.apply_crd(crd).unwrap();
+        }
+        self.install_version(1);
+    }
+
+    fn install_version(&self, version: u32) {
+        for object in level("bootstrap", &json!({}), &format!("0.0.{version}")) {
+            self.cluster.install(object).unwrap();
+        }
+    }
+
+    fn set_chart(&self, version: u32) {
+        let mut target =
+            object("Target", "fleet", "one", json!({ "renderRegistryRef": { "name": "charts" } }));
+        target["status"] =
+            json!({ "chartURL": format!("oci://registry:5000/fleet/bootstrap-one:v0.0.{version}") });
+        self.management.install(target).unwrap();
+    }
+
+    fn report(&self) -> Value {
+        self.management.get_object("TargetReport", "fleet", "one").unwrap_or_default()["spec"].take()
+    }
+
+    fn reports(&self) -> u64 {
+        self.management.count_requests(Verb::Patch, "targetreports")
+    }
+}
+
+fn cut_off(server: &Server, fault: Fault) {
+    server.add_fault(FaultRule::new(fault).actor("agent"));
+    server.cut_watches(|_| true);
+}
+
+#[test]
+fn an_idle_agent_only_sends_heartbeats() {
+    on_paused_time(|| async {
+        let scene = Scene::running(true).await;
+        let uid = scene.management.get_object("Target", "fleet", "one").unwrap()["metadata"]["uid"].take();
+        assert_eq!(scene.report()["targetUID"], uid);
+        scene.management.reset_requests();
+        for _ in 0..60 {
+            // Flux rewrites its statuses all the time.
+            scene.install_version(1);
+            pass(Duration::from_mins(1)).await;
+        }
+        assert!((12..=15).contains(&scene.reports()), "{}", scene.reports());
+        assert_eq!(scene.cluster.count_requests(Verb::Patch, "ocirepositories"), 0);
+    });
+}
+
+#[test]
+fn after_an_outage_or_an_expired_token_only_the_newest_report_is_sent() {
+    for fault in [Fault::Refuse, Fault::Hang, Fault::status(401, "Unauthorized", "expired")] {
+        on_paused_time(|| async {
+            let scene = Scene::running(true).await;
+            cut_off(&scene.management, fault);
+            for version in 2..=20 {
+                scene.install_version(version);
+                pass(Duration::from_mins(1)).await;
+            }
+            scene.management.set_faults(FaultPlan::default());
+            let generation = || {
+                scene.management.get_object("TargetReport", "fleet", "one").unwrap()["metadata"]["generation"]
+                    .take()
+            };
+            assert_eq!(generation(), 1);
+            pass(Duration::from_secs(85)).await;
+            assert_eq!([&scene.report()["bootstrapVersion"], &generation()], [20, 2]);
+        });
+    }
+}
+
+#[test]
+fn an_agent_that_cannot_see_its_cluster_is_silent() {
+    on_paused_time(|| async {
+        let scene = Scene::running(true).await;
+        let last = scene.report();
+        cut_off(&scene.cluster, Fault::Refuse);
+        pass(Duration::from_hours(1)).await;
+        assert_eq!(scene.report(), last);
+        scene.cluster.set_faults(FaultPlan::default());
+        pass(Duration::from_secs(65)).await;
+        assert_ne!(scene.report()["observedAt"], last["observedAt"]);
+    });
+}
+
+#[test]
+fn a_missing_flux_is_reported_and_its_installation_and_upgrade_are_noticed() {
+    on_paused_time(|| async {
+        let mut scene = Scene::new();
+        scene.start(true);
+        pass(Duration::from_mins(10)).await;
+        assert_eq!(scene.report()["bootstrap"]["message"], "Flux is not installed, or is older than 2.6");
+        scene.install_flux();
+        pass(Duration::from_secs(65)).await;
+        assert_eq!(scene.report()["bootstrap"]["state"], "Installed");
+        // An upgrade of the CRDs ends the watches.
+        scene.cluster.expire_watches(|_| true);
+        scene.install_version(2);
+        pass(Duration::from_secs(5)).await;
+        assert_eq!(scene.report()["bootstrapVersion"], 2);
+
+        scene.agent = None;
+        scene.install_version(3);
+        scene.start(true);
+        pass(Duration::from_secs(1)).await;
+        assert_eq!(scene.report()["bootstrapVersion"], 3, "after a restart");
+    });
+}
+
+#[test]
+fn flux_is_asked_once_to_fetch_a_new_chart_unless_the_agent_is_read_only() {
+    for (requests_fetches, expected) in [(true, 1), (false, 0)] {
+        on_paused_time(move || async move {
+            let scene = Scene::running(requests_fetches).await;
+            scene.set_chart(2);
+            pass(Duration::from_millis(100)).await;
+            let source = scene.cluster.get_object("OCIRepository", "flux-system", "bootstrap").unwrap();
+            assert_eq!(
+                source["metadata"]["annotations"]["reconcile.fluxcd.io/requestedAt"].is_string(),
+                requests_fetches
+            );
+            pass(Duration::from_hours(1)).await;
+            assert_eq!(scene.cluster.count_requests(Verb::Patch, "ocirepositories"), expected);
+        });
+    }
+}

@@ -1,0 +1,380 @@
+//! What the reports of clusters mean for Targets, Releases and charts.
+
+use std::time::Duration;
+
+use jiff::SignedDuration;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube_embedded::{Fault, FaultPlan, FaultRule, Server, TokioClock, Verb};
+use serde_json::{Value, json};
+use solar_api::{ChartState, ReportedChart, TargetReportSpec};
+use solar_controller::agent;
+use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
+use solar_core::actor::ActorKey;
+use solar_core::object::ObjectName;
+use solar_core::target::TARGET;
+
+use crate::scene::{delete_target, install_platform, install_target, kill_and_start, pass, ready};
+use crate::support::{Simulation, on_paused_time, options, test_servers, without_passivation};
+
+const MOMENT: Duration = Duration::from_secs(3);
+
+/// Lets a cluster install the current chart of `target`, and returns its report.
+fn install(sim: &Simulation, target: &str) -> TargetReportSpec {
+    let target = sim.server.get_object("Target", "fleet", target).unwrap();
+    let mut cluster = SimulatedCluster::default();
+    cluster.install(target["status"]["chartURL"].as_str().unwrap(), &StoredCharts(vec![&sim.store]));
+    cluster.report(false)
+}
+
+fn failing(mut report: TargetReportSpec, message: &str) -> TargetReportSpec {
+    (report.releases[0].state, report.releases[0].message) = (ChartState::Failed, Some(message.to_owned()));
+    report
+}
+
+/// Sends a report whose clock is `ahead` by so many seconds.
+async fn try_send(
+    sim: &Simulation,
+    target: &str,
+    report: &TargetReportSpec,
+    ahead: i64,
+) -> Result<(), String> {
+    let observed_at = Some(Time(sim.running.app.clock.wall() + SignedDuration::from_secs(ahead)));
+    let spec = TargetReportSpec { observed_at, ..report.clone() };
+    agent::store(&sim.client, &ObjectName::new("fleet", target), spec).await?;
+    pass(MOMENT).await;
+    Ok(())
+}
+
+async fn send(sim: &Simulation, target: &str, report: &TargetReportSpec) {
+    try_send(sim, target, report, 0).await.unwrap();
+}
+
+/// Status and reason of the condition `Installed`; empty without one.
+fn installed(sim: &Simulation, kind: &str, name: &str) -> String {
+    sim.condition(kind, "fleet", name, "Installed").map(|it| format!("{} {}", it.0, it.1)).unwrap_or_default()
+}
+
+fn state(sim: &Simulation) -> String {
+    installed(sim, "Target", "one")
+}
+
+fn message(sim: &Simulation) -> String {
+    sim.condition("Target", "fleet", "one", "Installed").unwrap().2
+}
+
+fn problem(sim: &Simulation, report: &str) -> String {
+    sim.condition("TargetReport", "fleet", report, "Problem").map(|it| it.1).unwrap_or_default()
+}
+
+/// Installed, installing, failed, unknown.
+fn counts(sim: &Simulation) -> Value {
+    let release = sim.server.get_object("Release", "fleet", "web").unwrap();
+    ["installed", "installing", "failed", "unknown"].map(|it| release["status"]["targets"][it].clone()).into()
+}
+
+async fn change(sim: &Simulation, replicas: u32) {
+    sim.patch("releases", "fleet", "web", json!({ "spec": { "values": { "replicaCount": replicas } } }))
+        .await;
+    pass(MOMENT).await;
+}
+
+fn writes(sim: &Simulation) -> usize {
+    sim.server.requests().iter().filter(|it| it.actor.starts_with("controller") && it.verb.is_write()).count()
+}
+
+/// A controller whose Target `one` is installed, and the report.
+async fn up_to_date() -> (Simulation, TargetReportSpec) {
+    let sim = ready().await;
+    let report = install(&sim, "one");
+    send(&sim, "one", &report).await;
+    assert_eq!(state(&sim), "True UpToDate");
+    (sim, report)
+}
+
+#[test]
+fn the_health_of_an_old_version_never_counts_for_the_new_one() {
+    on_paused_time(|| async {
+        let (sim, first) = up_to_date().await;
+        sim.store.set_faults(|_| oci_embedded::Fault::Hang);
+        change(&sim, 2).await;
+        assert_eq!(state(&sim), "False Installing", "while the chart is rendered");
+        sim.store.clear_faults();
+        sim.until("the Target is ready", Simulation::all_ready).await;
+        send(&sim, "one", &first).await;
+        let behind = "The cluster has bootstrap version 1, but version 2 is the current one; behind since 2026-01-01T00:00:0";
+        assert!(message(&sim).starts_with(behind), "{}", message(&sim));
+
+        let second = failing(install(&sim, "one"), "out of memory");
+        send(&sim, "one", &second).await;
+        assert_eq!(message(&sim), "Release fleet/web fails on the cluster: out of memory");
+        assert!(sim.all_ready(), "Ready keeps its meaning");
+        change(&sim, 3).await;
+        assert_eq!(state(&sim), "False Installing", "the failure is that of the old version");
+        send(&sim, "one", &install(&sim, "one")).await;
+        assert_eq!(state(&sim), "True UpToDate");
+
+        sim.patch("targets", "fleet", "one", json!({ "spec": { "userdata": { "a": 1 } } })).await;
+        pass(MOMENT).await;
+        assert_eq!(state(&sim), "False Installing", "only the bootstrap chart has changed");
+        sim.delete("/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet/targetreports/one").await;
+        pass(Duration::from_mins(2)).await;
+        assert_eq!([state(&sim), installed(&sim, "Release", "web")], ["", ""]);
+    });
+}
+
+#[test]
+fn a_suspended_target_is_not_installed_once_its_release_has_changed() {
+    on_paused_time(|| async {
+        let (sim, _) = up_to_date().await;
+        let suspend = json!({ "metadata": { "annotations": { "solar.opendefense.cloud/suspend": "true" } } });
+        sim.patch("targets", "fleet", "one", suspend).await;
+        pass(MOMENT).await;
+        assert_eq!(state(&sim), "True UpToDate");
+        change(&sim, 2).await;
+        assert_eq!((&*state(&sim), counts(&sim)), ("False Installing", json!([0, 1, 0, 0])));
+    });
+}
+
+#[test]
+fn heartbeats_cost_no_write_and_no_reconcile_and_their_absence_is_silence() {
+    on_paused_time(|| async {
+        let (server, store) = test_servers();
+        let sim = Simulation::over(server, store, without_passivation());
+        install_platform(&sim);
+        install_target(&sim, "one", "charts");
+        sim.until("the Target is ready", Simulation::all_ready).await;
+        let report = install(&sim, "one");
+        send(&sim, "one", &report).await;
+        pass(Duration::from_mins(1)).await;
+        let key = ActorKey::new(TARGET, ObjectName::new("fleet", "one"));
+        let cost = || (writes(&sim), sim.running.app.actors.snapshot(&key).unwrap().reconciles);
+        let before = cost();
+        for _ in 0..12 {
+            pass(Duration::from_mins(5)).await;
+            send(&sim, "one", &report).await;
+        }
+        pass(Duration::from_secs(890)).await;
+        assert_eq!((cost(), &*state(&sim)), (before, "True UpToDate"));
+        pass(Duration::from_secs(10)).await;
+        assert_eq!((&*state(&sim), counts(&sim)), ("Unknown Silent", json!([0, 0, 0, 1])));
+        send(&sim, "one", &report).await;
+        assert_eq!((&*state(&sim), counts(&sim)), ("True UpToDate", json!([1, 0, 0, 0])));
+
+        sim.patch("targets", "fleet", "one", json!({ "spec": { "reportInterval": "1d" } })).await;
+        pass(Duration::from_hours(71)).await;
+        assert_eq!(state(&sim), "True UpToDate");
+        pass(Duration::from_hours(2)).await;
+        assert_eq!(state(&sim), "Unknown Silent");
+    });
+}
+
+#[test]
+fn an_older_report_does_not_replace_a_newer_one_even_across_a_restart() {
+    on_paused_time(|| async {
+        let (mut sim, report) = up_to_date().await;
+        pass(Duration::from_mins(2)).await;
+        send(&sim, "one", &failing(report.clone(), "why")).await;
+        try_send(&sim, "one", &report, -60).await.unwrap();
+        assert_eq!([state(&sim), problem(&sim, "one")], ["False Failed", "Outdated"]);
+        kill_and_start(&mut sim, "controller", "controller-2", options());
+        pass(MOMENT).await;
+        assert_eq!([state(&sim), problem(&sim, "one")], ["Unknown Silent", "Outdated"]);
+        send(&sim, "one", &report).await;
+        assert_eq!([state(&sim), problem(&sim, "one")], ["True UpToDate", ""]);
+    });
+}
+
+#[test]
+fn a_report_from_the_future_neither_keeps_a_cluster_alive_nor_locks_out_later_reports() {
+    on_paused_time(|| async {
+        let (sim, report) = up_to_date().await;
+        try_send(&sim, "one", &report, 365 * 86_400).await.unwrap();
+        assert_eq!([state(&sim), problem(&sim, "one")], ["True UpToDate", "ClockAhead"]);
+        pass(Duration::from_mins(10)).await;
+        sim.patch("targetreports", "fleet", "one", json!({ "metadata": { "labels": { "a": "b" } } })).await;
+        pass(Duration::from_mins(5)).await;
+        assert_eq!(state(&sim), "Unknown Silent");
+        send(&sim, "one", &failing(report, "why")).await;
+        assert_eq!([state(&sim), problem(&sim, "one")], ["False Failed", ""]);
+    });
+}
+
+#[test]
+fn the_report_of_a_missing_or_an_earlier_target_does_not_count() {
+    for knows_uid in [false, true] {
+        on_paused_time(move || async move {
+            let (sim, mut report) = up_to_date().await;
+            let uid = sim.server.get_object("Target", "fleet", "one").unwrap()["metadata"]["uid"].take();
+            report.target_uid = uid.as_str().filter(|_| knows_uid).map(Into::into);
+            send(&sim, "one", &report).await;
+            delete_target(&sim, "one").await;
+            sim.until("a report keeps no chart of a deleted Target", |sim| sim.tags().is_empty()).await;
+            pass(MOMENT).await;
+            assert_eq!(problem(&sim, "one"), "TargetNotFound");
+            install_target(&sim, "one", "charts");
+            sim.until("the Target is ready", Simulation::all_ready).await;
+            pass(MOMENT).await;
+            assert_eq!([state(&sim), problem(&sim, "one")], ["Unknown Silent", "EarlierTarget"]);
+            send(&sim, "one", &install(&sim, "one")).await;
+            assert_eq!([state(&sim), problem(&sim, "one")], ["True UpToDate", ""]);
+        });
+    }
+}
+
+#[test]
+fn oversized_reports_are_refused_and_foreign_text_is_escaped() {
+    on_paused_time(|| async {
+        let (sim, report) = up_to_date().await;
+        let refused =
+            try_send(&sim, "one", &failing(report.clone(), &"x".repeat(1 << 20)), 0).await.unwrap_err();
+        assert!(refused.contains("spec.releases[0].message"), "{refused:.300}");
+        let many = TargetReportSpec { releases: vec![ReportedChart::default(); 2_001], ..report.clone() };
+        assert!(try_send(&sim, "one", &many, 0).await.unwrap_err().contains("spec.releases"));
+        assert_eq!(state(&sim), "True UpToDate");
+        send(&sim, "one", &failing(report, "<b>\x1b[2J\nCause: \u{202e}")).await;
+        assert_eq!(message(&sim), r"Release fleet/web fails on the cluster: <b>\u001b[2J Cause: \u202e");
+    });
+}
+
+#[test]
+fn a_report_keeps_the_charts_that_it_names_but_only_those_of_its_own_target() {
+    on_paused_time(|| async {
+        let (sim, first) = up_to_date().await;
+        install_target(&sim, "two", "charts");
+        pass(MOMENT).await;
+        let (before, of_two) = (sim.tags(), install(&sim, "two"));
+        let mut greedy = first;
+        greedy.releases.extend(of_two.bootstrap);
+        send(&sim, "one", &greedy).await;
+        change(&sim, 2).await;
+        pass(Duration::from_hours(2)).await;
+        let deleted: Vec<_> = before.difference(&sim.tags()).cloned().collect();
+        assert_eq!(deleted, ["fleet/bootstrap-two:v0.0.1"]);
+        send(&sim, "one", &install(&sim, "one")).await;
+        sim.until("the old charts are deleted", |sim| sim.tags().is_disjoint(&before)).await;
+    });
+}
+
+#[test]
+fn a_release_counts_its_targets_and_keeps_the_numbers_across_a_restart() {
+    on_paused_time(|| async {
+        let mut sim = ready().await;
+        for name in ["two", "three", "four"] {
+            install_target(&sim, name, "charts");
+        }
+        pass(MOMENT).await;
+        assert_eq!(counts(&sim), json!([null, null, null, null]), "no Target reports");
+        send(&sim, "three", &install(&sim, "three")).await;
+        change(&sim, 2).await;
+        send(&sim, "one", &install(&sim, "one")).await;
+        send(&sim, "two", &failing(install(&sim, "two"), "why")).await;
+        assert_eq!(
+            (counts(&sim), &*installed(&sim, "Release", "web")),
+            (json!([1, 1, 1, 1]), "False Failed")
+        );
+
+        sim.server.reset_requests();
+        kill_and_start(&mut sim, "controller", "controller-2", options());
+        pass(Duration::from_mins(3)).await;
+        assert_eq!(writes(&sim), 0);
+        for name in ["two", "three", "four"] {
+            delete_target(&sim, name).await;
+        }
+        pass(MOMENT).await;
+        assert_eq!(
+            (counts(&sim), &*installed(&sim, "Release", "web")),
+            (json!([1, 0, 0, 0]), "True UpToDate")
+        );
+    });
+}
+
+#[test]
+fn a_release_is_not_installed_while_its_targets_have_not_seen_its_change() {
+    on_paused_time(|| async {
+        let (sim, _) = up_to_date().await;
+        // The Target's actor is stuck in a write.
+        sim.server.add_fault(
+            FaultRule::new(Fault::Hang).actor("controller").resource("targets").subresource("status"),
+        );
+        sim.patch("targets", "fleet", "one", json!({ "spec": { "reportInterval": "6m" } })).await;
+        pass(MOMENT).await;
+        change(&sim, 2).await;
+        assert_eq!([state(&sim), installed(&sim, "Release", "web")], ["True UpToDate", "False Installing"]);
+    });
+}
+
+#[test]
+fn a_change_costs_at_most_two_more_writes_of_the_target() {
+    let writes_for_a_change = |reports: bool| {
+        on_paused_time(move || async move {
+            let sim = if reports { up_to_date().await.0 } else { ready().await };
+            sim.server.reset_requests();
+            change(&sim, 2).await;
+            if reports {
+                let done = install(&sim, "one");
+                let mut progress = done.clone();
+                progress.releases[0].state = ChartState::Installing;
+                for report in [&TargetReportSpec { releases: Vec::new(), ..done.clone() }, &progress, &done] {
+                    send(&sim, "one", report).await;
+                }
+            }
+            // The status of a Release is written once for all its Targets.
+            let requests = sim.server.requests().into_iter();
+            requests
+                .filter(|it| &*it.actor == "controller" && it.verb.is_write() && &*it.resource != "releases")
+                .count()
+        })
+    };
+    assert_eq!(writes_for_a_change(true), writes_for_a_change(false) + 2);
+}
+
+#[test]
+fn without_the_crd_of_reports_everything_else_works() {
+    on_paused_time(|| async {
+        let epoch = "2026-01-01T00:00:00Z".parse().unwrap();
+        let server = Server::builder().clock(std::sync::Arc::new(TokioClock::starting_at(epoch))).build();
+        let (reports, others): (Vec<_>, Vec<_>) =
+            solar_api::crds().into_iter().partition(|it| it.spec.names.kind == "TargetReport");
+        for crd in others {
+            server.apply_crd(crd).unwrap();
+        }
+        let sim = Simulation::over(server, test_servers().1, options());
+        install_platform(&sim);
+        install_target(&sim, "one", "charts");
+        sim.until("the Target is ready", Simulation::all_ready).await;
+        pass(Duration::from_mins(5)).await;
+        assert_eq!(*sim.running.state.borrow(), solar_controller::actors::root::State::Running);
+        assert!(
+            sim.running
+                .app
+                .observed
+                .watches()
+                .values()
+                .all(|it| it.interruption(tokio::time::Instant::now()).is_none())
+        );
+        sim.server.apply_crd(&reports[0]).unwrap();
+        send(&sim, "one", &install(&sim, "one")).await;
+        sim.until("the report counts", |sim| state(sim) == "True UpToDate").await;
+    });
+}
+
+#[test]
+fn without_the_permission_for_reports_changes_go_on_and_no_chart_of_a_cluster_is_deleted() {
+    on_paused_time(|| async {
+        let (mut sim, _) = up_to_date().await;
+        let before = sim.tags();
+        let forbidden = Fault::status(403, "Forbidden", "no role allows it");
+        sim.server.add_fault(FaultRule::new(forbidden).verb(Verb::List).resource("targetreports"));
+        kill_and_start(&mut sim, "controller", "controller-2", options());
+        change(&sim, 2).await;
+        pass(Duration::from_mins(2)).await;
+        assert!(
+            sim.all_ready() && sim.tags().is_superset(&before) && sim.tags().len() == 4,
+            "{:?}",
+            sim.tags()
+        );
+        assert_eq!(message(&sim), "The controller may not list TargetReports: correct its role");
+        sim.server.set_faults(FaultPlan::default());
+        sim.until("the report counts again", |sim| state(sim) == "False Installing").await;
+    });
+}

@@ -1,0 +1,181 @@
+//! Clusters that report, lag, fail, fall silent and return, and the rule: a Target is only `Installed` if its cluster has
+//! run exactly its current charts.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use oci_registry::Digest;
+use serde_json::{Value, json};
+use solar_api::{TargetReport, TargetReportSpec};
+use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
+
+use crate::story::World;
+
+const HEARTBEAT: Duration = Duration::from_mins(5);
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Mood {
+    #[default]
+    Fine,
+    /// It reports, but installs nothing.
+    Lagging,
+    Failing,
+    /// It installs, but does not report.
+    Silent,
+    /// Its clock is wrong by so many seconds.
+    Skewed(i64),
+}
+
+#[derive(Default)]
+struct Edge {
+    cluster: SimulatedCluster,
+    mood: Mood,
+    /// The bootstrap chart that it was given last.
+    given: Option<Digest>,
+    /// The bootstrap charts whose workloads have all run.
+    has_run: BTreeSet<Digest>,
+    last: Option<(TargetReportSpec, Timestamp)>,
+}
+
+/// The reporting clusters by namespace and name of their Target.
+pub struct Reporters {
+    edges: BTreeMap<(String, String), Edge>,
+    rng: fastrand::Rng,
+}
+
+fn name(target: &Value) -> (String, String) {
+    let [namespace, name] =
+        ["namespace", "name"].map(|it| target["metadata"][it].as_str().unwrap().to_owned());
+    (namespace, name)
+}
+
+fn condition<'a>(target: &'a Value, type_: &str) -> &'a Value {
+    let mut conditions = target["status"]["conditions"].as_array().into_iter().flatten();
+    conditions.find(|it| it["type"] == type_).unwrap_or(&Value::Null)
+}
+
+fn charts(world: &World) -> StoredCharts<'_> {
+    StoredCharts(world.registries.stores.values().collect())
+}
+
+/// Returns the address and the digest of the bootstrap chart in the status of `target`, with its registry.
+fn current<'a>(world: &'a World, target: &'a Value) -> Option<(&'a str, Digest, StoredCharts<'a>)> {
+    let url = target["status"]["chartURL"].as_str()?;
+    let host = crate::registries::main_host(url.split('/').nth(2)?);
+    let own = StoredCharts(vec![world.registries.stores.get(host)?]);
+    let digest = own.digest(url)?;
+    Some((url, digest, StoredCharts([own.0, charts(world).0].concat())))
+}
+
+impl Reporters {
+    pub fn new(seed: u64) -> Self {
+        Self { edges: BTreeMap::new(), rng: fastrand::Rng::with_seed(seed ^ 0x4e90) }
+    }
+
+    /// Lets a cluster begin to report, or changes its mood. Returns a Target and its new interval, now and then.
+    pub fn stir(&mut self, targets: Vec<(String, String)>) -> Option<((String, String), Value)> {
+        let target = self.rng.choice(targets)?;
+        let moods = [
+            Mood::Fine,
+            Mood::Fine,
+            Mood::Lagging,
+            Mood::Failing,
+            Mood::Silent,
+            Mood::Skewed(-40),
+            Mood::Skewed(9_000),
+        ];
+        self.edges.entry(target.clone()).or_default().mood = self.rng.choice(moods)?;
+        (self.rng.u32(0..6) == 0).then(|| (target, json!({ "spec": { "reportInterval": "1s" } })))
+    }
+
+    /// Lets all clusters recover.
+    pub fn calm(&mut self) {
+        for edge in self.edges.values_mut() {
+            (edge.mood, edge.last) = (Mood::Fine, None);
+        }
+    }
+
+    /// Checks the rule, and then lets the clusters install and report. Returns what breaks the rule.
+    pub fn advance(&mut self, world: &World, targets: &[Value]) -> Vec<String> {
+        let mut broken = Vec::new();
+        for target in targets.iter().filter(|it| it["metadata"]["deletionTimestamp"].is_null()) {
+            let Some(edge) = self.edges.get_mut(&name(target)) else { continue };
+            let current = current(world, target);
+            if condition(target, "Installed")["status"] == "True" {
+                let reason = condition(target, "Ready")["reason"].as_str().unwrap_or_default();
+                let is_current = ["Ready", "Suspended", "NoReleaseBindings"].contains(&reason);
+                if !is_current
+                    || current.as_ref().is_some_and(|(_, digest, _)| !edge.has_run.contains(digest))
+                {
+                    broken.push(format!(
+                        "{:?} is Installed, but its cluster has not run that: {}",
+                        name(target),
+                        target["status"]
+                    ));
+                }
+            }
+            if let Some((url, digest, charts)) = current.filter(|_| edge.mood != Mood::Lagging) {
+                edge.install(url, digest, &charts);
+            }
+            edge.report(world, target);
+        }
+        broken
+    }
+
+    /// Returns an error unless each ready Target with a report is installed, or its cluster says why not.
+    pub fn settled(&self, targets: &[Value]) -> Result<(), String> {
+        for target in targets.iter().filter(|it| condition(it, "Ready")["status"] == "True") {
+            let Some(edge) = self.edges.get(&name(target)) else { continue };
+            let expected = if edge.runs_all() { "UpToDate" } else { "Failed" };
+            if condition(target, "Installed")["reason"] != expected {
+                return Err(format!(
+                    "{:?} is not {expected}: {} {:?}",
+                    name(target),
+                    target["status"],
+                    edge.last
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Edge {
+    fn install(&mut self, url: &str, digest: Digest, charts: &StoredCharts<'_>) {
+        if self.given.as_ref() != Some(&digest) || !self.runs_all() {
+            self.cluster.install(url, charts);
+        }
+        self.given = Some(digest.clone());
+        if self.mood != Mood::Failing && self.runs_all() || self.cluster.model().releases().next().is_none() {
+            self.has_run.insert(digest);
+        }
+    }
+
+    fn runs_all(&self) -> bool {
+        let mut releases = self.cluster.model().releases();
+        !self.cluster.has_refused() && releases.all(|it| it.installed == it.wanted && it.workload.is_some())
+    }
+
+    fn report(&mut self, world: &World, target: &Value) {
+        let target_uid = target["metadata"]["uid"].as_str().map(Into::into);
+        let report = TargetReportSpec { target_uid, ..self.cluster.report(self.mood == Mood::Failing) };
+        let now = Timestamp::from_second(world.now().as_second()).unwrap();
+        let is_due = self.last.as_ref().is_none_or(|(last, at)| *last != report || *at + HEARTBEAT <= now);
+        if self.mood == Mood::Silent || !is_due {
+            return;
+        }
+        if self.mood != Mood::Failing && self.runs_all() {
+            self.has_run.extend(self.given.clone());
+        }
+        let skew = if let Mood::Skewed(seconds) = self.mood { seconds } else { 0 };
+        let observed_at = Some(Time(now + SignedDuration::from_secs(skew)));
+        let (namespace, name) = name(target);
+        let mut object = json!(TargetReport::new(&name, TargetReportSpec { observed_at, ..report.clone() }));
+        object["metadata"]["namespace"] = namespace.into();
+        world.trace.line(format_args!("report {name} {:?} {}", self.mood, object["spec"]));
+        world.server.install(object).unwrap();
+        self.last = Some((report, now));
+    }
+}
