@@ -9,6 +9,8 @@ spec:
     - solar
     kind: TargetReport
     plural: targetreports
+    shortNames:
+    - trep
     singular: targetreport
   scope: Namespaced
   versions:
@@ -44,7 +46,6 @@ spec:
                     type: string
                   attemptedDigest:
                     description: Digest of the chart that Flux tries to install, if it is another one.
-                    maxLength: 71
                     nullable: true
                     pattern: ^sha256:[0-9a-f]{64}$
                     type: string
@@ -55,12 +56,11 @@ spec:
                     type: string
                   digest:
                     description: Digest of the installed chart.
-                    maxLength: 71
                     nullable: true
                     pattern: ^sha256:[0-9a-f]{64}$
                     type: string
                   message:
-                    description: Why it is not installed, usually in Flux's words.
+                    description: Why it is not installed, usually in Flux's words. At most 1024 bytes.
                     maxLength: 1024
                     nullable: true
                     type: string
@@ -89,7 +89,7 @@ spec:
                 type: object
               bootstrapVersion:
                 default: 0
-                description: Version of the installed bootstrap chart; 0 if there is none.
+                description: "Version of the installed bootstrap chart; 0 if there is none. It is only shown: digests decide what is current."
                 format: int64
                 type: integer
               observedAt:
@@ -110,7 +110,6 @@ spec:
                       type: string
                     attemptedDigest:
                       description: Digest of the chart that Flux tries to install, if it is another one.
-                      maxLength: 71
                       nullable: true
                       pattern: ^sha256:[0-9a-f]{64}$
                       type: string
@@ -121,12 +120,11 @@ spec:
                       type: string
                     digest:
                       description: Digest of the installed chart.
-                      maxLength: 71
                       nullable: true
                       pattern: ^sha256:[0-9a-f]{64}$
                       type: string
                     message:
-                      description: Why it is not installed, usually in Flux's words.
+                      description: Why it is not installed, usually in Flux's words. At most 1024 bytes.
                       maxLength: 1024
                       nullable: true
                       type: string

@@ -19,6 +19,7 @@ use crate::adapters::kubernetes::{Problem, json_patch};
 const FIELD_MANAGER: &str = "solar-agent";
 /// A larger difference to the clock of the management cluster is corrected. A request takes less time.
 const TOLERATED_SKEW: SignedDuration = SignedDuration::from_secs(30);
+const FIND: &str = "find the Target";
 const WHAT: &str = "write the report";
 
 /// Returns the report without its time, or `None` while the state of the cluster is unknown. Then the agent is silent.
@@ -41,11 +42,15 @@ pub(super) async fn deliver(
 ) {
     let (mut schedule, mut log) = (Schedule::new(agent.rng("reports")), ProblemLog::default());
     let mut writer = Writer { agent, client: None, skew: SignedDuration::ZERO };
-    let mut target = None;
+    let (mut target, mut target_log) = (None, ProblemLog::default());
     loop {
         let has_target = match &*targets.borrow_and_update() {
             Listing::Current(found) => {
                 target = found.values().next().cloned();
+                match target {
+                    Some(_) => target_log.succeeded(FIND),
+                    None => target_log.failed(FIND, format!("Target {} does not exist", agent.target)),
+                }
                 true
             }
             // The last known Target stays.

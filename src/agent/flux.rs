@@ -62,7 +62,7 @@ where
     let api = Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource);
     let (mut objects, mut params) = (BTreeMap::new(), ListParams::default().limit(PAGE));
     loop {
-        let page = api.list(&params).await?;
+        let page = api.list(&params).await.map_err(super::problem)?;
         objects.extend(page.items.into_iter().map(entry));
         match page.metadata.continue_.filter(|token| !token.is_empty()) {
             Some(token) => params = params.continue_token(&token),

@@ -103,7 +103,7 @@ where
                 watcher::Error::InitialListFailed(error)
                 | watcher::Error::WatchStartFailed(error)
                 | watcher::Error::WatchFailed(error),
-            )) => return error.into(),
+            )) => return super::problem(error),
             Some(Err(error)) => return Problem::Unreachable(error.to_string()),
             None => return Problem::Unreachable("the watch has ended".to_owned()),
         }

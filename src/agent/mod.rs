@@ -24,6 +24,7 @@ use tokio::sync::watch;
 pub use self::delivery::store;
 use self::follow::{Listing, Source, follow};
 use crate::adapters::clock::Clock;
+use crate::adapters::kubernetes::Problem;
 use crate::adapters::rng;
 
 /// Creates a client. It is called again after each failure, so that a renewed kubeconfig takes effect.
@@ -95,6 +96,14 @@ impl Agent {
 
     fn rng(&self, purpose: &str) -> fastrand::Rng {
         rng::seeded(self.seed, &format!("{} {purpose}", self.target))
+    }
+}
+
+/// Returns the problem behind `error`. For an API group without any CRD, the API server answers 404 without a reason.
+pub(crate) fn problem(error: kube::Error) -> Problem {
+    match Problem::from(error) {
+        Problem::Server { code: 404, .. } => Problem::NotFound,
+        problem => problem,
     }
 }
 

@@ -61,15 +61,17 @@ impl Schedule {
     }
 
     /// Returns when to write `report`, which has no time, unless it changes before.
-    pub fn due(&mut self, report: &TargetReportSpec, interval: Duration, now: Moment) -> Moment {
+    pub fn due<'a>(&'a mut self, report: &'a TargetReportSpec, interval: Duration, now: Moment) -> Moment {
         let Some(sent) = &self.sent else { return now.max(self.not_before) };
         let mut due = sent.at + interval.mul_f64(sent.share);
         if sent.report == *report {
             self.differs_since = None;
         } else {
-            let mut charts = report.bootstrap.iter().chain(&report.releases);
-            let wait =
-                if charts.any(|chart| chart.state == ChartState::Installing) { IN_PROGRESS } else { SETTLED };
+            let charts = |report: &'a TargetReportSpec| report.bootstrap.iter().chain(&report.releases);
+            let installing = charts(report).filter(|chart| chart.state == ChartState::Installing);
+            // A chart that is stuck does not delay the results of others.
+            let mut begun = installing.filter(|chart| !charts(&sent.report).any(|before| before == *chart));
+            let wait = if begun.next().is_some() { IN_PROGRESS } else { SETTLED };
             due = due.min(*self.differs_since.get_or_insert(now) + wait);
         }
         due.max(self.not_before)

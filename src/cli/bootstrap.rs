@@ -33,7 +33,7 @@ pub struct BootstrapArgs {
     #[arg(long)]
     pub agent: bool,
     /// Image of the agent; by default the local name solar-controller, which is never pulled
-    #[arg(long, requires = "agent", value_name = "IMAGE")]
+    #[arg(long, requires = "agent", value_parser = clap::builder::NonEmptyStringValueParser::new(), value_name = "IMAGE")]
     pub agent_image: Option<String>,
     /// Let the agent only read: it neither asks Flux to fetch new versions at once, nor gets the permission for that
     #[arg(long, requires = "agent")]
@@ -242,6 +242,11 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
     let secrets = pull_secrets(bound.iter().chain([&registry]));
     let needs = bound.iter().chain([&registry]).flat_map(further_objects).collect();
     let flux = manifests(name, &url, &registry, &secrets, needs, args);
+    if args.agent && args.agent_image.is_none() {
+        crate::cli::warn(
+            "warning: without --agent-image, the agent only starts on nodes that already have its image",
+        );
+    }
     Ok(if args.agent { flux + &agent_manifests(name, args) } else { flux })
 }
 

@@ -2,15 +2,16 @@
 
 use std::ffi::OsString;
 
-use clap::builder::PossibleValuesParser;
 use clap::{Args, CommandFactory as _, ValueEnum};
-use clap_complete::aot;
+use clap_complete::env::{self, CompleteEnv, EnvCompleter};
 
-use super::{Cli, PROGRAM, say};
-use crate::manual::PAGES;
+use super::{Cli, PROGRAM, is_called};
+use crate::terminal::Terminal;
 
 /// The file name under which kubectl calls a program to complete `kubectl solar`.
-pub(super) const FOR_KUBECTL: &str = "kubectl_complete-solar";
+const FOR_KUBECTL: &str = "kubectl_complete-solar";
+/// The variable with which the scripts ask for completions.
+const VARIABLE: &str = "SOLAR_COMPLETE";
 
 /// Arguments of `completions`.
 #[derive(Debug, Args)]
@@ -29,25 +30,36 @@ pub enum Shell {
     Fish,
 }
 
-/// Prints the script for a shell.
-pub fn run(args: &CompletionsArgs) {
-    let shell = match args.shell {
-        Shell::Bash => aot::Shell::Bash,
-        Shell::Zsh => aot::Shell::Zsh,
-        Shell::Fish => aot::Shell::Fish,
+/// Prints the script for a shell. The script asks the program for the candidates.
+///
+/// # Errors
+/// If the script cannot be written.
+pub fn run(args: &CompletionsArgs) -> Result<(), String> {
+    let shell: &dyn EnvCompleter = match args.shell {
+        Shell::Bash => &env::Bash,
+        Shell::Zsh => &env::Zsh,
+        Shell::Fish => &env::Fish,
     };
-    // The parser accepts more than these names, such as sections.
-    let pages = PossibleValuesParser::new(PAGES.iter().map(|page| page.name));
-    let mut command =
-        Cli::command().mut_subcommand("docs", |docs| docs.mut_arg("page", |it| it.value_parser(pages)));
     let mut script = Vec::new();
-    aot::generate(shell, &mut command, PROGRAM, &mut script);
-    say(&String::from_utf8_lossy(&script));
+    shell
+        .write_registration(VARIABLE, PROGRAM, PROGRAM, PROGRAM, &mut script)
+        .map_err(|error| error.to_string())?;
+    Terminal::print(&String::from_utf8_lossy(&script));
+    Ok(())
+}
+
+/// Answers and exits if a shell or kubectl asks for completions.
+pub(super) fn answer() {
+    if is_called(FOR_KUBECTL) {
+        Terminal::print(&for_kubectl(std::env::args_os().skip(1)));
+        std::process::exit(0);
+    }
+    CompleteEnv::with_factory(Cli::command).var(VARIABLE).complete();
 }
 
 /// Returns the candidates for the last of `words`, in the format that kubectl reads: one per line with its description,
 /// and then a directive. The directive 4 keeps the shell from offering files.
-pub(super) fn for_kubectl(words: impl Iterator<Item = OsString>) -> String {
+fn for_kubectl(words: impl Iterator<Item = OsString>) -> String {
     let mut line: Vec<OsString> = [PROGRAM.into()].into_iter().chain(words).collect();
     if line.len() == 1 {
         line.push(OsString::new());

@@ -28,7 +28,7 @@ pub struct TargetArgs {
     /// The Target as NAMESPACE/NAME, or as NAME with --namespace
     #[arg(value_name = "TARGET")]
     pub target: String,
-    /// Namespace of the Target, if TARGET does not contain it; that of the context by default
+    /// Namespace of the Target, if TARGET does not contain it; on the management cluster, that of the context by default
     #[arg(short, long, value_name = "NAME")]
     pub namespace: Option<String>,
 }
@@ -117,6 +117,12 @@ pub(crate) fn namespace<'a>(
         }
         (named, flag) => Ok(named.or(flag)),
     }
+}
+
+/// Parses the value of a flag that names a namespace.
+pub(super) fn namespace_name(text: &str) -> Result<String, String> {
+    let is_possible = ObjectName::new(text, "any").is_possible();
+    is_possible.then(|| text.to_owned()).ok_or_else(|| "no namespace can have this name".to_owned())
 }
 
 /// Returns the name of an object that exists.

@@ -115,10 +115,7 @@ fn with_variable(flag: Arg) -> Arg {
 
 /// Parses the arguments of this process. Exits if they are invalid, or ask for help or completion.
 pub fn parse() -> Cli {
-    if is_called(completions::FOR_KUBECTL) {
-        Terminal::print(&completions::for_kubectl(std::env::args_os().skip(1)));
-        std::process::exit(0);
-    }
+    completions::answer();
     let name = program_name();
     let matches = Cli::command().bin_name(name).get_matches();
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
@@ -165,10 +162,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Package(command) => package::run(command),
         Command::Crds(args) => crds::run(&args),
         Command::Docs(args) => docs::run(&args),
-        Command::Completions(args) => {
-            completions::run(&args);
-            Ok(())
-        }
+        Command::Completions(args) => completions::run(&args),
         Command::Reference(args) => reference::run(&args),
     };
     finished(done)

@@ -2,9 +2,10 @@
 
 use clap::Args;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use serde_json::{Value, json};
 use solar_api::{TargetReport, TargetReportSpec};
 
-use super::connect::{ConnectArgs, TargetArgs, explain};
+use super::connect::{ConnectArgs, TargetArgs, explain, namespace_name};
 use crate::adapters::clock::Clock;
 use crate::agent::flux;
 
@@ -15,14 +16,14 @@ pub struct ReportArgs {
     #[command(flatten)]
     pub target: TargetArgs,
     /// Namespace on the target cluster with the objects of Flux
-    #[arg(long, default_value = "flux-system", value_name = "NAME")]
+    #[arg(long, default_value = "flux-system", value_parser = namespace_name, value_name = "NAME")]
     pub flux_namespace: String,
     /// The target cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
 }
 
-/// Prints the report.
+/// Prints the report of the cluster that the kubeconfig names.
 ///
 /// # Errors
 /// Says why the objects of Flux cannot be read.
@@ -32,8 +33,20 @@ pub fn run(args: &ReportArgs) -> Result<(), String> {
     let observed_at = Some(Time(Clock::machine().wall()));
     let read = connection.runtime.block_on(flux::read(&connection.client, &args.flux_namespace));
     let spec = read.map_err(|problem| explain("the objects of Flux", &connection.url, &problem))?;
+    if spec.bootstrap_version == 0 {
+        let url = &connection.url;
+        super::warn(&format!(
+            "warning: the cluster {url} runs no bootstrap chart. Check that --context names the target cluster"
+        ));
+    }
     let mut report = TargetReport::new(&name.name, TargetReportSpec { observed_at, ..spec });
     report.metadata.namespace = Some(name.namespace.to_string());
+    let mut report = json!(report);
+    // `kubectl apply` would keep the fields that an agent has written, unless they are null.
+    report["spec"]["targetUID"] = Value::Null;
+    for field in ["since", "digest", "attemptedDigest", "message"] {
+        report["spec"]["bootstrap"][field] = report["spec"]["bootstrap"][field].take();
+    }
     super::say(&serde_saphyr::to_string(&report).map_err(|error| error.to_string())?);
     Ok(())
 }

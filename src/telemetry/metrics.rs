@@ -169,7 +169,7 @@ pub const FAMILIES: &[Family] = &[
     gauge(
         "solar_targets_longest_installation_seconds",
         &[],
-        "The longest time for which a Target has been Installing, beyond its spec.reportInterval.",
+        "The longest time for which a Target has been Installing, beyond its spec.reportInterval. Suspended Targets and those without releases are left out.",
     ),
     gauge(
         "solar_targets_longest_wait_seconds",

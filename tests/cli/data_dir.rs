@@ -23,7 +23,10 @@ fn stored_objects(folder: &Path) -> Vec<Value> {
     let copy = tempfile::tempdir().unwrap();
     let log = copy.path().join("api.log");
     std::fs::copy(folder.join("api.log"), &log).unwrap();
-    Server::builder().open(log).unwrap().server.snapshot()
+    let mut objects = Server::builder().open(log).unwrap().server.snapshot();
+    // Simulated clusters report again after each start.
+    objects.retain(|object| object["kind"] != "TargetReport");
+    objects
 }
 
 /// Inode and modification time of each file of the registry. Rewriting a file changes them.

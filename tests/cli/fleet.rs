@@ -170,6 +170,10 @@ fn bad_input_gives_one_clear_sentence() {
         (&["trace", "profile/fleet/a"], 1, "the definition of Profile is not installed in this cluster"),
         (&["trace", "target/fleet/a", "--context", "no"], 1, "the kubeconfig cannot be used"),
         (&["status", "--context", "no"], 1, "the kubeconfig cannot be used"),
+        (&["report", "fleet/a", "--context", "no"], 1, "context: no; check --context"),
+        (&["report", "fleet/a", "--flux-namespace", "A/b"], 2, "no namespace can have this name"),
+        (&["agent-account", "fleet/no", "--duration", "30d"], 1, "Target fleet/no does not exist"),
+        (&["bootstrap", "fleet/a", "--agent", "--agent-image", ""], 2, "a value is required"),
         (&["bootstrap", "fleet/no"], 1, "Target fleet/no does not exist in the cluster http://127.0.0.1:"),
         (&["bootstrap", "fleet/no", "--interval", "soon"], 2, "write it like 30s, 5m or 1h"),
         (

@@ -98,7 +98,7 @@ fn docs_prints_the_pages_a_page_or_a_section() {
     assert!(!page.contains("<!--"), "{page}");
     let section = text(&run(&["docs", "tasks#roll-back"]).stdout);
     assert!(section.starts_with("## Roll back\n") && !section.contains("\n## "), "{section}");
-    for (address, named) in [("targets", "target, release"), ("tasks#rollback", "roll-back")] {
+    for (address, named) in [("targets", "target, targetreport"), ("tasks#rollback", "roll-back")] {
         let refused = run(&["docs", address]);
         assert_eq!(refused.status.code(), Some(1));
         assert!(text(&refused.stderr).contains(named), "{refused:?}");
@@ -108,9 +108,11 @@ fn docs_prints_the_pages_a_page_or_a_section() {
 #[test]
 fn bash_completes_commands_and_flags() {
     let script = text(&run(&["completions", "bash"]).stdout);
-    let ask = r#"read -r _ _ function _ < <(complete -p solar-controller | grep -o 'complete .*' | sed 's/-o [a-z]* //g')
-        COMP_WORDS=(solar-controller "$@"); COMP_CWORD=$#
+    let ask = r#"function=$(complete -p solar-controller | sed 's/.*-F \([^ ]*\).*/\1/')
+        COMP_WORDS=(solar-controller "$@"); COMP_CWORD=$#; COMP_TYPE=9
         $function solar-controller "${COMP_WORDS[$#]}" "${COMP_WORDS[$#-1]}"; echo "${COMPREPLY[@]}""#;
+    let folder = std::path::Path::new(env!("CARGO_BIN_EXE_solar-controller")).parent().unwrap();
+    let script = format!("PATH='{}':$PATH\n{script}", folder.display());
     for (words, expected) in [
         (&["tr"][..], "trace\n"),
         (&["status", "--kubec"], "--kubeconfig\n"),
@@ -120,7 +122,7 @@ fn bash_completes_commands_and_flags() {
         assert_eq!(text(&output.unwrap().stdout), expected);
     }
     assert!(text(&run(&["completions", "zsh"]).stdout).starts_with("#compdef solar-controller"));
-    assert!(text(&run(&["completions", "fish"]).stdout).contains("complete -c solar-controller"));
+    assert!(text(&run(&["completions", "fish"]).stdout).contains("--command solar-controller"));
 }
 
 #[test]

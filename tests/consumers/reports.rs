@@ -66,6 +66,11 @@ fn a_carried_report_can_be_applied_with_kubectl() {
         story.kubectl(&["apply", "-f", file.to_str().unwrap()]);
         serde_saphyr::from_str::<Value>(&printed).unwrap()["spec"].take()
     };
+    // The last words of an agent must not survive.
+    story.solar(&["agent-account", "edge"]);
+    let stale =
+        json!({ "name": "bootstrap", "state": "Installing", "attemptedDigest": format!("sha256:{:064}", 0) });
+    story.edit("TargetReport", "edge", json!({ "targetUID": "earlier", "bootstrap": stale }));
     carry();
     assert!(
         story

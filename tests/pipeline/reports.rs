@@ -7,6 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube_embedded::{Fault, FaultPlan, FaultRule, Server, TokioClock, Verb};
 use serde_json::{Value, json};
 use solar_api::{ChartState, ReportedChart, TargetReportSpec};
+use solar_controller::actors::app::Options;
 use solar_controller::agent;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_core::actor::ActorKey;
@@ -66,6 +67,13 @@ fn problem(sim: &Simulation, report: &str) -> String {
     sim.condition("TargetReport", "fleet", report, "Problem").map(|it| it.1).unwrap_or_default()
 }
 
+/// The reasons of the warnings about clusters.
+fn warnings(sim: &Simulation) -> Vec<Value> {
+    let reasons =
+        sim.server.objects("Event").filter(|it| it["type"] == "Warning").map(|it| it["reason"].clone());
+    reasons.filter(|reason| reason == "InstallFailed" || reason == "Silent").collect()
+}
+
 /// Installed, installing, failed, unknown.
 fn counts(sim: &Simulation) -> Value {
     let release = sim.server.get_object("Release", "fleet", "web").unwrap();
@@ -108,6 +116,7 @@ fn the_health_of_an_old_version_never_counts_for_the_new_one() {
         send(&sim, "one", &second).await;
         assert_eq!(message(&sim), "Release fleet/web fails on the cluster: out of memory");
         assert!(sim.all_ready(), "Ready keeps its meaning");
+        assert_eq!(warnings(&sim), ["InstallFailed"]);
         change(&sim, 3).await;
         assert_eq!(state(&sim), "False Installing", "the failure is that of the old version");
         send(&sim, "one", &install(&sim, "one")).await;
@@ -157,6 +166,7 @@ fn heartbeats_cost_no_write_and_no_reconcile_and_their_absence_is_silence() {
         assert_eq!((cost(), &*state(&sim)), (before, "True UpToDate"));
         pass(Duration::from_secs(10)).await;
         assert_eq!((&*state(&sim), counts(&sim)), ("Unknown Silent", json!([0, 0, 0, 1])));
+        assert_eq!(warnings(&sim), ["Silent"]);
         send(&sim, "one", &report).await;
         assert_eq!((&*state(&sim), counts(&sim)), ("True UpToDate", json!([1, 0, 0, 0])));
 
@@ -179,8 +189,62 @@ fn an_older_report_does_not_replace_a_newer_one_even_across_a_restart() {
         kill_and_start(&mut sim, "controller", "controller-2", options());
         pass(MOMENT).await;
         assert_eq!([state(&sim), problem(&sim, "one")], ["Unknown Silent", "Outdated"]);
-        send(&sim, "one", &report).await;
+        let before = sim.tags();
+        change(&sim, 2).await;
+        assert!(sim.tags().is_superset(&before), "the lost report may have named them");
+        send(&sim, "one", &install(&sim, "one")).await;
         assert_eq!([state(&sim), problem(&sim, "one")], ["True UpToDate", ""]);
+    });
+}
+
+#[test]
+fn after_a_revert_an_earlier_report_with_the_same_chart_does_not_count() {
+    on_paused_time(|| async {
+        let (sim, first) = up_to_date().await;
+        change(&sim, 2).await;
+        change(&sim, 1).await;
+        let reverted = install(&sim, "one");
+        assert_eq!(reverted.releases, first.releases);
+        assert_eq!([state(&sim), installed(&sim, "Release", "web")], ["False Installing"; 2]);
+        send(&sim, "one", &reverted).await;
+        assert_eq!([state(&sim), installed(&sim, "Release", "web")], ["True UpToDate"; 2]);
+
+        // The change of something else leaves the Release installed.
+        sim.patch("targets", "fleet", "one", json!({ "spec": { "userdata": { "a": 1 } } })).await;
+        pass(MOMENT).await;
+        assert_eq!([state(&sim), installed(&sim, "Release", "web")], ["False Installing", "True UpToDate"]);
+    });
+}
+
+#[test]
+fn a_stray_404_loses_no_report() {
+    on_paused_time(|| async {
+        let (sim, _) = up_to_date().await;
+        sim.server
+            .add_fault(FaultRule::new(Fault::status(404, "NotFound", "a proxy")).resource("targetreports"));
+        sim.server.cut_watches(|_| true);
+        pass(Duration::from_mins(1)).await;
+        assert_eq!(state(&sim), "True UpToDate");
+    });
+}
+
+#[test]
+fn the_delay_of_an_installation_leaves_out_the_time_of_a_failure_and_of_a_suspension() {
+    on_paused_time(|| async {
+        let (sim, report) = up_to_date().await;
+        let minutes = || {
+            sim.running.app.cache.read().installations().longest_delay(sim.running.app.clock.wall()).as_secs()
+                / 60
+        };
+        send(&sim, "one", &failing(report, "why")).await;
+        pass(Duration::from_mins(6)).await;
+        change(&sim, 2).await;
+        pass(Duration::from_mins(7)).await;
+        assert_eq!(minutes(), 2);
+        let suspend = json!({ "metadata": { "annotations": { "solar.opendefense.cloud/suspend": "true" } } });
+        sim.patch("targets", "fleet", "one", suspend).await;
+        pass(MOMENT).await;
+        assert_eq!(minutes(), 0);
     });
 }
 
@@ -231,6 +295,11 @@ fn oversized_reports_are_refused_and_foreign_text_is_escaped() {
         let many = TargetReportSpec { releases: vec![ReportedChart::default(); 2_001], ..report.clone() };
         assert!(try_send(&sim, "one", &many, 0).await.unwrap_err().contains("spec.releases"));
         assert_eq!(state(&sim), "True UpToDate");
+        let mut large = failing(report.clone(), &"x".repeat(1_000));
+        large.releases = vec![large.releases[0].clone(); 1_000];
+        send(&sim, "one", &large).await;
+        assert_eq!(problem(&sim, "one"), "Oversized");
+        assert!(message(&sim).starts_with("1000 charts have a problem. "));
         send(&sim, "one", &failing(report, "<b>\x1b[2J\nCause: \u{202e}")).await;
         assert_eq!(message(&sim), r"Release fleet/web fails on the cluster: <b>\u001b[2J Cause: \u202e");
     });
@@ -307,7 +376,15 @@ fn a_release_is_not_installed_while_its_targets_have_not_seen_its_change() {
 fn a_change_costs_at_most_two_more_writes_of_the_target() {
     let writes_for_a_change = |reports: bool| {
         on_paused_time(move || async move {
-            let sim = if reports { up_to_date().await.0 } else { ready().await };
+            let (server, store) = test_servers();
+            let sim =
+                Simulation::over(server, store, Options { target: Options::default().target, ..options() });
+            install_platform(&sim);
+            install_target(&sim, "one", "charts");
+            pass(Duration::from_mins(5)).await;
+            if reports {
+                send(&sim, "one", &install(&sim, "one")).await;
+            }
             sim.server.reset_requests();
             change(&sim, 2).await;
             if reports {
@@ -374,6 +451,7 @@ fn without_the_permission_for_reports_changes_go_on_and_no_chart_of_a_cluster_is
             sim.tags()
         );
         assert_eq!(message(&sim), "The controller may not list TargetReports: correct its role");
+        assert_eq!(counts(&sim), json!([0, 0, 0, 1]));
         sim.server.set_faults(FaultPlan::default());
         sim.until("the report counts again", |sim| state(sim) == "False Installing").await;
     });

@@ -459,7 +459,9 @@ fn explain_lists_the_next_steps_of_every_actor() {
         let options = Options { controllers, standby: true, ..support::options() };
         let sim = Simulation::over(server, store, options);
         sim.install_examples();
-        for object in more_objects() {
+        for object in
+            more_objects().into_iter().chain([support::object("TargetReport", "fleet", "none", json!({}))])
+        {
             sim.server.install(object).unwrap();
         }
         for (plural, finalizer) in [("profiles", PROFILE_FINALIZER), ("releases", RELEASE_REF_FINALIZER)] {
@@ -489,6 +491,7 @@ fn explain_lists_the_next_steps_of_every_actor() {
                 "ComponentProtection/fleet/new",
                 "Remove the finalizer solar.opendefense.cloud/component-ref, if ",
             ),
+            ("TargetReport/fleet/none", write),
             ("RenderArtifact/fleet/new", "Add the finalizer."),
             ("RenderTask/fleet/new", "Reserve a slot in the render pool."),
             ("PackageRevision/fleet/new", write),

@@ -106,7 +106,7 @@ fn a_report_from_the_future_counts_from_its_arrival_even_after_a_restart() {
         .as_str()
         .unwrap();
     let program = cluster.run("run", &[]);
-    let condition = |path: &str, type_| cluster.condition(&cluster.fleet(path), type_).unwrap_or_default();
+    let condition = |path: &str, type_| cluster.condition(path, type_).unwrap_or_default();
     cluster.until("the cluster is silent", Some(&program.log), || {
         condition("targets/lab", "Installed")[1] == "Silent"
     });

@@ -31,6 +31,7 @@ pub fn level(name: &str, annotations: &Value, version: &str) -> [Value; 2] {
     let release = json!({ "status": "deployed", "ociDigest": digest, "chartVersion": version });
     let status = json!({
         "conditions": [{ "type": "Ready", "status": "True", "observedGeneration": 1, "message": "It has succeeded" }],
+        "observedGeneration": 1,
         "history": vec![release; 5],
         "lastAttemptedRevision": version,
         "lastAttemptedRevisionDigest": digest,

@@ -9,7 +9,7 @@ set -uo pipefail
 lane_of() { # binary
     case $1 in
     pipeline | simulation | supervision | decisions) echo virtual ;;
-    servers | consumers) echo "$1" ;;
+    servers) echo servers ;;
     *) echo others ;;
     esac
 }
@@ -26,7 +26,7 @@ if [ "${1:-}" = --queue ]; then
         printf 'cd %q\n' "$PWD"
         printf 'echo; echo Running %q of %q\n' "$binary" "$CARGO_PKG_NAME"
         # The test runner accepts --report-time only with -Zunstable-options, which RUSTC_BOOTSTRAP=1 allows.
-        printf 'RUSTC_BOOTSTRAP=1 nice -n %d' "$([ "$lane" = virtual ] && echo 19 || echo 0)"
+        printf 'time RUSTC_BOOTSTRAP=1 nice -n %d' "$([ "$lane" = virtual ] && echo 19 || echo 0)"
         printf ' %q' "$@" -Zunstable-options --report-time
         printf ' || echo %q of %q >>"$QUEUE/failed"\n' "$binary" "$CARGO_PKG_NAME"
     } >>"$QUEUE/$lane.lane"
@@ -43,10 +43,11 @@ trap 'rm -rf "$QUEUE"' EXIT
 ${CARGO:-cargo} --config "target.'cfg(all())'.runner=['$(realpath "$0")','--queue']" test "$@"
 status=$?
 
+export TIMEFORMAT='took %0R s, and %0U + %0S s of CPU time'
 shopt -s nullglob
 for lane in "$QUEUE"/*.lane; do
     name=$(basename "$lane" .lane)
-    bash "$lane" 2>&1 | while IFS= read -r line; do printf '%-9s %s\n' "$name" "$line"; done | tee "$lane.log" &
+    bash "$lane" 2>&1 | while IFS= read -r line; do printf '%-7s %s\n' "$name" "$line"; done | tee "$lane.log" &
 done
 wait
 

@@ -191,6 +191,8 @@ pub mod report_problem {
     pub const EARLIER_TARGET: &str = "EarlierTarget";
     /// A newer report has arrived before.
     pub const OUTDATED: &str = "Outdated";
+    /// The report has too many messages. It counts nevertheless.
+    pub const OVERSIZED: &str = "Oversized";
     /// The report is from the future. It counts from its arrival.
     pub const CLOCK_AHEAD: &str = "ClockAhead";
 }

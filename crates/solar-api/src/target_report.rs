@@ -16,6 +16,7 @@ use crate::schema;
     namespaced,
     status = "TargetReportStatus",
     derive = "PartialEq",
+    shortname = "trep",
     category = "solar",
     doc = "What runs on the cluster of the Target with the same name.",
     printcolumn(name = "Version", type_ = "integer", json_path = ".spec.bootstrapVersion"),
@@ -37,7 +38,7 @@ pub struct TargetReportSpec {
     #[serde(default, rename = "targetUID", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub target_uid: Option<String>,
-    /// Version of the installed bootstrap chart; 0 if there is none.
+    /// Version of the installed bootstrap chart; 0 if there is none. It is only shown: digests decide what is current.
     #[serde(default)]
     pub bootstrap_version: i64,
     /// The bootstrap chart.
@@ -52,6 +53,8 @@ pub struct TargetReportSpec {
 impl TargetReportSpec {
     /// The most releases in a report.
     pub const MAX_RELEASES: usize = 2_000;
+    /// The most releases that should have a message.
+    pub const MAX_MESSAGES: usize = 50;
 }
 
 /// A chart on a cluster.
@@ -69,11 +72,11 @@ pub struct ReportedChart {
     pub since: Option<Time>,
     /// Digest of the installed chart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 71), regex(pattern = r"^sha256:[0-9a-f]{64}$"))]
+    #[schemars(regex(pattern = r"^sha256:[0-9a-f]{64}$"))]
     pub digest: Option<String>,
     /// Digest of the chart that Flux tries to install, if it is another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 71), regex(pattern = r"^sha256:[0-9a-f]{64}$"))]
+    #[schemars(regex(pattern = r"^sha256:[0-9a-f]{64}$"))]
     pub attempted_digest: Option<String>,
     /// Version of the workload's installed chart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -83,7 +86,7 @@ pub struct ReportedChart {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_NAME))]
     pub app_version: Option<String>,
-    /// Why it is not installed, usually in Flux's words.
+    /// Why it is not installed, usually in Flux's words. At most 1024 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
     pub message: Option<String>,

@@ -5,8 +5,14 @@ use solar_api::ChartState;
 
 use crate::objects::{Common, Condition, HelmRelease, OciRepository};
 
-/// Reasons of a HelmRelease that waits for its source. The source says whether that is a failure.
-const WAITING: [&str; 2] = ["SourceNotReady", "ArtifactFailed"];
+/// How the reasons begin that report the result of a Helm action. Other failures keep Flux from trying one.
+const ACTIONS: [&str; 5] = ["Install", "Upgrade", "Test", "Rollback", "Uninstall"];
+
+/// Returns whether a HelmRelease only waits for its source, which says whether that is a failure.
+fn waits_for_source(ready: &Condition) -> bool {
+    ready.reason == "SourceNotReady"
+        || ready.reason == "ArtifactFailed" && !ready.message.starts_with("Could not load chart")
+}
 
 /// A state with its cause.
 #[derive(Clone, Debug, PartialEq)]
@@ -67,27 +73,26 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
         }
     }
     let wanted = source.map_or(release.attempted_digest.as_deref(), OciRepository::digest);
-    let is_attempted = release.attempted_digest.as_deref() == wanted;
-    let is_deployed =
-        release.deployed.as_ref().is_some_and(|it| it.is_latest && it.digest.as_deref() == wanted);
+    let has_tried = release.has_tried_spec && release.attempted_digest.as_deref() == wanted;
+    let is_deployed = release.has_finished_spec
+        && release.deployed.as_ref().is_some_and(|it| it.is_latest && it.digest.as_deref() == wanted);
     // `Released` keeps the cause during a retry or a rollback, but also during the first attempt with the next chart.
     let names_attempt =
         |it: &&Condition| release.attempted_version.as_ref().is_some_and(|v| it.message.contains(v));
-    let released = failure(release.released.as_ref()).filter(names_attempt);
-    match (ready, released) {
+    let released = failure(release.released.as_ref()).filter(|_| has_tried).filter(names_attempt);
+    let failed = failure(ready).filter(|ready| {
+        if ACTIONS.iter().any(|action| ready.reason.starts_with(action)) {
+            has_tried
+        } else {
+            source.is_none() || !waits_for_source(ready)
+        }
+    });
+    match (ready, released.or(failed)) {
         (Some(ready), _) if ready.holds == Some(true) && is_deployed => {
             Finding::of(ChartState::Installed, ready)
         }
-        (Some(ready), _) if ready.holds == Some(true) => Finding::waits_for("HelmRelease", name),
-        // It has not tried the chart of its source yet.
-        _ if !is_attempted && release.attempted_digest.is_some() => Finding::waits_for("HelmRelease", name),
-        (_, Some(failed)) => Finding::of(ChartState::Failed, failed),
-        (Some(ready), None)
-            if ready.holds == Some(false) && (source.is_none() || !WAITING.contains(&&*ready.reason)) =>
-        {
-            Finding::of(ChartState::Failed, ready)
-        }
-        (Some(ready), None) => Finding::of(ChartState::Installing, ready),
-        (None, None) => Finding::waits_for("HelmRelease", name),
+        (Some(ready), Some(failed)) if ready.holds != Some(true) => Finding::of(ChartState::Failed, failed),
+        (Some(ready), _) if ready.holds.is_none() => Finding::of(ChartState::Installing, ready),
+        _ => Finding::waits_for("HelmRelease", name),
     }
 }

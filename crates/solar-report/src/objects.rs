@@ -115,6 +115,10 @@ pub struct HelmRelease {
     pub(crate) is_workload: bool,
     /// The name of its OCIRepository.
     pub(crate) source: Option<String>,
+    /// Whether Flux has tried the current spec, and whether it has finished. The generation in a condition is not enough: Flux
+    /// may write the result of one spec with the generation of the next.
+    pub(crate) has_tried_spec: bool,
+    pub(crate) has_finished_spec: bool,
     pub(crate) released: Option<Condition>,
     pub(crate) deployed: Option<Deployed>,
     pub(crate) attempted_version: Option<String>,
@@ -138,6 +142,8 @@ impl From<&Value> for HelmRelease {
             unique_name: annotation(object, "solar.opendefense.cloud/release"),
             is_workload: annotation(object, "solar.opendefense.cloud/component").is_some(),
             source: text(&object["spec"]["chartRef"]["name"]),
+            has_tried_spec: status["lastAttemptedGeneration"] == object["metadata"]["generation"],
+            has_finished_spec: status["observedGeneration"] == object["metadata"]["generation"],
             released: Condition::current(object, "Released"),
             deployed,
             attempted_version: text(&status["lastAttemptedRevision"]),

@@ -10,9 +10,6 @@ use solar_core::{condition, escape};
 use crate::level::{self, Finding};
 use crate::objects::{BOOTSTRAP, HelmRelease, OciRepository};
 
-/// The number of releases that get a message. `kubectl apply` refuses objects above 256 KiB.
-const MAX_MESSAGES: usize = 50;
-
 /// The objects in the namespace of Flux, by name.
 #[derive(Clone, Copy, Debug)]
 pub struct Flux<'a> {
@@ -38,15 +35,24 @@ pub fn report(flux: Flux<'_>) -> TargetReportSpec {
         let inners = workloads.remove(&*middle.common.name).unwrap_or_default();
         releases.push(flux.release(middle, &inners));
     }
-    // A workload outlives its release chart until it is uninstalled.
-    for inner in workloads.into_values().flatten().filter(|inner| inner.common.is_deleting) {
-        let left = chart(&inner.common.name, level::of(inner, None));
-        releases.push(with_versions(left, inner));
+    // A workload outlives its release chart until it is uninstalled, or for good if that was suspended.
+    workloads.retain(|owner, _| owner.strip_prefix(BOOTSTRAP).is_some_and(|rest| rest.starts_with('-')));
+    for inner in workloads.into_values().flatten() {
+        let name = &inner.common.name;
+        let finding = if inner.common.is_deleting {
+            level::of(inner, None)
+        } else {
+            Finding::new(
+                ChartState::Failed,
+                format!("HelmRelease {name} was left behind: delete it to uninstall its workload"),
+            )
+        };
+        releases.push(with_versions(chart(name, finding), inner));
     }
     // Problems come first, so that the limits cut what matters least.
     releases.sort_by_key(|release| (!release.state.is_problem(), release.state == ChartState::Installed));
     releases.truncate(TargetReportSpec::MAX_RELEASES);
-    releases.iter_mut().skip(MAX_MESSAGES).for_each(|release| release.message = None);
+    releases.iter_mut().skip(TargetReportSpec::MAX_MESSAGES).for_each(|release| release.message = None);
     let version = top.deployed.as_ref().and_then(|it| it.chart_version.as_deref()?.split('+').next());
     let version = version.and_then(|version| version.rsplit('.').next()?.parse().ok());
     TargetReportSpec {
@@ -74,6 +80,7 @@ impl<'a> Flux<'a> {
             // Helm creates the HelmRelease before its source.
             Finding { state: ChartState::Failed, .. }
                 if source.is_none()
+                    && release.owner.is_some()
                     && release.common.ready.as_ref().is_some_and(|it| it.reason == "ArtifactFailed") =>
             {
                 Finding::waits_for("OCIRepository", name)

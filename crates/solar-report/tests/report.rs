@@ -61,6 +61,7 @@ fn level(name: &str, annotations: Value, version: &str, digit: char) -> [Value; 
     let history = json!({ "status": "deployed", "ociDigest": digest(digit), "chartVersion": version, "configDigest": "c" });
     let status = json!({
         "conditions": conditions, "history": [history], "lastAttemptedConfigDigest": "c",
+        "observedGeneration": 1, "lastAttemptedGeneration": 1,
         "lastAttemptedRevision": version, "lastAttemptedRevisionDigest": digest(digit),
     });
     let spec = json!({ "chartRef": { "name": name }, "values": { "password": "hunter2" } });
@@ -138,7 +139,23 @@ fn a_release_is_only_installed_if_both_levels_have_the_current_chart_and_values(
         (vec![(MIDDLE, ready("False", "InstallFailed"))], Failed),
         (vec![(INNER_SOURCE, ready("False", "OCIArtifactPullFailed"))], FetchFailed),
         (vec![(INNER, retries("chart app@6.7.1+3333: why"))], Failed),
-        // The failures of earlier versions.
+        (vec![(INNER, ready("False", "ChartMutateError")), (INNER_SOURCE, fetched())], Failed),
+        (
+            vec![(
+                INNER,
+                says(&[condition("Ready", "False", "ArtifactFailed", "Could not load chart: why")]),
+            )],
+            Failed,
+        ),
+        // The results of earlier versions.
+        (vec![(INNER, json!({ "status": { "observedGeneration": 0 } }))], Installing),
+        (
+            vec![
+                (INNER, ready("False", "UpgradeFailed")),
+                (INNER, json!({ "status": { "lastAttemptedGeneration": 0 } })),
+            ],
+            Installing,
+        ),
         (vec![(INNER, retries("chart app@6.7.0+9999: why"))], Installing),
         (vec![(INNER, ready("False", "UpgradeFailed")), (INNER, old_stamp())], Installing),
         (vec![(INNER, ready("False", "UpgradeFailed")), (INNER_SOURCE, fetched())], Installing),
@@ -178,6 +195,14 @@ fn a_workload_is_reported_until_it_is_uninstalled() {
     let deleting = json!({ "metadata": { "deletionTimestamp": "2026-01-01T00:00:00Z" } });
     let report = after(&[(MIDDLE, json!({ "kind": "gone" })), (INNER, deleting)]);
     assert_eq!((&*report.releases[0].name, report.releases[0].state), ("bootstrap-web-app", Installing));
+    assert_eq!(after(&[(MIDDLE, json!({ "kind": "gone" }))]).releases[0].state, Failed, "it was left behind");
+}
+
+#[test]
+fn a_deleted_source_of_the_bootstrap_chart_is_a_failure() {
+    let failed =
+        json!({ "status": { "conditions": [condition("Ready", "False", "ArtifactFailed", "not found")] } });
+    assert_eq!(after(&[(0, failed), (1, json!({ "kind": "gone" }))]).bootstrap.unwrap().state, Failed);
 }
 
 #[test]

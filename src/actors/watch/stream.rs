@@ -151,7 +151,7 @@ impl Stream {
                     // The annotation belongs to an earlier change.
                     self.wake::<R>(kind, &object.meta, None, &app.cache.remove::<R>(&object.name()));
                 }
-                Err(error) if R::IS_OPTIONAL && (is_not_found(&error) || is_list_forbidden(&error)) => {
+                Err(error) if R::IS_OPTIONAL && self.is_unavailable::<K>(&error).await => {
                     let is_forbidden = is_list_forbidden(&error);
                     app.cache.set_reports_forbidden(self.scope.as_ref(), is_forbidden);
                     if !std::mem::replace(&mut refused, true) {
@@ -200,6 +200,12 @@ impl Stream {
                 }
             }
         }
+    }
+
+    /// Returns whether `error` means that the kind lacks its CRD or the permission. A single 404 may come from a proxy.
+    async fn is_unavailable<K: Namespaced>(&self, error: &watcher::Error) -> bool {
+        is_list_forbidden(error)
+            || is_not_found(error) && self.app.api.lacks_kind(&K::api_version(&()), kind_name::<K>()).await
     }
 
     /// Returns whether the cache has objects whose CRD was deleted.
@@ -286,8 +292,8 @@ impl Stream {
                 // For an API group without any CRD, the API server answers 404 in plain text, without a reason.
                 let missing = matches!(error, kube::Error::Api(status) if status.code == 404);
                 let advice = match (missing, K::group(&()) == solar_api::GROUP) {
-                    (true, true) => "install the CRDs in crds/; ",
-                    (true, false) => "install the CRDs in crds/packages/; ",
+                    (true, true) => "install the definitions of crds/; ",
+                    (true, false) => "install the definitions of crds/packages/; ",
                     (false, _) => "",
                 };
                 tracing::warn!(watch, error = text, "objects cannot be listed; {advice}retrying");

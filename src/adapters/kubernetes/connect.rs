@@ -66,6 +66,9 @@ fn problem(error: &KubeconfigError) -> String {
         let line = error.location().map_or(1, |location| location.line());
         return format!("line {line} is not valid");
     }
+    if let KubeconfigError::LoadContext(name) = error {
+        return format!("failed to load current context: {name}; check --context");
+    }
     error.to_string().replace("'\"", "\"").replace("\"'", "\"")
 }
 

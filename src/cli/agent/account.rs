@@ -17,7 +17,7 @@ use solar_core::object::ObjectName;
 
 use super::{KUBECONFIG_KEY, NAME};
 use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
-use crate::cli::connect::{ConnectArgs, Connection, TargetArgs};
+use crate::cli::connect::{ConnectArgs, Connection, TargetArgs, namespace_name};
 use crate::cli::{bootstrap, say, warn};
 use crate::terminal::duration;
 
@@ -34,13 +34,13 @@ pub struct AccountArgs {
     #[arg(long)]
     pub secret: bool,
     /// Namespace of that Secret
-    #[arg(long, default_value = "flux-system", value_name = "NAME")]
+    #[arg(long, default_value = "flux-system", value_parser = namespace_name, value_name = "NAME")]
     pub flux_namespace: String,
     /// Address at which the agent reaches the management cluster; that of your kubeconfig by default
     #[arg(long, value_name = "URL")]
     pub server: Option<url::Url>,
     /// How long the token is valid. The API server may shorten this
-    #[arg(long, default_value = "8760h", value_parser = duration, value_name = "DURATION")]
+    #[arg(long, default_value = "365d", value_parser = duration, value_name = "DURATION")]
     pub duration: Duration,
     /// Delete the account instead, which revokes all its tokens
     #[arg(long, conflicts_with_all = ["secret", "server", "duration"])]
@@ -147,7 +147,8 @@ impl Account<'_> {
         let existed = self.delete::<ServiceAccount>().await?;
         self.delete::<RoleBinding>().await?;
         self.delete::<Role>().await?;
-        say(&format!("The account {} {}.", self.name, if existed { "is deleted" } else { "does not exist" }));
+        let outcome = if existed { "is deleted" } else { "does not exist, so no token was revoked" };
+        say(&format!("The account {} {outcome}.", self.name));
         Ok(())
     }
 
@@ -162,7 +163,14 @@ impl Account<'_> {
         object["metadata"] = json!({ "name": self.name.name, "labels": labels });
         let params = PatchParams::apply("solar-controller").force();
         let applied = self.api::<K>().patch(&self.name.name, &params, &Patch::Apply(object)).await;
-        applied.map(drop).map_err(|error| self.failed::<K>("create", error))
+        applied.map(drop).map_err(|error| match error {
+            kube::Error::Api(status) if status.is_not_found() => format!(
+                "the API server {} does not know the kind {}: agents need a real management cluster, not `dev`",
+                self.connection.url,
+                kind_name::<K>()
+            ),
+            error => self.failed::<K>("create", error),
+        })
     }
 
     /// Returns whether the object existed.

@@ -31,7 +31,7 @@ pub struct AgentArgs {
     #[arg(long, value_name = "FILE")]
     pub management_kubeconfig: PathBuf,
     /// Namespace on the target cluster with the objects of Flux
-    #[arg(long, default_value = "flux-system", value_name = "NAME")]
+    #[arg(long, default_value = "flux-system", value_parser = connect::namespace_name, value_name = "NAME")]
     pub flux_namespace: String,
     /// Do not ask Flux to fetch new versions at once
     #[arg(long)]

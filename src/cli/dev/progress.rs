@@ -8,6 +8,7 @@ use solar_api::conditions::installed::{self, FAILED, UP_TO_DATE};
 use solar_api::names::SIMULATE_LABEL;
 use solar_core::condition;
 use solar_core::object::ObjectName;
+use solar_core::release::RELEASE;
 use solar_core::target::CachedTarget;
 
 use crate::actors::app::App;
@@ -80,13 +81,34 @@ pub(super) async fn until_installed(shared: &Arc<App>, expected: &[ObjectName]) 
     while expected.iter().any(|name| shared.cache.read().targets.get(name).is_some_and(is_waiting)) {
         tokio::time::sleep(INTERVAL).await;
     }
+    until_counted(shared, expected).await;
+}
+
+/// Waits until the Releases have counted the Targets among `expected` that are installed.
+async fn until_counted(shared: &Arc<App>, expected: &[ObjectName]) {
+    let is_counted = || {
+        let cache = shared.cache.read();
+        let is_installed = |name: &&ObjectName| cache.targets.get(name).is_some_and(|it| is_installed(it));
+        let reports =
+            expected.iter().filter(is_installed).filter_map(|it| cache.reports.get(it)?.observation.as_ref());
+        let counted = cache.releases.iter().filter_map(|release| release.status.get().targets);
+        let counted: i32 = counted.map(|counts| counts.installed).sum();
+        usize::try_from(counted).is_ok_and(|counted| counted >= reports.map(|it| it.releases.len()).sum())
+    };
+    while shared.options.runs(RELEASE) && !is_counted() {
+        tokio::time::sleep(INTERVAL).await;
+    }
+}
+
+fn is_installed(target: &CachedTarget) -> bool {
+    condition::is_true(&target.status.get().conditions, installed::TYPE)
 }
 
 /// Returns how many of `expected` are installed.
 pub(super) fn installed(shared: &Arc<App>, expected: &[ObjectName]) -> usize {
     let cache = shared.cache.read();
     let targets = expected.iter().filter_map(|name| cache.targets.get(name));
-    targets.filter(|target| condition::is_true(&target.status.get().conditions, installed::TYPE)).count()
+    targets.filter(|target| is_installed(target)).count()
 }
 
 /// Waits until each ComponentVersion has the condition `Available`, and prints it.

@@ -196,7 +196,7 @@ fn refused(error: watcher::Error, args: &StatusArgs, url: &str) -> String {
     };
     match problem {
         Problem::NotFound => format!(
-            "the CRD of Targets is not installed in the cluster {url}: install it, or correct --context"
+            "the definition of Targets is not installed in the cluster {url}: install it, or correct --context"
         ),
         Problem::Forbidden(why) if args.namespace.is_none() => {
             format!("you may not list the Targets of all namespaces: {why}; choose one with --namespace")

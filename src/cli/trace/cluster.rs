@@ -40,9 +40,10 @@ pub(super) fn report(
 
 /// Returns a line such as `web: Installed, chart 6.7.1`.
 fn describe(chart: &ReportedChart) -> String {
-    let has = if chart.state == ChartState::Installed { "" } else { "still " };
+    let has = if chart.state == ChartState::Installed { "" } else { "installed " };
     let versions = chart.chart_version.iter().map(|version| format!(", {has}chart {version}"));
     let versions: String =
         versions.chain(chart.app_version.iter().map(|version| format!(", app {version}"))).collect();
-    format!("{}: {}{versions}", chart.name, chart.state.as_str())
+    let why = chart.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
+    format!("{}: {}{versions}{why}", chart.name, chart.state.as_str())
 }

@@ -223,9 +223,16 @@ conditions!(Profile, ReleaseBinding, RegistryBinding, ComponentVersion);
 impl Traced for Release {
     status!();
 
-    /// `Installed` sums up all Targets, which have findings of their own.
+    /// `Installed` sums up all Targets, which have findings of their own unless they lack a report.
     fn findings(&self) -> Vec<Finding> {
-        failures(self.conditions()).filter(|finding| finding.type_ != installed::TYPE).collect()
+        let mut findings: Vec<_> = failures(self.conditions()).collect();
+        for finding in findings.iter_mut().filter(|finding| finding.type_ == installed::TYPE) {
+            finding.state = State::Notice;
+            if finding.status == "Unknown" {
+                finding.message.push_str(" (silent, or without a TargetReport)");
+            }
+        }
+        findings
     }
 
     fn detail(&self) -> String {
@@ -240,6 +247,10 @@ impl Traced for TargetReport {
 
     fn is_reconciled(&self) -> bool {
         true
+    }
+
+    fn detail(&self) -> String {
+        if self.spec.observed_at.is_none() { "no report yet".to_owned() } else { String::new() }
     }
 
     fn findings(&self) -> Vec<Finding> {

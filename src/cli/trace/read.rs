@@ -51,7 +51,7 @@ impl Refusal {
         let kind = kind_name::<K>();
         match self {
             Self::Absent => format!("this {kind} does not exist"),
-            Self::Undefined => format!("the CRD of {kind} is not installed in this cluster"),
+            Self::Undefined => format!("the definition of {kind} is not installed in this cluster"),
             Self::Problem(problem) => problem.to_string(),
         }
     }

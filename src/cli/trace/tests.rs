@@ -368,7 +368,8 @@ fn every_link_to_the_documentation_leads_to_a_heading() {
             finding.type_ = (*type_).to_owned();
             let link = section(kind.as_str(), &finding);
             let (page, fragment) = link.split_once('#').unwrap_or((link, ""));
-            let page = std::fs::read_to_string(docs.join(page)).unwrap_or_else(|_| panic!("{link}"));
+            let page =
+                std::fs::read_to_string(docs.join(format!("{page}.md"))).unwrap_or_else(|_| panic!("{link}"));
             let anchor = |heading: &str| {
                 let kept = heading.trim_start_matches('#').trim().replace(['`', ','], "");
                 kept.replace(' ', "-").to_lowercase()

@@ -307,7 +307,8 @@ fn blocked(facts: &Facts) -> Vec<Problem> {
             (true, _) => format!("{subject} for {}", last.what),
             (false, 1) => format!("{} {}", first.what, first.state),
             (false, affected) => {
-                format!("{at_least}{affected} {objects} are not ready for the same reason")
+                let state = if first.state.starts_with("is not installed") { "installed" } else { "ready" };
+                format!("{at_least}{affected} {objects} are not {state} for the same reason")
             }
         };
         problem

@@ -237,7 +237,8 @@ cases! {
         let widgets = case.widgets().await;
         for kind in [widgets, case.maps()] {
             let version = kind.make("a", json!({})).await["metadata"]["resourceVersion"].as_str().unwrap().to_owned();
-            for past in ["0", "1", &version] {
+            // The first request waits until the watch cache has the object.
+            for past in [&version, "1", "0"] {
                 kind.get(&format!("a?resourceVersion={past}")).await.is(200);
             }
             for name in ["a", "absent"] {

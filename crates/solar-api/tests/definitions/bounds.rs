@@ -48,6 +48,9 @@ fn text(length: u64, schema: &Value) -> Value {
     match schema["pattern"].as_str() {
         // A duration that is short enough for a number.
         Some(pattern) if pattern.contains("ms|s|m|h") => json!(format!("{:0>length$}", "1s")),
+        Some(pattern) if pattern.contains("[smhd]") => {
+            json!(format!("{}d{}", "1".repeat(1 + length % 2), "1s".repeat(length / 2 - 1)))
+        }
         _ => json!("a".repeat(length)),
     }
 }

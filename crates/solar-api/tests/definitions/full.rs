@@ -51,6 +51,14 @@ fn chart() -> Value {
     json!({ "name": "web", "description": "a web server", "version": "v0.0.1-0a1b2c3d", "appVersion": "1.0" })
 }
 
+fn reported_chart() -> Value {
+    let digest = format!("sha256:{:064}", 0);
+    json!({
+        "name": "web", "state": "Failed", "since": "2026-01-02T03:04:05Z", "digest": digest, "attemptedDigest": digest,
+        "chartVersion": "1.0.0", "appVersion": "1.0", "message": "why",
+    })
+}
+
 fn any() -> Value {
     json!({ "a": { "b": [1, { "c": null }], "d": {} }, "x-y": "z", "n": 1.5, "t": true })
 }
@@ -188,8 +196,9 @@ fn catalog() -> Vec<Full> {
                 "conditions": [condition("ComponentVersionResolved", "True", "Resolved")],
                 "effectiveUniqueName": "web",
                 "renderTaskRef": "rt",
+                "targets": { "installed": 4, "installing": 3, "failed": 2, "unknown": 1 },
             }),
-            cells: json!(["web-1", "True"]),
+            cells: json!(["web-1", "True", 4, 3, 2, 1]),
         },
         Full {
             kind: "ReferenceGrant",
@@ -249,7 +258,7 @@ fn rendering() -> Vec<Full> {
         Full {
             kind: "Target",
             plural: "targets",
-            spec: json!({ "renderRegistryRef": reference("registry"), "userdata": any(), "formerNames": ["old"] }),
+            spec: json!({ "renderRegistryRef": reference("registry"), "userdata": any(), "formerNames": ["old"], "reportInterval": "7d" }),
             status: json!({
                 "bootstrapVersion": 3,
                 "chartURL": "oci://h/a/b:v0.0.3",
@@ -260,9 +269,25 @@ fn rendering() -> Vec<Full> {
                     condition("ReleasesRendered", "False", "Pending"),
                     condition("BootstrapReady", "False", "Waiting"),
                     condition("Ready", "False", "Pending"),
+                    condition("Installed", "Unknown", "Silent"),
                 ],
+                "reportTime": "2026-01-02T03:04:05Z",
             }),
-            cells: json!(["registry", "False", "Pending", 3, "Pending", "Waiting"]),
+            cells: json!(["registry", "False", "Pending", 3, "Unknown", "Pending", "Waiting"]),
+        },
+        Full {
+            kind: "TargetReport",
+            plural: "targetreports",
+            spec: json!({
+                "observedAt": "2999-01-02T03:04:05Z",
+                "targetUID": "uid",
+                "bootstrapVersion": 3,
+                "bootstrap": reported_chart(),
+                "releases": [reported_chart()],
+            }),
+            status: json!({ "conditions": [condition("Problem", "True", "ClockAhead")] }),
+            // A time in the future has no age.
+            cells: json!([3, "<invalid>", "ClockAhead"]),
         },
         Full {
             kind: "RenderTask",

@@ -8,7 +8,7 @@ use crate::support::{definition, good_of, object, run};
 #[test]
 fn every_kind_has_its_short_name_columns_and_selectable_fields() {
     // Kind, short name, columns without Age (wide ones in parentheses), selectable fields.
-    let table: [(&str, &str, &[&str], &[&str]); 12] = [
+    let table: [(&str, &str, &[&str], &[&str]); 13] = [
         ("Component", "comp", &["Registry", "Repository"], &[]),
         (
             "ComponentVersion",
@@ -23,7 +23,12 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
             &["Target", "Registry"],
             &[".spec.targetRef.name", ".spec.registryRef.name"],
         ),
-        ("Release", "rel", &["ComponentVersion", "Resolved"], &[".spec.componentVersionRef.name"]),
+        (
+            "Release",
+            "rel",
+            &["ComponentVersion", "Resolved", "Installed", "Installing", "Failed", "Unknown"],
+            &[".spec.componentVersionRef.name"],
+        ),
         (
             "ReleaseBinding",
             "rlb",
@@ -35,9 +40,10 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
         (
             "Target",
             "tgt",
-            &["Registry", "Ready", "Reason", "Version", "(Releases)", "(Bootstrap)"],
+            &["Registry", "Ready", "Reason", "Version", "Installed", "(Releases)", "(Bootstrap)"],
             &[".spec.renderRegistryRef.name"],
         ),
+        ("TargetReport", "trep", &["Version", "Observed", "Problem"], &[]),
         ("RenderTask", "rt", &["Owner Kind", "Owner Name", "Status"], &[".spec.ownerName"]),
         (
             "RenderArtifact",

@@ -55,7 +55,8 @@ pub struct Tally {
 /// Counts the Targets of `release`, and drops the verdicts of those that no longer count.
 pub fn tally(cache: &Cache, release: &CachedRelease, verdicts: &mut Verdicts) -> Tally {
     let earlier = std::mem::take(verdicts);
-    if cache.reports.is_empty() {
+    let is_hidden = !cache.forbidden_reports.is_empty();
+    if cache.reports.is_empty() && (earlier.is_empty() || !is_hidden) {
         return Tally::default();
     }
     let current =
@@ -64,7 +65,7 @@ pub fn tally(cache: &Cache, release: &CachedRelease, verdicts: &mut Verdicts) ->
     let bindings = cache.release_bindings.by(&IndexKey::Release(release.meta.name.clone()));
     for target in bindings.filter(|it| !is_refused(it)).filter_map(|it| cache.targets.get(&it.target)) {
         let name = &target.meta.name;
-        let has_report = cache.reports.get(name).is_some();
+        let has_report = cache.reports.get(name).is_some() || is_hidden && earlier.contains_key(name);
         reports += usize::from(has_report);
         let verdict = earlier.get(name).filter(|_| has_report);
         verdicts.extend(verdict.map(|verdict| (name.clone(), *verdict)));
@@ -96,7 +97,7 @@ fn is_refused(binding: &CachedReleaseBinding) -> bool {
 /// Returns how long to collect verdicts between two counts. A delay in proportion to the number of bindings keeps the
 /// cost of a rollout linear.
 pub fn debounce(cache: &Cache, release: &ObjectName) -> Duration {
-    if cache.reports.is_empty() {
+    if cache.reports.is_empty() && cache.forbidden_reports.is_empty() {
         return Duration::ZERO;
     }
     let bindings = cache.release_bindings.count(&IndexKey::Release(release.clone()));

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use solar_api as api;
-use solar_api::conditions::{bootstrap_ready, releases_rendered};
+use solar_api::conditions::{bootstrap_ready, installed, releases_rendered};
 
 use super::bootstrap_chart::BootstrapState;
 use super::chart::Stage;
@@ -14,6 +14,8 @@ use crate::condition::{self, Status};
 const BOOTSTRAP_READY: &str = "BootstrapReady";
 const BOOTSTRAP_MOVED: &str = "BootstrapMoved";
 const HELD_BACK: &str = "HeldBack";
+const INSTALL_FAILED: &str = "InstallFailed";
+const SILENT: &str = "Silent";
 const RENDER_FAILED: &str = "RenderFailed";
 const REGISTRY_BINDING_CONFLICT: &str = "RegistryBindingConflict";
 
@@ -46,6 +48,16 @@ pub(super) fn of_change(
             events.push(warning(RENDER_FAILED, &ready.message));
         }
         events.extend(bootstrap_is_ready(bootstrap_chart).filter(|_| ready.status == Status::True.as_str()));
+    }
+    if let Some(new) = changed(installed::TYPE) {
+        let before = condition::find(&stored.conditions, installed::TYPE).map(|old| &*old.reason);
+        let reason = match (before, &*new.reason) {
+            (Some(installed::FAILED), installed::FAILED) | (None | Some(SILENT), installed::SILENT) => None,
+            (_, installed::FAILED) => Some(INSTALL_FAILED),
+            (_, installed::SILENT) => Some(installed::SILENT),
+            _ => None,
+        };
+        events.extend(reason.map(|reason| warning(reason, &new.message)));
     }
     events.extend(bootstrap_has_moved(view, &stored, status));
     events

@@ -71,7 +71,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         &release_charts,
         rendered.all_rendered(),
     );
-    let installed = Installed::of(view, &releases, &release_charts, &bootstrap_chart);
+    let installed = Installed::of(view, owned, &releases, &release_charts, &bootstrap_chart);
     let verdicts = installed.as_ref().map(|installed| installed.verdicts(&releases)).unwrap_or_default();
     let ask_for_report = installed.as_ref().and_then(Installed::ask_again);
     let mut status = if view.target.suspended {

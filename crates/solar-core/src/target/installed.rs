@@ -5,14 +5,16 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api as api;
-use solar_api::conditions::installed::{SILENT, TYPE};
+use solar_api::conditions::installed::{INSTALLING, SILENT, TYPE};
+use solar_api::conditions::render_task::JOB_SUCCEEDED;
 
 use super::bootstrap_chart::BootstrapState;
 use super::chart::Stage;
+use super::owned::Owned;
 use super::release_charts::ReleaseCharts;
 use super::releases::Releases;
 use super::view::View;
-use crate::condition::{self, Status, Wanted};
+use crate::condition::{self, Wanted};
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
 use crate::release::Verdict;
@@ -33,6 +35,7 @@ impl<'a> Installed<'a> {
     /// Returns `None` if the Target has no report.
     pub(super) fn of(
         view: &View<'a>,
+        owned: &Owned,
         releases: &'a Releases,
         charts: &ReleaseCharts,
         bootstrap: &BootstrapState,
@@ -50,13 +53,19 @@ impl<'a> Installed<'a> {
         let current =
             bootstrap.wanted().and_then(|it| Some((it.version, digest(&it.state.stage, it.is_superseded)?)));
         let accepted = releases.accepted.iter().map(|bound| {
-            (bound.unique_name(), ExpectedRelease { name: &bound.release.meta.name, digest: None })
+            (
+                bound.unique_name(),
+                ExpectedRelease { name: &bound.release.meta.name, digest: None, since: None },
+            )
         });
         let has_chart = current.is_some() || view.target.status.get().chart_url.is_some();
         let mut expected = Expected { has_chart, bootstrap: current, releases: accepted.collect() };
         for chart in &charts.charts {
             if let Some(release) = expected.releases.get_mut(chart.bound.unique_name()) {
                 release.digest = digest(&chart.state.stage, chart.is_superseded);
+                let task = owned.task_at(&chart.state.chart.coordinates).map(|task| task.status.get());
+                let pushed = task.as_ref().and_then(|task| condition::find(&task.conditions, JOB_SUCCEEDED));
+                release.since = pushed.map(|pushed| pushed.last_transition_time.0);
             }
         }
         Some(Self { view: *view, report, observation, expected })
@@ -83,7 +92,9 @@ impl<'a> Installed<'a> {
 
     /// Returns which of the Target's old charts the cluster may still need.
     pub(super) fn needed(&self) -> Needed {
-        let Some(report) = self.report else { return Needed::All };
+        let Some(report) = self.report.filter(|_| self.observation != Err(Silence::Outdated)) else {
+            return Needed::All;
+        };
         let Ok(observation) = report.of_target(self.view.target) else { return Needed::default() };
         let mut digests: BTreeSet<_> = observation.digests().collect();
         // The cluster pulls the current charts from the current registry, so their copies in an earlier one can go.
@@ -113,7 +124,7 @@ pub(super) fn set(status: &mut api::TargetStatus, installed: Option<&Installed<'
         return;
     };
     let stored = condition::find(&status.conditions, TYPE).cloned();
-    let behind = stored.as_ref().filter(|stored| stored.status == Status::False.as_str());
+    let behind = stored.as_ref().filter(|stored| stored.reason == INSTALLING);
     let wanted = match observation {
         Ok(observation) => {
             expected.judge(observation, behind.map_or(view.now, |it| it.last_transition_time.0))
@@ -121,16 +132,21 @@ pub(super) fn set(status: &mut api::TargetStatus, installed: Option<&Installed<'
         Err(silence) => Wanted::unknown(TYPE, SILENT, silence.to_string()),
     };
     if let Ok(observation) = observation
-        && stored.is_none_or(|stored| stored.message != wanted.message)
+        && stored.as_ref().is_none_or(|stored| stored.message != wanted.message)
     {
         status.report_time = Some(Time(observation.time()));
     }
     condition::set(&mut status.conditions, &wanted, view.target.meta.generation, view.now);
+    // The time of a failure must not count as time for installing its correction.
+    if stored.is_some_and(|stored| stored.reason != wanted.reason) {
+        let own = status.conditions.iter_mut().filter(|condition| condition.type_ == TYPE);
+        own.for_each(|condition| condition.last_transition_time = Time(view.now));
+    }
 }
 
 /// The old charts of a Target that its cluster may still need.
 pub(super) enum Needed {
-    /// The report cannot be read.
+    /// The newest report cannot be read, or was lost.
     All,
     /// The charts that the report names.
     Digests(BTreeSet<PayloadHash>),

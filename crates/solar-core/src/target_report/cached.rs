@@ -28,6 +28,8 @@ pub struct CachedReport {
     pub observation: Option<Observation>,
     /// Whether the stored report is older than `observation`.
     pub is_outdated: bool,
+    /// Whether it has more messages than a reporter writes.
+    pub is_oversized: bool,
     /// Conditions as stored.
     pub conditions: Vec<Condition>,
 }
@@ -136,6 +138,8 @@ impl From<&api::TargetReport> for CachedReport {
             meta: Meta::of(&report.metadata),
             observation: Observation::of(&report.spec).map(|it| Observation { arrived_at, ..it }),
             is_outdated: false,
+            is_oversized: report.spec.releases.iter().filter(|it| it.message.is_some()).count()
+                > api::TargetReportSpec::MAX_MESSAGES,
             conditions: report.status.as_ref().map(|status| status.conditions.clone()).unwrap_or_default(),
         }
     }

@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UP_TO_DATE};
+use solar_api::conditions::ready;
+use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
 
 use crate::condition;
 use crate::object::ObjectName;
-use crate::target::CachedTarget;
+use crate::target::{CachedTarget, Readiness};
 
 /// Status and reason of the Targets that are not up to date, the worst first.
 const BEHIND: [(&str, &str); 3] = [("False", FAILED), ("Unknown", SILENT), ("False", INSTALLING)];
@@ -32,8 +34,10 @@ impl InstallationCounts {
                 self.up_to_date = self.up_to_date.saturating_add_signed(if is_added { 1 } else { -1 });
             } else if let Some(at) = BEHIND.iter().position(|(_, reason)| installed.reason == *reason) {
                 let since = installed.last_transition_time.0;
-                let entry =
-                    (since.saturating_add(target.report_interval).unwrap_or(since), target.meta.name.clone());
+                let due = since.saturating_add(target.report_interval).unwrap_or(since);
+                // Nothing is due while the Target is suspended, or has no Releases.
+                let is_idle = [ready::SUSPENDED, NO_RELEASE_BINDINGS].contains(&Readiness::of(target).reason);
+                let entry = (if is_idle { Timestamp::MAX } else { due }, target.meta.name.clone());
                 if is_added {
                     self.behind[at].insert(entry);
                 } else {

@@ -42,6 +42,8 @@ pub struct ExpectedRelease<'a> {
     pub name: &'a ObjectName,
     /// The digest of its chart, if that has the current input.
     pub digest: Option<PayloadHash>,
+    /// Since when that chart has been the current one. After a revert, an earlier report has the same digest.
+    pub since: Option<Timestamp>,
 }
 
 impl Chart {
@@ -66,18 +68,39 @@ impl Chart {
             ChartState::FetchFailed => "cannot be fetched",
             _ => "fails",
         };
-        let message = self.message.as_deref().unwrap_or("the TargetReport has the details");
-        format!("{what} {predicate} on the cluster: {message}")
+        let why = self.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
+        format!("{what} {predicate} on the cluster{why}")
     }
 }
 
 impl Expected<'_> {
+    /// Returns whether the bootstrap chart keeps the current Releases from the cluster.
+    fn is_blocked(&self, report: &Observation) -> bool {
+        let progress = report.bootstrap.progress(self.bootstrap.map(|(_, digest)| digest));
+        // A cluster that cannot fetch its bootstrap charts gets no later version either.
+        self.has_chart && (progress == Progress::Failed || report.bootstrap.state == ChartState::FetchFailed)
+    }
+
     /// Returns the state of each accepted Release, by unique name.
     pub fn progress(&self, report: &Observation) -> BTreeMap<&str, Progress> {
         let reported: BTreeMap<&str, &Chart> = report.releases.iter().map(|it| (&*it.name, it)).collect();
-        let progress =
-            |name, digest| reported.get(name).map_or(Progress::Installing, |it| it.progress(digest));
-        self.releases.iter().map(|(name, release)| (*name, progress(*name, release.digest))).collect()
+        let has_bootstrap =
+            self.bootstrap.is_some_and(|(_, digest)| report.bootstrap.installed == Some(digest));
+        let progress = |name, release: &ExpectedRelease<'_>| match reported
+            .get(name)
+            .map(|it| it.progress(release.digest))
+        {
+            Some(Progress::Installed) if !has_bootstrap && Some(report.time()) < release.since => {
+                Progress::Installing
+            }
+            progress => progress.unwrap_or(Progress::Installing),
+        };
+        let is_blocked = self.is_blocked(report);
+        let progress = |name, release| match progress(name, release) {
+            Progress::Installing if is_blocked => Progress::Failed,
+            progress => progress,
+        };
+        self.releases.iter().map(|(name, release)| (*name, progress(*name, release))).collect()
     }
 
     /// Returns the condition `Installed`. The cluster has been behind `since` then, if it is.
@@ -86,10 +109,7 @@ impl Expected<'_> {
     pub fn judge(&self, report: &Observation, since: Timestamp) -> Wanted {
         let bootstrap = report.bootstrap.progress(self.bootstrap.map(|(_, digest)| digest));
         let mut problems = Vec::new();
-        // A cluster that cannot fetch its bootstrap charts gets no later version either.
-        if self.has_chart
-            && (bootstrap == Progress::Failed || report.bootstrap.state == ChartState::FetchFailed)
-        {
+        if self.is_blocked(report) {
             problems.push(report.bootstrap.describe_problem("The bootstrap chart"));
         }
         for chart in &report.releases {
@@ -107,7 +127,11 @@ impl Expected<'_> {
             [] => {}
             [only] => return Wanted::no(TYPE, FAILED, only),
             [first, more @ ..] => {
-                return Wanted::no(TYPE, FAILED, format!("{first} (and {} more)", more.len()));
+                return Wanted::no(
+                    TYPE,
+                    FAILED,
+                    format!("{} charts have a problem. {first}", more.len() + 1),
+                );
             }
         }
         let is_complete = bootstrap == Progress::Installed
@@ -126,9 +150,12 @@ impl Expected<'_> {
                 );
             }
             Some((version, digest)) if report.bootstrap.installed == Some(digest) => {
-                format!("The cluster has bootstrap version {version}, and installs its Releases")
+                format!("The cluster has bootstrap version {version}, and installs or removes Releases")
             }
             Some((version, _)) => format!("The cluster has {runs}, but version {version} is the current one"),
+            None if !self.has_chart && self.releases.is_empty() => {
+                "The Target has no Release to install".to_owned()
+            }
             None => format!("The cluster has {runs}, and no chart has the current Releases yet"),
         };
         Wanted::no(TYPE, INSTALLING, format!("{message}; behind since {since}"))
@@ -181,10 +208,14 @@ mod tests {
         let expected = Expected {
             has_chart: true,
             bootstrap: Some((4, PayloadHash([4; 32]))),
-            releases: [("web", ExpectedRelease { name: &name, digest: Some(PayloadHash([2; 32])) })].into(),
+            releases: [(
+                "web",
+                ExpectedRelease { name: &name, digest: Some(PayloadHash([2; 32])), since: None },
+            )]
+            .into(),
         };
         let web = || chart("web", Installed, 2, 0);
-        let installs = "Installing: The cluster has bootstrap version 4, and installs its Releases; behind since 1970-01-01T00:00:00Z";
+        let installs = "Installing: The cluster has bootstrap version 4, and installs or removes Releases; behind since 1970-01-01T00:00:00Z";
         for (version, state, releases, said) in [
             (4, Installed, vec![web()], "UpToDate: The cluster runs bootstrap version 4"),
             (
@@ -214,7 +245,7 @@ mod tests {
                 3,
                 Suspended,
                 vec![chart("web", Edited, 2, 0)],
-                "Failed: The bootstrap chart is suspended on the cluster: why (and 1 more)",
+                "Failed: 2 charts have a problem. The bootstrap chart is suspended on the cluster: why",
             ),
             (
                 3,
@@ -234,6 +265,8 @@ mod tests {
             };
             let Wanted { reason, message, .. } = expected.judge(&report, Timestamp::UNIX_EPOCH);
             assert!(format!("{reason}: {message}").starts_with(said), "{reason}: {message}, for {report:?}");
+            let counted = expected.progress(&report)["web"];
+            assert!(reason != FAILED || counted != Progress::Installing, "the Release hides it: {report:?}");
             let without_chart = Expected::default().judge(&report, Timestamp::UNIX_EPOCH);
             assert_eq!(without_chart.reason, INSTALLING, "{report:?}");
         }

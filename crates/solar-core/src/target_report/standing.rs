@@ -142,11 +142,15 @@ fn problem(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp)
         ),
         Some(silence) if report.is_outdated || silence == Some(Silence::Outdated) => (
             report_problem::OUTDATED,
-            "A newer report has arrived before, so this one does not count: send a new one",
+            "The report is older than the previous one, so it does not count: send a new one",
         ),
         Some(_) if report.observation.as_ref().is_some_and(is_ahead) => (
             report_problem::CLOCK_AHEAD,
             "spec.observedAt is in the future, so the report counts from its arrival: correct the reporter's clock",
+        ),
+        Some(_) if report.is_oversized => (
+            report_problem::OVERSIZED,
+            "More than 50 releases have a message. The report counts, but burdens the API server: leave out the others",
         ),
         Some(_) => return None,
     };
