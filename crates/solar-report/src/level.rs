@@ -68,7 +68,10 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
             Some(failed) if failed.holds == Some(false) => {
                 return Finding::of(ChartState::FetchFailed, failed);
             }
-            Some(ready) if ready.holds == Some(true) => {}
+            // Flux writes the conditions before the artifact that they describe.
+            Some(ready)
+                if ready.holds == Some(true)
+                    && source.pinned.as_deref().is_none_or(|it| source.digest() == Some(it)) => {}
             _ => return Finding::waits_for("OCIRepository", &source.common.name),
         }
     }

@@ -160,6 +160,13 @@ fn a_release_is_only_installed_if_both_levels_have_the_current_chart_and_values(
         (vec![(INNER, ready("False", "UpgradeFailed")), (INNER, old_stamp())], Installing),
         (vec![(INNER, ready("False", "UpgradeFailed")), (INNER_SOURCE, fetched())], Installing),
         (vec![(INNER, ready("False", "UpgradeFailed")), (MIDDLE_SOURCE, fetched())], Installing),
+        (
+            vec![
+                (INNER, ready("False", "UpgradeFailed")),
+                (MIDDLE_SOURCE, json!({ "spec": { "ref": { "digest": "sha256:next" } } })),
+            ],
+            Installing,
+        ),
         (vec![(INNER, json!({ "spec": { "suspend": true } }))], Suspended),
         (vec![(MIDDLE_SOURCE, json!({ "spec": { "suspend": true } }))], Suspended),
         (vec![(INNER, written("f:values"))], Edited),
