@@ -1,5 +1,6 @@
 //! The cost of reports, with the embedded servers: the memory and the writes of `run` for a fleet before and after it
-//! reports, and the memory of an agent with 200 Releases. An argument sets the number of Targets. Asserts nothing.
+//! reports, the memory of an agent with 200 Releases, and the cost of stages and of `plan`.
+//! An argument sets the number of Targets. Asserts nothing.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_precision_loss,
@@ -15,7 +16,7 @@ mod program;
 #[allow(dead_code, reason = "tests use all of it")]
 mod test_cluster;
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::{Value, json};
@@ -112,13 +113,21 @@ fn fleet(targets: usize) {
             json!({ "componentVersionRef": { "name": "podinfo-6.7.0" }, "uniqueName": name }),
         );
     }
-    for target in (0..targets).map(|number| format!("target-{number}")) {
+    for number in 0..targets {
+        let target = format!("target-{number}");
         for release in RELEASES {
             let spec = json!({ "targetRef": { "name": target }, "releaseRef": { "name": release } });
             install("ReleaseBinding", &format!("{target}-{release}"), spec);
         }
         let registry = json!({ "name": "charts", "namespace": cluster.namespace("platform") });
-        install("Target", &target, json!({ "renderRegistryRef": registry, "reportInterval": "1h" }));
+        let mut object = object(
+            &cluster,
+            "Target",
+            &target,
+            json!({ "renderRegistryRef": registry, "reportInterval": "1h" }),
+        );
+        object["metadata"]["labels"] = json!({ "ring": (number % 5).to_string() });
+        server.install(object).unwrap();
     }
     let flags = ["--leader-elect=false", "--stale-grace=1h", "--keep-bootstraps=3"];
     let program = cluster.run("run", &flags);
@@ -174,4 +183,62 @@ fn fleet(targets: usize) {
     change(2);
     report();
     println!("a change with reports: {:.2} writes per Target", (idle().1 - after_heartbeats) / all);
+    plan(&cluster);
+    stages(&cluster, &program, all);
+}
+
+fn plan(cluster: &TestCluster) {
+    let spec = json!({ "componentVersionRef": { "name": "podinfo-6.7.1" }, "uniqueName": "two" });
+    let file = cluster.path("plan.json");
+    std::fs::write(&file, object(cluster, "Release", "two", spec).to_string()).unwrap();
+    let mut command = program::program();
+    command.arg("plan").arg("-f").arg(file).arg("--kubeconfig").arg(cluster.path("kubeconfig"));
+    let began = Instant::now();
+    let printed = String::from_utf8(command.output().unwrap().stdout).unwrap();
+    println!(
+        "plan, with listing the objects: {:.1?} ({})",
+        began.elapsed(),
+        printed.lines().last().unwrap_or_default()
+    );
+}
+
+/// Compares a change in five stages with one without. The gate needs no reports, so that they do not count.
+fn stages(cluster: &TestCluster, program: &Program, targets: f64) {
+    let path = cluster.fleet("releases/one");
+    let release = || cluster.get(&path).unwrap();
+    let edit = |spec: Value| {
+        let requests = || metric(program, "solar_api_requests_total", "");
+        let before = requests();
+        cluster.patch(&path, &json!({ "spec": spec }));
+        move || {
+            cluster.pause(IDLE_TIME);
+            (requests() - before) / targets
+        }
+    };
+    let until = |field: &str, value: &str| {
+        while release()["status"]["rollout"][field] != value {
+            cluster.pause(Duration::from_millis(20));
+        }
+    };
+    let pushes = || metric(program, "solar_oci_requests_total", "push_manifest");
+    let (before, cost) = (pushes(), edit(json!({ "values": { "a": "plain" } })));
+    while pushes() < before + targets {
+        cluster.pause(Duration::from_secs(1));
+    }
+    let plain = cost();
+    let stage = |ring: u32| json!({ "name": format!("s{ring}"), "targetSelector": { "matchLabels": { "ring": ring.to_string() } } });
+    let cost =
+        edit(json!({ "rollout": { "gate": "Rendered", "stages": (0..5).map(stage).collect::<Vec<_>>() } }));
+    until("phase", "Complete");
+    cost();
+    let (before, cost) = (pushes(), edit(json!({ "values": { "a": "staged" } })));
+    // One release chart, and a bootstrap chart for each Target of the first stage.
+    while pushes() < before + 1.0 + (targets / 5.0).ceil() {
+        cluster.pause(Duration::from_millis(100));
+    }
+    let opened = Instant::now();
+    until("stage", "s1");
+    println!("from the last push of a stage to the start of the next: {:.1?}", opened.elapsed());
+    until("phase", "Complete");
+    println!("requests per Target for a change: {plain:.2} without stages, {:.2} in five stages", cost());
 }

@@ -372,3 +372,23 @@ tests:
               description: Nothing is known about the clusters of 3 Targets.
               runbook: solar-controller docs troubleshoot#a-cluster-is-silent
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-is-silent
+
+  - name: SolarRolloutStalled
+    interval: 1m
+    input_series:
+      - series: solar_rollouts{namespace="solar-system", job="solar", pod="a", reason="BudgetExceeded"}
+        values: 0x4 2x30
+      - series: solar_rollouts{namespace="solar-system", job="solar", pod="a", reason="Paused"}
+        values: 1x35
+    alert_rule_test:
+      - alertname: SolarRolloutStalled
+        eval_time: 14m
+      - alertname: SolarRolloutStalled
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: solar-system, job: solar }
+            exp_annotations:
+              summary: A rollout has stalled.
+              description: 2 Releases cannot bring their last change to further Targets.
+              runbook: solar-controller docs troubleshoot#a-rollout-has-stalled
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-rollout-has-stalled

@@ -123,6 +123,21 @@ spec:
             runbook: solar-controller docs troubleshoot#a-cluster-is-silent
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-is-silent
 
+        # A rollout that soaks, is paused or waits for an approval raises no alert.
+        - alert: SolarRolloutStalled
+          expr: |
+            sum by (namespace, job) (
+              max by (namespace, job, reason) (solar_rollouts{reason=~"BudgetExceeded|InvalidRollout|RevisionNotStored"})
+            ) > 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: A rollout has stalled.
+            description: '{{ $value }} Releases cannot bring their last change to further Targets.'
+            runbook: solar-controller docs troubleshoot#a-rollout-has-stalled
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-rollout-has-stalled
+
         # If a registry hangs, renders still end after --render-timeout (5 min), but none succeeds.
         - alert: SolarRendersStuck
           expr: |

@@ -24,6 +24,7 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_binding::CachedRenderBinding;
 use solar_core::render_task::CachedRenderTask;
+use solar_core::rollout::CachedRevision;
 use solar_core::table::AnyTable;
 use solar_core::target::CachedTarget;
 use solar_core::target_report::CachedReport;
@@ -57,6 +58,7 @@ const CHARTS: &[&str] = &[
     "RegistryBinding",
     "Release",
     "ReleaseBinding",
+    "ReleaseRevision",
     "RenderArtifact",
     "RenderBinding",
     "RenderTask",
@@ -87,7 +89,7 @@ pub const CONTROLLERS: &[Controller] = &[
     Controller("RenderArtifact", "RenderArtifacts and RenderBindings; only with Target and RenderTask"),
     Controller("ComponentVersion", "ComponentVersions"),
     Controller("Registry", "Registries: checks whether they can be used"),
-    Controller("Release", "Releases"),
+    Controller("Release", "Releases; their rollouts also need Target"),
     Controller("ReleaseBinding", "ReleaseBindings"),
     Controller("RegistryBinding", "RegistryBindings"),
     Controller("Profile", "Profiles, and the ReleaseBindings that they create"),
@@ -189,7 +191,9 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
                 "ComponentVersion",
                 "ReferenceGrant",
                 "Release",
+                "ReleaseRevision",
             ]),
+        ObjectKind::of::<api::ReleaseRevision, CachedRevision>(),
         ObjectKind::of::<api::Release, CachedRelease>()
             .with::<ReleaseKind>(&["ComponentVersion", "ReferenceGrant", "Release"])
             .with::<ProtectionKind<api::Release>>(&["Profile", "Release", "ReleaseBinding"]),

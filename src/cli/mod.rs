@@ -14,9 +14,11 @@ pub mod flags;
 pub mod function_runner;
 pub mod package;
 pub mod package_sync;
+pub mod plan;
 pub mod reference;
 pub mod render;
 pub mod report;
+pub mod rollout;
 pub mod run;
 pub mod status;
 pub mod trace;
@@ -38,9 +40,11 @@ use self::crds::CrdsArgs;
 use self::debug::DebugArgs;
 use self::docs::DocsArgs;
 use self::package::PackageCommand;
+use self::plan::PlanArgs;
 use self::reference::ReferenceArgs;
 use self::render::RenderArgs;
 use self::report::ReportArgs;
+use self::rollout::RolloutCommand;
 use self::run::RunArgs;
 use self::status::StatusArgs;
 use self::trace::TraceArgs;
@@ -82,6 +86,11 @@ pub enum Command {
     Status(StatusArgs),
     /// Show everything that an object depends on, and why it is not ready
     Trace(TraceArgs),
+    /// Show what manifests would install, upgrade and uninstall. Exits with 1 if anything would change, and 2 on an error
+    Plan(PlanArgs),
+    /// Follow and steer the staged rollout of a Release
+    #[command(subcommand)]
+    Rollout(RolloutCommand),
     /// Print the Flux objects that install the Releases of a Target on its cluster
     Bootstrap(BootstrapArgs),
     /// Create the account of a cluster's agent on the management cluster, and print its kubeconfig
@@ -150,6 +159,8 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Debug(args) => return checked(args.check(), || debug::run(&args)),
         Command::Status(args) => status::run(&args),
         Command::Trace(args) => return checked(args.reference().map(drop), || trace::run(&args)),
+        Command::Plan(args) => return plan::run(&args),
+        Command::Rollout(command) => return rollout::run(&command),
         Command::Bootstrap(args) => {
             return checked(args.target.reference().map(drop), || bootstrap::run(&args));
         }

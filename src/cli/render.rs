@@ -94,17 +94,21 @@ fn read_object(manifest: &str) -> Result<Value, String> {
     {
         return Ok(object);
     }
-    let options = serde_saphyr::options! {
-        budget: serde_saphyr::budget! { max_depth: MAX_DEPTH },
-        legacy_octal_numbers: true,
-        with_snippet: false,
-    };
-    serde_saphyr::from_str_with_options(manifest, options).map_err(|error| match error {
+    serde_saphyr::from_str_with_options(manifest, yaml_options()).map_err(|error| match error {
         serde_saphyr::Error::MultipleDocuments { .. } => {
             "the manifest has more than one document: put the RenderTask into a file of its own".to_owned()
         }
         error => format!("the manifest is neither YAML nor JSON: {error}"),
     })
+}
+
+/// Returns the options with which YAML is read as kubectl reads it.
+pub(super) fn yaml_options() -> serde_saphyr::Options {
+    serde_saphyr::options! {
+        budget: serde_saphyr::budget! { max_depth: MAX_DEPTH },
+        legacy_octal_numbers: true,
+        with_snippet: false,
+    }
 }
 
 fn write_folder(out: &Path, chart: &RenderedChart) -> Result<(), String> {

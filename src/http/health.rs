@@ -10,7 +10,10 @@ use http_server::StatusCode;
 use metrics::gauge;
 use metrics_exporter_prometheus::PrometheusHandle;
 use solar_api::conditions::ready;
+use solar_api::conditions::rolled_out;
+use solar_core::condition;
 use solar_core::condition::Status;
+use solar_core::table::IndexKey;
 use solar_core::target::{Readiness, TARGET};
 use tokio::net::TcpListener;
 use tokio::time::Instant;
@@ -98,6 +101,13 @@ fn count_targets(app: &App) {
     }
     for (status, reason, count) in cache.installations().iter() {
         gauge!("solar_targets_installed", "installed" => status, "reason" => reason).set(number(count));
+    }
+    let staged: Vec<_> =
+        cache.releases.by(&IndexKey::Staged).map(|release| release.status.get().conditions).collect();
+    for reason in rolled_out::REASONS {
+        let has_reason =
+            |it: &&Vec<_>| condition::find(it, rolled_out::TYPE).is_some_and(|it| it.reason == *reason);
+        gauge!("solar_rollouts", "reason" => *reason).set(number(staged.iter().filter(has_reason).count()));
     }
     let delay = cache.installations().longest_delay(app.clock.wall());
     gauge!("solar_targets_longest_installation_seconds").set(delay.as_secs_f64());

@@ -162,6 +162,11 @@ pub const FAMILIES: &[Family] = &[
         "Targets by status and reason of their Ready condition. Every process that runs the controller for Targets reports it, also on standby and without any Target.",
     ),
     gauge(
+        "solar_rollouts",
+        &["reason"],
+        "Releases with spec.rollout, by the reason of their RolledOut condition. Processes on standby report it, too.",
+    ),
+    gauge(
         "solar_targets_installed",
         &["installed", "reason"],
         "Targets with a report, by status and reason of their Installed condition. Processes on standby report it, too.",

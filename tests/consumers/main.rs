@@ -14,4 +14,5 @@ mod model;
 mod program;
 mod readme;
 mod reports;
+mod rollouts;
 mod story;

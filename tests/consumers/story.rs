@@ -349,7 +349,7 @@ impl Story {
     /// Waits; a failure shows the conditions of all objects.
     fn until(&self, what: &str, reached: impl FnMut() -> bool) {
         let Err(mut text) = wait_until(what, reached) else { return };
-        for kind in ["Target", "TargetReport", "OCIRepository", "HelmRelease"] {
+        for kind in ["Target", "TargetReport", "Release", "OCIRepository", "HelmRelease"] {
             for object in self.list(kind) {
                 write!(text, "\n{kind} {}: {}", object["metadata"]["name"], object["status"]["conditions"])
                     .unwrap();
@@ -499,6 +499,16 @@ impl Story {
             command.arg("--kubeconfig").arg(self.servers.cluster.kubeconfig(ADMIN)).output().unwrap();
         assert!(printed.status.success(), "{}", String::from_utf8_lossy(&printed.stderr));
         String::from_utf8(printed.stdout).unwrap()
+    }
+
+    /// Runs `rollout ACTION` for the Release `web`, and returns its exit code and output.
+    pub fn rollout(&self, action: &str) -> (Option<i32>, String) {
+        let mut command = crate::program::program();
+        command
+            .args(["rollout", action, "web", "-n", self.namespace])
+            .args((action == "status").then_some("--timeout=3m"));
+        let ran = command.arg("--kubeconfig").arg(self.servers.cluster.kubeconfig(ADMIN)).output().unwrap();
+        (ran.status.code(), String::from_utf8([ran.stdout, ran.stderr].concat()).unwrap())
     }
 
     /// Waits until the condition `Installed` of an object has this reason for its current spec. Returns the message.

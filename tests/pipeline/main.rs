@@ -36,6 +36,7 @@ mod replaced_charts;
 mod reports;
 mod request_counts;
 mod restore;
+mod rollouts;
 mod scene;
 #[path = "../support/status_edits.rs"]
 mod status_edits;

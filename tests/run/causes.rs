@@ -136,6 +136,14 @@ fn a_release_fails_on_a_cluster() {
 }
 
 #[test]
+fn a_rollout_has_stalled() {
+    all_name("Release fleet/web-next", "release/fleet/web-next", async |sim| {
+        // Its Targets have no reports.
+        change(sim, json!({ "rollout": {}, "values": { "replicaCount": 9 } })).await;
+    });
+}
+
+#[test]
 fn a_cluster_is_silent() {
     all_name("TargetReport fleet/lab", "target/fleet/lab", async |sim| {
         let _clusters = simulate(sim).await;

@@ -38,6 +38,10 @@ const RARE: &[(&str, &str)] = &[
     ("patch", "registries/status"),
     // A report that does not count.
     ("patch", "targetreports/status"),
+    // A Release with a rollout.
+    ("get", "releaserevisions"),
+    ("create", "releaserevisions"),
+    ("delete", "releaserevisions"),
     // A repeated event.
     ("patch", "events"),
 ];

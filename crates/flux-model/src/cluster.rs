@@ -36,6 +36,8 @@ pub struct Release<'a> {
     pub installed: Option<&'a str>,
     /// The workload, if it runs as the installed release chart describes it.
     pub workload: Option<&'a Workload>,
+    /// Whether the bootstrap chart passes values to it.
+    pub has_target_values: bool,
 }
 
 /// The installed bootstrap chart.
@@ -153,6 +155,7 @@ impl Cluster {
                 wanted: middle.entry.reference.digest.as_deref(),
                 installed: installed.and_then(|(_, inner)| inner.middle.entry.reference.digest.as_deref()),
                 workload,
+                has_target_values: !middle.entry.target_values.is_empty(),
             })
         })
     }

@@ -353,6 +353,11 @@ impl<A: Application> Actors<A> {
         self.0.limiter.open(kinds);
     }
 
+    /// Returns whether actors of this kind may reconcile.
+    pub fn is_open(&self, kind: &str) -> bool {
+        self.0.limiter.is_open(kind)
+    }
+
     /// Prevents further reconciles. Returns how many are still running.
     pub fn close(&self) -> usize {
         self.0.limiter.close()

@@ -17,6 +17,9 @@ pub const STALLED: &[&str] = &[
     accepted::ANTI_AFFINITY,
     accepted::INVALID_ANTI_AFFINITY,
     render_task::TAG_TAKEN,
+    rolled_out::BUDGET_EXCEEDED,
+    rolled_out::INVALID,
+    values_valid::INVALID,
     available::DESCRIPTOR_MISSING,
     profile_ready::INVALID_SELECTOR,
     profile_ready::NO_TARGET_SELECTED,
@@ -35,7 +38,9 @@ pub const REQUIRED: &[&str] = &[
     release_resolved::TYPE,
     releases_rendered::TYPE,
     releases_resolved::TYPE,
+    rolled_out::TYPE,
     target_resolved::TYPE,
+    values_valid::TYPE,
 ];
 
 /// Reasons of a failed attempt, which another one may follow.
@@ -50,6 +55,11 @@ pub const HARMLESS: &[&str] = &[
     // The Target installs another Release instead.
     accepted::UNIQUE_NAME_TAKEN,
     accepted::ANTI_AFFINITY,
+    // A rollout takes its course.
+    rolled_out::PROGRESSING,
+    rolled_out::SOAKING,
+    rolled_out::AWAITING_APPROVAL,
+    rolled_out::PAUSED,
 ];
 
 /// `RegistryResolved` of a Target or RegistryBinding.
@@ -339,6 +349,49 @@ pub mod component_version_resolved {
     pub const NOT_GRANTED: &str = "NotGranted";
     /// The ComponentVersion's namespace is not watched.
     pub const NOT_WATCHED: &str = "NotWatched";
+}
+
+/// `ValuesValid` of a Release with `overrides` or `valuesFromTarget`.
+pub mod values_valid {
+    /// The condition's type.
+    pub const TYPE: &str = "ValuesValid";
+    /// Both fields can be used.
+    pub const VALID: &str = "Valid";
+    /// A selector or a path is wrong.
+    pub const INVALID: &str = "InvalidValues";
+}
+
+/// `RolledOut` of a Release with `spec.rollout`.
+pub mod rolled_out {
+    /// The condition's type.
+    pub const TYPE: &str = "RolledOut";
+    /// The revision of the spec has passed all stages.
+    pub const COMPLETE: &str = "Complete";
+    /// Targets are on their way.
+    pub const PROGRESSING: &str = "Progressing";
+    /// A finished stage is being watched.
+    pub const SOAKING: &str = "Soaking";
+    /// The next stage needs an approval.
+    pub const AWAITING_APPROVAL: &str = "AwaitingApproval";
+    /// `spec.rollout.paused` is set.
+    pub const PAUSED: &str = "Paused";
+    /// Too many Targets fail or are silent.
+    pub const BUDGET_EXCEEDED: &str = "BudgetExceeded";
+    /// The spec cannot be rolled out.
+    pub const INVALID: &str = "InvalidRollout";
+    /// The API server refuses the ReleaseRevision.
+    pub const REVISION_NOT_STORED: &str = "RevisionNotStored";
+    /// All reasons.
+    pub const REASONS: &[&str] = &[
+        COMPLETE,
+        PROGRESSING,
+        SOAKING,
+        AWAITING_APPROVAL,
+        PAUSED,
+        BUDGET_EXCEEDED,
+        INVALID,
+        REVISION_NOT_STORED,
+    ];
 }
 
 /// `Available` of a ComponentVersion.

@@ -17,13 +17,16 @@ mod registry;
 mod registry_binding;
 mod release;
 mod release_binding;
+mod release_revision;
 mod render_artifact;
 mod render_binding;
 mod render_task;
+mod rollout;
 mod schema;
 mod shared;
 mod target;
 mod target_report;
+mod values;
 mod yaml;
 
 pub mod conditions;
@@ -49,15 +52,18 @@ pub use registry::{Registry, RegistrySpec, RegistryStatus, RepositoryLayout};
 pub use registry_binding::{RegistryBinding, RegistryBindingSpec, RegistryBindingStatus};
 pub use release::{Release, ReleaseSpec, ReleaseStatus, TargetCounts};
 pub use release_binding::{ReleaseBinding, ReleaseBindingSpec, ReleaseBindingStatus};
+pub use release_revision::{ReleaseRevision, ReleaseRevisionSpec};
 pub use render_artifact::{RenderArtifact, RenderArtifactSpec, RenderArtifactStatus};
 pub use render_binding::{RenderBinding, RenderBindingSpec};
 pub use render_task::{
     BootstrapConfig, BootstrapInput, BootstrapRelease, ChartConfig, PullOptions, ReleaseConfig, ReleaseInput,
     RenderTask, RenderTaskSpec, RenderTaskStatus, RenderTaskType, ResolvedResourceAccess,
 };
+pub use rollout::{Approval, Gate, Rollout, RolloutPhase, RolloutStatus, Stage, StageApproval, StageStatus};
 pub use shared::{JsonObject, LocalReference, ObjectReference};
 pub use target::{Target, TargetSpec, TargetStatus};
 pub use target_report::{ChartState, ReportedChart, TargetReport, TargetReportSpec, TargetReportStatus};
+pub use values::{Override, TargetValues, ValueFromTarget};
 pub use yaml::{crd_files, package_crd_files};
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
@@ -83,6 +89,7 @@ pub fn crds() -> Vec<CustomResourceDefinition> {
         RegistryBinding::crd(),
         Release::crd(),
         ReleaseBinding::crd(),
+        ReleaseRevision::crd(),
         RenderArtifact::crd(),
         RenderBinding::crd(),
         RenderTask::crd(),

@@ -39,6 +39,8 @@ pub const TRACE_PARENT_ANNOTATION: &str = "solar.opendefense.cloud/traceparent";
 pub const LAST_BOOTSTRAP_ANNOTATION: &str = "solar.opendefense.cloud/last-bootstrap-version";
 /// On a RenderBinding whose chart was replaced: when the bootstrap chart without it was ready.
 pub const REPLACED_AT_ANNOTATION: &str = "solar.opendefense.cloud/replaced-at";
+/// On a Release: a copy of the cursor in `status.rollout`, for backups without status. The controller sets it.
+pub const ROLLOUT_ANNOTATION: &str = "solar.opendefense.cloud/rollout";
 /// On a Target in `dev`: gives it a simulated cluster, which is `running`, `failing` or `silent`.
 pub const SIMULATE_LABEL: &str = "solar.opendefense.cloud/simulate";
 

@@ -4,8 +4,10 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
+use crate::rollout::{Rollout, RolloutStatus};
 use crate::schema;
 use crate::shared::{JsonObject, ObjectReference};
+use crate::values::{Override, ValueFromTarget};
 
 /// A ComponentVersion with the values for its installation.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -30,6 +32,13 @@ use crate::shared::{JsonObject, ObjectReference};
     printcolumn(name = "Installing", type_ = "integer", json_path = ".status.targets.installing"),
     printcolumn(name = "Failed", type_ = "integer", json_path = ".status.targets.failed"),
     printcolumn(name = "Unknown", type_ = "integer", json_path = ".status.targets.unknown"),
+    printcolumn(
+        name = "Rollout",
+        type_ = "string",
+        json_path = ".status.conditions[?(@.type==\"RolledOut\")].reason"
+    ),
+    printcolumn(name = "Stage", type_ = "string", json_path = ".status.rollout.stage"),
+    printcolumn(name = "Progress", type_ = "string", json_path = ".status.rollout.progress"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
@@ -60,6 +69,17 @@ pub struct ReleaseSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::any_object")]
     pub values: Option<JsonObject>,
+    /// Values for some Targets, merged over `values` in order.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub overrides: Vec<Override>,
+    /// Values that are copied from each Target. They are applied last.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub values_from_target: Vec<ValueFromTarget>,
+    /// The stages in which a change reaches the Targets. Without it, all get a change at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollout: Option<Rollout>,
     /// Accepted for compatibility; has no effect. Seconds.
     #[serde(default, rename = "failedJobTTL", skip_serializing_if = "Option::is_none")]
     pub failed_job_ttl: Option<i32>,
@@ -75,7 +95,7 @@ pub struct ReleaseStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The conditions `Ready`, `ComponentVersionResolved` and `Installed`.
+    /// The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `RolledOut` and `Installed`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
@@ -88,6 +108,9 @@ pub struct ReleaseStatus {
     /// The Targets that accept the Release, by the state of its current version. Absent if none of them has a report.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub targets: Option<TargetCounts>,
+    /// How far the last change has come. Absent without `spec.rollout`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollout: Option<RolloutStatus>,
 }
 
 /// Numbers of Targets.

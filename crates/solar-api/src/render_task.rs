@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::component_version::{Entrypoint, HelmResource, ResourceAccess};
 use crate::schema;
 use crate::shared::{JsonObject, LocalReference, ObjectReference};
+use crate::values::TargetValues;
 
 /// Renders and pushes one chart.
 #[derive(CustomResource, Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -289,6 +290,12 @@ pub struct BootstrapRelease {
     /// Whether the cluster may run the workload with another identity. In that case it refuses the chart.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub identity_assumed: bool,
+    /// `NAMESPACE/NAME` of its ReleaseRevision, if the Release has a rollout.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub revision: Option<String>,
+    /// What the Release takes from the Target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub target_values: Option<TargetValues>,
 }
 
 /// The progress of the chart.

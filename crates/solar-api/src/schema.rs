@@ -78,6 +78,17 @@ pub(crate) fn optional_time(_: &mut SchemaGenerator) -> Schema {
     nullable(json_schema!({ "type": "string", "format": "date-time" }))
 }
 
+/// A list of `T` with distinct names.
+pub(crate) fn named_list<T: schemars::JsonSchema>(generator: &mut SchemaGenerator) -> Schema {
+    let items = generator.subschema_for::<T>();
+    json_schema!({ "type": "array", "items": items, "x-kubernetes-list-type": "map", "x-kubernetes-list-map-keys": ["name"] })
+}
+
+/// An optional count or percentage.
+pub(crate) fn optional_share(_: &mut SchemaGenerator) -> Schema {
+    nullable(json_schema!({ "x-kubernetes-int-or-string": true, "pattern": "^(100|[1-9]?[0-9])%$" }))
+}
+
 fn nullable(mut schema: Schema) -> Schema {
     schema.insert("nullable".to_owned(), true.into());
     schema

@@ -86,6 +86,9 @@ pub struct ReportedChart {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_NAME))]
     pub app_version: Option<String>,
+    /// Whether it has values from its Target, which only the current bootstrap chart can bring up to date.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_target_values: bool,
     /// Why it is not installed, usually in Flux's words. At most 1024 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]

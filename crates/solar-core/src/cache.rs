@@ -82,6 +82,7 @@ tables! {
     TargetReport in reports: crate::target_report::CachedReport;
     Release in releases: crate::release::CachedRelease;
     ReleaseBinding in release_bindings: crate::release_binding::CachedReleaseBinding;
+    ReleaseRevision in revisions: crate::rollout::CachedRevision;
     Component in components: crate::component::CachedComponent;
     ComponentVersion in component_versions: crate::component_version::CachedComponentVersion;
     Registry in registries: crate::registry::CachedRegistry;

@@ -33,7 +33,7 @@ pub enum Protected {
     Registry,
     /// Used by ReleaseBindings and Profiles.
     Release,
-    /// Used by Releases.
+    /// Used by Releases and ReleaseRevisions.
     ComponentVersion,
     /// Used by ComponentVersions.
     Component,
@@ -159,7 +159,13 @@ impl Protected {
                 users.add("Profile", &cache.profiles, &key, counts);
             }
             Self::ComponentVersion => {
-                users.add("Release", &cache.releases, &IndexKey::ComponentVersion(name.clone()), counts);
+                let key = IndexKey::ComponentVersion(name.clone());
+                users.add("Release", &cache.releases, &key, counts);
+                // Revisions share the grant of their Release. No API read confirms their absence, because their CRD is
+                // optional, and they contain all that their charts need.
+                users.add("ReleaseRevision", &cache.revisions, &key, |_, namespace| {
+                    counts("Release", namespace)
+                });
             }
             Self::Component => {
                 let key = IndexKey::Component(name.clone());

@@ -76,6 +76,10 @@ pub enum IndexKey {
     Workspace(ObjectName),
     /// PackageRevisions whose `spec.source` names this one.
     PackageSource(ObjectName),
+    /// RenderTasks of bootstrap charts that install this ReleaseRevision.
+    Revision(ObjectName),
+    /// Releases with `spec.rollout`.
+    Staged,
     /// Objects whose conditions report a problem. Every kind has this key.
     Problem,
     /// Objects whose deletion waits for a finalizer of another program. Every kind has this key.

@@ -1,7 +1,7 @@
 //! What to do about a problem: a sentence, a command and a page of the manual.
 
 use serde::Serialize;
-use solar_api::conditions::{oci_cleanup, registry_resolved, releases_rendered};
+use solar_api::conditions::{oci_cleanup, registry_resolved, releases_rendered, rolled_out};
 use solar_core::object::ObjectName;
 
 use crate::cause::{Cause, Explanation, Object};
@@ -87,6 +87,13 @@ pub fn of(explanation: &Explanation) -> Advice {
                 "Undo the edit, or reinstall the workload.",
                 describe(kind, name),
                 "clusters#changes-that-are-held-back",
+            )
+        }
+        _ if explanation.condition.as_ref().is_some_and(|it| it.reason == rolled_out::BUDGET_EXCEEDED) => {
+            Advice::new(
+                "Correct the Release or the named Targets, or undo the change.",
+                format!("solar-controller rollout status {}", word(&name.to_string())),
+                "troubleshoot#a-rollout-has-stalled",
             )
         }
         _ if *kind == "RenderTask" => task(name),

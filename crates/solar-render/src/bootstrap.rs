@@ -1,6 +1,6 @@
 //! The bootstrap chart of a Target: an OCIRepository and a HelmRelease for each of its releases.
 
-use solar_api::{BootstrapConfig, BootstrapRelease};
+use solar_api::{BootstrapConfig, BootstrapRelease, JsonObject};
 use solar_core::fit::fit;
 use solar_core::identity::Identity;
 
@@ -24,8 +24,10 @@ const TEMPLATES: [(&str, &str); 5] = [
 /// Renders the chart that installs the release charts of a Target.
 pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, RenderError> {
     let releases = &config.input.releases;
-    let entries =
-        releases.iter().map(|(name, release)| Entry::new(name, release)).collect::<Result<Vec<_>, _>>()?;
+    let entries = releases
+        .iter()
+        .map(|(name, release)| Entry::new(name, release, &config.input.userdata))
+        .collect::<Result<Vec<_>, _>>()?;
     let userdata = values_json::to_json(&config.input.userdata, "spec.bootstrap.input.userdata")?;
 
     let mut file = DataFile::new();
@@ -54,10 +56,16 @@ struct Entry<'a> {
     release: &'a BootstrapRelease,
     source: Source<'a>,
     identity: Option<Identity<'a>>,
+    /// The values from the Target, as JSON text.
+    values: Option<String>,
 }
 
 impl<'a> Entry<'a> {
-    fn new(unique_name: &'a str, release: &'a BootstrapRelease) -> Result<Self, RenderError> {
+    fn new(
+        unique_name: &'a str,
+        release: &'a BootstrapRelease,
+        userdata: &JsonObject,
+    ) -> Result<Self, RenderError> {
         check::label("a key of spec.bootstrap.input.releases", unique_name)?;
         let field = |field: &str| format!("spec.bootstrap.input.releases[{unique_name:?}].{field}");
         check::tag(&field("tag"), &release.tag)?;
@@ -66,7 +74,17 @@ impl<'a> Entry<'a> {
         let address = (release.repository.as_str(), release.insecure);
         let source =
             Source::new(field, address, release.pull_secret_name.as_deref(), release.pull_options.as_ref())?;
-        Ok(Self { unique_name, release, source, identity: identity.transpose()? })
+        let values = release.target_values.as_ref().map(|wanted| {
+            let values = solar_core::values::from_target(wanted, userdata).map_err(RenderError)?;
+            values_json::to_json(&values, "values")
+        });
+        Ok(Self {
+            unique_name,
+            release,
+            source,
+            identity: identity.transpose()?,
+            values: values.transpose()?,
+        })
     }
 
     fn write(&self, file: &mut DataFile) {
@@ -76,6 +94,11 @@ impl<'a> Entry<'a> {
             file.text("name", identity.name);
             file.text("identity", &identity.to_string());
             file.flag("assumed", self.release.identity_assumed);
+        }
+        for (key, text) in [("revision", &self.release.revision), ("targetValuesJSON", &self.values)] {
+            if let Some(text) = text {
+                file.text(key, text);
+            }
         }
     }
 }

@@ -42,6 +42,7 @@ pub fn read_bootstrap(tgz: &[u8]) -> Option<BootstrapContent> {
         url: String,
         r#ref: Reference,
         identity: Option<String>,
+        revision: Option<String>,
         #[serde(default)]
         assumed: bool,
     }
@@ -57,6 +58,7 @@ pub fn read_bootstrap(tgz: &[u8]) -> Option<BootstrapContent> {
             tag: release.r#ref.tag,
             digest: release.r#ref.digest,
             identity: release.identity,
+            revision: release.revision,
             identity_assumed: release.assumed,
             ..BootstrapRelease::default()
         };

@@ -106,6 +106,7 @@ pub(crate) struct Deployed {
 
 /// A HelmRelease.
 #[derive(Clone, Debug, PartialEq)]
+#[allow(clippy::struct_excessive_bools, reason = "independent facts of one object")]
 pub struct HelmRelease {
     pub(crate) common: Common,
     /// The Helm release that contains it.
@@ -113,6 +114,7 @@ pub struct HelmRelease {
     /// The unique name, on the middle level.
     pub(crate) unique_name: Option<String>,
     pub(crate) is_workload: bool,
+    pub(crate) has_target_values: bool,
     /// The name of its OCIRepository.
     pub(crate) source: Option<String>,
     /// Whether Flux has tried the current spec, and whether it has finished. The generation in a condition is not enough: Flux
@@ -141,6 +143,7 @@ impl From<&Value> for HelmRelease {
             owner: annotation(object, "meta.helm.sh/release-name"),
             unique_name: annotation(object, "solar.opendefense.cloud/release"),
             is_workload: annotation(object, "solar.opendefense.cloud/component").is_some(),
+            has_target_values: object["spec"]["values"]["targetValuesJSON"].is_string(),
             source: text(&object["spec"]["chartRef"]["name"]),
             has_tried_spec: status["lastAttemptedGeneration"] == object["metadata"]["generation"],
             has_finished_spec: status["observedGeneration"] == object["metadata"]["generation"],

@@ -134,6 +134,7 @@ impl<'a> Flux<'a> {
             None => release.attempted_digest.as_deref(),
         };
         ReportedChart {
+            has_target_values: release.has_target_values,
             digest: valid(installed),
             attempted_digest: valid(wanted.filter(|_| wanted != installed)),
             ..chart

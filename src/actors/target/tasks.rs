@@ -8,8 +8,8 @@ use object_actors::Context;
 use serde_json::json;
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, TRACE_PARENT_ANNOTATION};
 use solar_api::{
-    ComponentVersion, JsonObject, RegistryBinding, Release, ReleaseBinding, RenderTask, RenderTaskSpec,
-    Target,
+    ComponentVersion, JsonObject, RegistryBinding, Release, ReleaseBinding, ReleaseRevision, RenderTask,
+    RenderTaskSpec, Target,
 };
 use solar_core::labels;
 use solar_core::object::ObjectName;
@@ -37,22 +37,25 @@ pub(super) async fn create_release_task(
         if new_task.drops_secret {
             confirm_no_secret(app, &ctx.key.object, new_task).await?;
         }
-        let release =
-            app.payloads.get::<Release>(&app.api, &new_task.release, &new_task.release_revision).await?;
-        let version = app
-            .payloads
-            .get::<ComponentVersion>(
-                &app.api,
-                &new_task.component_version,
-                &new_task.component_version_revision,
-            )
-            .await?;
+        let (release, version) = input(app, new_task).await?;
         let plain_http = is_plain_http(app, &new_task.registry);
         let spec = target::release_task(target, new_task, &release, &version, plain_http);
         create_task(ctx, target, &new_task.name, spec).await
     }
     .await;
     note_created(ctx, &new_task.name, made)
+}
+
+/// Returns the objects with the values and the resources of a new task.
+async fn input(app: &App, task: &NewReleaseTask) -> Result<(Arc<Release>, Arc<ComponentVersion>), ApiError> {
+    let App { api, payloads, .. } = app;
+    if let Some(stored) = &task.stored {
+        let revision = payloads.get::<ReleaseRevision>(api, &stored.name, &stored.revision()).await?;
+        let (release, version) = solar_core::rollout::objects(&stored.name.namespace, &revision.spec);
+        return Ok((Arc::new(release), Arc::new(version)));
+    }
+    let release = payloads.get(api, &task.release, &task.release_revision).await?;
+    Ok((release, payloads.get(api, &task.component_version, &task.component_version_revision).await?))
 }
 
 /// Records the result of creating `task`. A refused task is not retried immediately.

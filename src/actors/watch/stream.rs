@@ -129,9 +129,7 @@ impl Stream {
                     if let Some(listed) = listed.take() {
                         affected.keys.extend(app.cache.sweep::<R>(self.scope.as_deref(), &listed));
                     }
-                    if R::IS_OPTIONAL {
-                        app.cache.set_reports_forbidden(self.scope.as_ref(), false);
-                    }
+                    app.cache.set_forbidden::<R>(self.scope.as_ref(), false);
                     affected.wake();
                     if self.scopes.listed(self.scope.as_ref()) && !tell_root(&self.root, kind).await {
                         return;
@@ -153,7 +151,7 @@ impl Stream {
                 }
                 Err(error) if R::IS_OPTIONAL && self.is_unavailable::<K>(&error).await => {
                     let is_forbidden = is_list_forbidden(&error);
-                    app.cache.set_reports_forbidden(self.scope.as_ref(), is_forbidden);
+                    app.cache.set_forbidden::<R>(self.scope.as_ref(), is_forbidden);
                     if !std::mem::replace(&mut refused, true) {
                         let (watch, error) = (of_scope(kind, self.scope.as_deref()), describe(&error));
                         tracing::info!(

@@ -115,8 +115,12 @@ impl SharedCache {
         affected
     }
 
-    /// Notes whether the controller lacks the permission to list the TargetReports of a namespace, or of all.
-    pub fn set_reports_forbidden(&self, namespace: Option<&Arc<str>>, is_forbidden: bool) {
+    /// Notes whether the controller lacks the permission to list a kind in a namespace, or in all. Only for reports does a
+    /// hidden object mean something else than a missing one.
+    pub fn set_forbidden<R: Triggers>(&self, namespace: Option<&Arc<str>>, is_forbidden: bool) {
+        if R::KIND != "TargetReport" {
+            return;
+        }
         let scopes = &mut self.write().forbidden_reports;
         if is_forbidden {
             scopes.insert(namespace.cloned());

@@ -123,6 +123,7 @@ fn entry(release: Release<'_>, is_failing: bool) -> ReportedChart {
         digest: release.installed.map(Into::into),
         attempted_digest: release.wanted.filter(|_| release.wanted != release.installed).map(Into::into),
         chart_version: release.workload.and_then(|workload| workload.reference.tag.clone()),
+        has_target_values: release.has_target_values,
         message: cause.map(fit),
         ..ReportedChart::default()
     }

@@ -7,8 +7,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResourceExt, Resource};
 use serde::Serialize;
 use solar_api::conditions::{
-    accepted, available, deletion_blocked, installed, package_revision, ready, registry_ready, render_task,
-    summary,
+    HARMLESS, accepted, available, deletion_blocked, installed, package_revision, ready, registry_ready,
+    render_task, rolled_out, summary,
 };
 use solar_api::{
     Component, ComponentVersion, PackageRevision, Profile, Registry, RegistryBinding, Release,
@@ -156,6 +156,11 @@ fn importance(condition: &Condition) -> State {
         // The Target installs another Release instead. Charts can be pushed, although not deleted.
         (accepted::TYPE, _) | (summary::READY, registry_ready::DELETION_FAILED) => State::Notice,
         (installed::TYPE, installed::SILENT) => State::Failed,
+        (rolled_out::TYPE | summary::READY, reason)
+            if HARMLESS.contains(&reason) && rolled_out::REASONS.contains(&reason) =>
+        {
+            State::Waiting
+        }
         (_, reason) if ready::HARMLESS.contains(&reason) => State::Waiting,
         _ if condition.status == "Unknown" => State::Waiting,
         _ => State::Failed,

@@ -4,7 +4,8 @@ use jiff::Timestamp;
 use serde::Serialize;
 use solar_api::conditions::{
     accepted, available, bootstrap_ready, component_version_resolved, oci_cleanup, ready, registry_resolved,
-    release_resolved, releases_rendered, releases_resolved, render_task, target_resolved,
+    release_resolved, releases_rendered, releases_resolved, render_task, rolled_out, target_resolved,
+    values_valid,
 };
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 
@@ -96,6 +97,12 @@ fn command(node: &Node, tree: &Node, finding: &Finding) -> (&'static str, String
             "List the bindings",
             format!("kubectl get releasebindings -A --field-selector spec.targetRef.name={name}"),
         ),
+        rolled_out::AWAITING_APPROVAL => {
+            ("Approve it", format!("{} rollout approve {namespace}/{name}", program_name()))
+        }
+        _ if finding.type_ == rolled_out::TYPE => {
+            ("Follow the rollout", format!("{} rollout status {namespace}/{name}", program_name()))
+        }
         // The correction replaces a task with invalid input.
         _ if finding.type_ == render_task::JOB_FAILED && !finding.is_final => {
             (TRY_AGAIN, render_request(node))
@@ -127,6 +134,8 @@ pub(super) fn section(kind: &str, finding: &Finding) -> &'static str {
         registry_resolved::TYPE if kind == "RegistryBinding" => {
             "bindings#registryresolved-of-a-registrybinding"
         }
+        rolled_out::TYPE => "release#rolledout",
+        values_valid::TYPE => "release#valuesvalid",
         registry_resolved::TYPE => "target#registryresolved",
         releases_resolved::TYPE => "target#releasesresolved",
         releases_rendered::TYPE => "target#releasesrendered",

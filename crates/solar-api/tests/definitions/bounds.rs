@@ -71,6 +71,7 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
             if let Some(entry) = one.as_object_mut() {
                 entry.remove("helm");
                 entry.remove("pullOptions");
+                entry.remove("targetValues");
             }
             Value::Object((0..count).map(|n| (format!("r{n}"), one.clone())).collect::<Map<_, _>>())
         }
@@ -118,6 +119,7 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
             | "nullable"
             | "description"
             | "title"
+            | "x-kubernetes-int-or-string"
             | "x-kubernetes-list-type"
             | "x-kubernetes-list-map-keys"
             | "x-kubernetes-map-type"
@@ -315,5 +317,5 @@ fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
             count += 1;
         }
     }
-    assert_eq!(count, 21);
+    assert_eq!(count, 22);
 }

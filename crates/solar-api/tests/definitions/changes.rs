@@ -51,6 +51,12 @@ pub fn on_change() -> Vec<OnChange> {
             json!({ "spec": { "tag": "v2" }, "status": { "digest": "sha256:0" } }),
             "spec: Invalid value: spec is immutable: delete the RenderTask and create another one",
         ),
+        (
+            "ReleaseRevision",
+            json!({}),
+            json!({ "spec": { "targetNamespace": "other" } }),
+            "spec: Invalid value: spec is immutable: edit the Release instead",
+        ),
         immutable(
             "baseURL",
             json!("other"),

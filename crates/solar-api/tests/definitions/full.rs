@@ -91,6 +91,56 @@ fn render_task(kind: &str, input: &Value) -> Value {
     })
 }
 
+fn overrides() -> Value {
+    json!([{ "targetSelector": selector(), "values": any() }])
+}
+
+fn rules() -> Value {
+    json!([{ "from": "labels.region", "to": "region", "optional": true }])
+}
+
+fn rollout() -> Value {
+    json!({
+        "gate": "Rendered",
+        "paused": true,
+        "stages": [{
+            "name": "canary", "targetSelector": selector(), "approval": "Manual", "batchSize": 2, "maxFailed": "1%",
+            "maxSilent": "100%", "deadline": "1h", "soak": "2d",
+        }],
+        "approvals": [{ "revision": "r2", "stage": "canary" }],
+    })
+}
+
+fn rollout_status() -> Value {
+    let time = "2026-01-02T03:04:05Z";
+    json!({
+        "phase": "Staged", "revision": "r2", "stable": "r1", "previous": "r0", "stage": "canary", "cursor": "a/c",
+        "previousCursor": "a/b", "stagesHash": "s1", "batchTime": time, "soakTime": time, "restoreTime": time,
+        "releaseUID": "uid", "awaitsApproval": "rest", "progress": "4/10",
+        "stages": [{ "name": "canary", "total": 10, "done": 4, "pending": 3, "failed": 2, "silent": 1 }],
+    })
+}
+
+fn release_revision() -> Full {
+    Full {
+        kind: "ReleaseRevision",
+        plural: "releaserevisions",
+        spec: json!({
+            "releaseRef": { "name": "web" },
+            "componentVersionRef": reference("web-1"),
+            "targetNamespace": "apps",
+            "values": any(),
+            "overrides": overrides(),
+            "valuesFromTarget": rules(),
+            "componentRef": { "name": "web" },
+            "resources": { "chart": resource() },
+            "entrypoint": { "resourceName": "chart", "type": "helm" },
+        }),
+        status: Value::Null,
+        cells: json!(["web", "web-1"]),
+    }
+}
+
 fn release_input() -> Value {
     json!({
         "chart": chart(),
@@ -109,6 +159,9 @@ fn bootstrap_input() -> Value {
     release["digest"] = json!("sha256:00");
     release["identity"] = json!("web/release-web/web/apps/web");
     release["identityAssumed"] = json!(true);
+    release["revision"] = json!("default/web-r1");
+    release["targetValues"] =
+        json!({ "release": "default/web", "rules": rules(), "metadata": { "name": "t" } });
     json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any() } })
 }
 
@@ -191,15 +244,20 @@ fn catalog() -> Vec<Full> {
                 "values": any(),
                 "failedJobTTL": 60,
                 "priority": -3,
+                "overrides": overrides(),
+                "valuesFromTarget": rules(),
+                "rollout": rollout(),
             }),
             status: json!({
-                "conditions": [condition("ComponentVersionResolved", "True", "Resolved")],
+                "conditions": [condition("ComponentVersionResolved", "True", "Resolved"), condition("RolledOut", "False", "Paused")],
                 "effectiveUniqueName": "web",
                 "renderTaskRef": "rt",
                 "targets": { "installed": 4, "installing": 3, "failed": 2, "unknown": 1 },
+                "rollout": rollout_status(),
             }),
-            cells: json!(["web-1", "True", 4, 3, 2, 1]),
+            cells: json!(["web-1", "True", 4, 3, 2, 1, "Paused", "canary", "4/10"]),
         },
+        release_revision(),
         Full {
             kind: "ReferenceGrant",
             plural: "referencegrants",

@@ -8,7 +8,7 @@ use crate::support::{definition, good_of, object, run};
 #[test]
 fn every_kind_has_its_short_name_columns_and_selectable_fields() {
     // Kind, short name, columns without Age (wide ones in parentheses), selectable fields.
-    let table: [(&str, &str, &[&str], &[&str]); 13] = [
+    let table: [(&str, &str, &[&str], &[&str]); 14] = [
         ("Component", "comp", &["Registry", "Repository"], &[]),
         (
             "ComponentVersion",
@@ -26,7 +26,17 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
         (
             "Release",
             "rel",
-            &["ComponentVersion", "Resolved", "Installed", "Installing", "Failed", "Unknown"],
+            &[
+                "ComponentVersion",
+                "Resolved",
+                "Installed",
+                "Installing",
+                "Failed",
+                "Unknown",
+                "Rollout",
+                "Stage",
+                "Progress",
+            ],
             &[".spec.componentVersionRef.name"],
         ),
         (
@@ -35,6 +45,7 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
             &["Target", "Release", "Accepted"],
             &[".spec.targetRef.name", ".spec.releaseRef.name"],
         ),
+        ("ReleaseRevision", "rrev", &["Release", "ComponentVersion"], &[".spec.releaseRef.name"]),
         ("Profile", "prf", &["Release", "Matched", "Selects"], &[".spec.releaseRef.name"]),
         ("ReferenceGrant", "rg", &[], &[]),
         (
@@ -81,7 +92,7 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
         assert_eq!(crd.spec.scope, "Namespaced", "{kind}");
         let has_status =
             version.subresources.as_ref().is_some_and(|subresources| subresources.status.is_some());
-        let no_status = ["Component", "ReferenceGrant", "RenderBinding"].contains(&kind);
+        let no_status = ["Component", "ReferenceGrant", "ReleaseRevision", "RenderBinding"].contains(&kind);
         assert_eq!(has_status, !no_status, "{kind}");
         assert!(crd.name_any().ends_with(".solar.opendefense.cloud"));
     }

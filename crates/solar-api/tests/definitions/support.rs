@@ -231,6 +231,17 @@ pub fn good() -> Vec<(&'static str, &'static str, Value)> {
             json!({ "baseURL": "registry.example", "repository": "a/b", "tag": "v0.0.1", "renderTaskRef": "rt" }),
         ),
         (
+            "ReleaseRevision",
+            "releaserevisions",
+            json!({
+                "releaseRef": { "name": "web" },
+                "componentVersionRef": { "name": "web-1" },
+                "componentRef": { "name": "web" },
+                "resources": {},
+                "entrypoint": { "resourceName": "chart", "type": "helm" },
+            }),
+        ),
+        (
             "RenderBinding",
             "renderbindings",
             json!({

@@ -26,7 +26,9 @@ impl Triggers for CachedComponentVersion {
         }
         for release in cache.releases.by(&IndexKey::ComponentVersion(name)) {
             add(to, RELEASE, &release.meta.name);
-            targets_of_release(cache, &release.meta.name, to);
+            if release.rollout.is_none() {
+                targets_of_release(cache, &release.meta.name, to);
+            }
         }
     }
 }

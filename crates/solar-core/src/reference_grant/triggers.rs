@@ -77,6 +77,10 @@ pub(crate) fn granted(
                 blocked_deletion(cache, Protected::ComponentVersion, &release.component_version, to);
                 targets_of_release(cache, &release.meta.name, to);
             }
+            for revision in cache.revisions.by(&into).filter(|revision| theirs(&revision.meta.name)) {
+                blocked_deletion(cache, Protected::ComponentVersion, &revision.version.meta.name, to);
+                targets_of_release(cache, revision.release_name(), to);
+            }
         }
         ("ReleaseBinding", "Target") => {
             for binding in cache.release_bindings.by(&into).filter(|binding| theirs(&binding.meta.name)) {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use solar_api::ReleaseStatus;
-use solar_api::conditions::{component_version_resolved as reason, installed};
+use solar_api::conditions::{component_version_resolved as reason, installed, rolled_out, values_valid};
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::tally::{self, Tally};
@@ -13,6 +13,7 @@ use crate::condition::{self, Wanted};
 use crate::grant;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
+use crate::rollout::Decision;
 use crate::summary::Summary;
 
 /// The result of resolving a ComponentVersion.
@@ -59,18 +60,31 @@ pub fn resolve(cache: &Cache, release: &CachedRelease, watched: Option<&[Arc<str
     }
 }
 
-/// Returns the new status, or `None` if it has not changed. Without a `tally`, what it says about Targets stays.
+/// Returns the new status, or `None` if it has not changed. Without a `tally`, what it says about Targets stays,
+/// and likewise without a decision about its `rollout`.
 pub fn status(
     cache: &Cache,
     release: &CachedRelease,
     resolved: &Resolved,
     tally: Option<Tally>,
+    rollout: Option<&Decision>,
     now: Timestamp,
 ) -> Option<ReleaseStatus> {
     let stored = release.status.get();
     let generation = release.meta.generation;
     let mut status = stored.clone();
     condition::set(&mut status.conditions, &wanted(release, resolved), generation, now);
+    match release.per_cluster.as_ref().map(|it| it.fault.as_deref()) {
+        None => status.conditions.retain(|condition| condition.type_ != values_valid::TYPE),
+        Some(fault) => condition::set(&mut status.conditions, &validity(fault), generation, now),
+    }
+    if release.rollout.is_none() {
+        status.rollout = None;
+        status.conditions.retain(|condition| condition.type_ != rolled_out::TYPE);
+    } else if let Some(decision) = rollout {
+        status.rollout.clone_from(&decision.state);
+        condition::set(&mut status.conditions, &decision.condition, generation, now);
+    }
     Summary::default().apply(&mut status.conditions, generation, now);
     if let Some(Tally { counts, .. }) = tally {
         status.targets = counts;
@@ -86,6 +100,13 @@ pub fn status(
     let is_same = condition::same(&stored.conditions, &status.conditions)
         && ReleaseStatus { conditions: status.conditions.clone(), ..stored } == status;
     (!is_same).then_some(ReleaseStatus { observed_generation: Some(generation), ..status })
+}
+
+fn validity(fault: Option<&str>) -> Wanted {
+    match fault {
+        None => Wanted::yes(values_valid::TYPE, values_valid::VALID, "The values per cluster can be used"),
+        Some(fault) => Wanted::no(values_valid::TYPE, values_valid::INVALID, fault),
+    }
 }
 
 /// Returns the Release's own unique name, or that of its component if the ComponentVersion can be used.

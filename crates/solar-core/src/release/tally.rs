@@ -9,10 +9,12 @@ use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UP_TO_D
 use solar_api::conditions::{accepted, target_resolved};
 
 use crate::cache::Cache;
+use crate::component_version::CachedComponentVersion;
 use crate::condition::{self, Status, Wanted};
-use crate::object::{Meta, ObjectName};
+use crate::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
+use crate::rollout;
 use crate::table::IndexKey;
 use crate::target_report::Progress;
 
@@ -29,14 +31,20 @@ pub struct Verdict {
 
 impl Verdict {
     /// Returns the verdict about these versions of a Release and its ComponentVersion.
-    pub fn new(release: &Meta, version: &Meta, progress: Progress) -> Self {
+    pub fn new(release: &CachedRelease, version: &CachedComponentVersion, progress: Progress) -> Self {
         Self { input: input(release, version), progress }
     }
 }
 
-fn input(release: &Meta, version: &Meta) -> u64 {
+fn input(release: &CachedRelease, version: &CachedComponentVersion) -> u64 {
     let mut hasher = DefaultHasher::new();
-    (&release.uid, release.generation, &version.uid, version.generation).hash(&mut hasher);
+    if release.rollout.is_some() {
+        // The Target may have an earlier revision, and does not see edits that only steer the rollout.
+        rollout::id(release, version).hash(&mut hasher);
+    } else {
+        (&release.meta.uid, release.meta.generation, &version.meta.uid, version.meta.generation)
+            .hash(&mut hasher);
+    }
     hasher.finish()
 }
 
@@ -59,8 +67,7 @@ pub fn tally(cache: &Cache, release: &CachedRelease, verdicts: &mut Verdicts) ->
     if cache.reports.is_empty() && (earlier.is_empty() || !is_hidden) {
         return Tally::default();
     }
-    let current =
-        cache.component_versions.get(&release.component_version).map(|it| input(&release.meta, &it.meta));
+    let current = cache.component_versions.get(&release.component_version).map(|it| input(release, it));
     let (mut counts, mut reports) = (TargetCounts::default(), 0);
     let bindings = cache.release_bindings.by(&IndexKey::Release(release.meta.name.clone()));
     for target in bindings.filter(|it| !is_refused(it)).filter_map(|it| cache.targets.get(&it.target)) {
@@ -87,7 +94,7 @@ pub fn tally(cache: &Cache, release: &CachedRelease, verdicts: &mut Verdicts) ->
     Tally { counts: (reports > 0).then_some(counts), is_complete: reports > 0 && verdicts.len() == reports }
 }
 
-fn is_refused(binding: &CachedReleaseBinding) -> bool {
+pub(crate) fn is_refused(binding: &CachedReleaseBinding) -> bool {
     let conditions = binding.shared_conditions.get();
     let is_false =
         |type_| condition::find(&conditions, type_).is_some_and(|it| it.status == Status::False.as_str());
@@ -97,12 +104,14 @@ fn is_refused(binding: &CachedReleaseBinding) -> bool {
 /// Returns how long to collect verdicts between two counts. A delay in proportion to the number of bindings keeps the
 /// cost of a rollout linear.
 pub fn debounce(cache: &Cache, release: &ObjectName) -> Duration {
-    if cache.reports.is_empty() && cache.forbidden_reports.is_empty() {
+    let is_staged = cache.releases.get(release).is_some_and(|release| release.rollout.is_some());
+    if cache.reports.is_empty() && cache.forbidden_reports.is_empty() && !is_staged {
         return Duration::ZERO;
     }
     let bindings = cache.release_bindings.count(&IndexKey::Release(release.clone()));
     let wait = Duration::from_millis(u64::try_from(bindings).unwrap_or(u64::MAX) / 2);
-    wait.clamp(Duration::from_millis(500), Duration::from_secs(5))
+    // The next batch waits for this.
+    wait.clamp(Duration::from_millis(500), Duration::from_secs(if is_staged { 1 } else { 5 }))
 }
 
 /// Returns the condition `Installed` of a Release.

@@ -10,6 +10,7 @@ use crate::profile::triggers::targets_of_profile;
 use crate::protection::{Protected, RELEASE_PROTECTION};
 use crate::release::{CachedRelease, RELEASE};
 use crate::release_binding::RELEASE_BINDING;
+use crate::rollout::wake_passed;
 use crate::table::IndexKey;
 use crate::target::TARGET;
 use crate::triggers::{Affected, Triggers, add, existence_changed, finalizer_changed, has_changed, protect};
@@ -36,15 +37,31 @@ impl Triggers for CachedRelease {
                 targets_of_profile(cache, profile, to);
             }
         }
+        if let Some(new) = new {
+            wake_passed(cache, old.and_then(|old| old.rollout.as_deref()), new, to);
+        }
+        if old.map(|r| &r.cursor_copy) != new.map(|r| &r.cursor_copy) {
+            add(to, RELEASE, &name);
+        }
         if !has_changed(metas.0, metas.1) && old.map(|r| &r.labels) == new.map(|r| &r.labels) {
             return;
         }
         add(to, RELEASE, &name);
+        let waits_for_cursor =
+            old.zip(new).is_some_and(|(old, new)| new.rollout.is_some() && has_same_rank(old, new));
         for binding in cache.release_bindings.by(&IndexKey::Release(name)) {
-            add(to, TARGET, &binding.target);
+            if !waits_for_cursor {
+                add(to, TARGET, &binding.target);
+            }
             add(to, RELEASE_BINDING, &binding.meta.name);
         }
     }
+}
+
+/// Returns whether the fields are equal that no revision contains, and that Targets act on at once.
+fn has_same_rank(old: &CachedRelease, new: &CachedRelease) -> bool {
+    (&old.meta.uid, &old.labels, &old.unique_name, &old.anti_affinity, old.priority)
+        == (&new.meta.uid, &new.labels, &new.unique_name, &new.anti_affinity, new.priority)
 }
 
 pub(crate) fn targets_of_release(cache: &Cache, release: &ObjectName, to: &mut Affected) {

@@ -55,8 +55,8 @@ impl Triggers for CachedReleaseBinding {
                 }
             }
         }
-        // The Release counts its Targets, if any of them reports.
-        if !cache.reports.is_empty() {
+        // The Release counts its Targets, if any of them reports or if it has stages.
+        if !cache.reports.is_empty() || !cache.revisions.is_empty() {
             old.iter().chain(&new).for_each(|binding| add(to, RELEASE, &binding.release));
         }
         protect(to, Protected::Release, old, new, |binding| Some(binding.release.clone()));

@@ -13,6 +13,7 @@ use crate::interner::Interner;
 use crate::object::{ControllerRef, Meta, ObjectName, OwnerKind, SharedList, annotation};
 use crate::packed::Packed;
 use crate::pull_access::PullAccess;
+use crate::rollout::InstalledRevision;
 use crate::table::{CachedObject, IndexKey};
 use crate::{content, layout, names};
 
@@ -32,6 +33,8 @@ pub struct InstalledRelease {
     pub is_assumed: bool,
     /// The tag of its chart, if the identity lacks the part that this chart contains.
     pub incomplete: Option<Arc<str>>,
+    /// Its revision, if the Release has a rollout.
+    pub revision: Option<Arc<InstalledRevision>>,
 }
 
 impl InstalledRelease {
@@ -48,6 +51,7 @@ impl InstalledRelease {
             // A cluster that is behind may have other names from the time when they could still change.
             is_assumed: release.identity_assumed || recorded.is_none(),
             incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
+            revision: InstalledRevision::of(release).map(Arc::new),
         }
     }
 
@@ -191,6 +195,11 @@ impl CachedObject for CachedRenderTask {
     fn index(&self) -> Vec<IndexKey> {
         let mut keys = vec![IndexKey::Owner(self.owner.clone()), IndexKey::Artifact(self.artifact.clone())];
         keys.extend(self.registry.clone().map(IndexKey::Registry));
+        keys.extend(
+            self.installs
+                .iter()
+                .filter_map(|it| Some(IndexKey::Revision(it.revision.as_ref()?.name.clone()))),
+        );
         if self.pushes_by_secret().is_some() {
             keys.push(IndexKey::host(&self.meta.name.namespace, &self.coordinates.base_url));
         }

@@ -11,15 +11,15 @@ use crate::object::ObjectName;
 /// The input of the charts that were begun since the last bootstrap chart.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Begun {
-    /// By Release: the identity of its workload, and the content hash of its chart.
+    /// By Release: what its entry in the bootstrap chart says about it, and the content hash of its chart.
     pub(super) releases: BTreeMap<ObjectName, (String, PayloadHash)>,
     /// The userdata of the bootstrap chart.
     pub(super) userdata: Option<PayloadHash>,
 }
 
 impl Begun {
-    /// Returns the content of the chart that was begun for `release`, if it is for the same workload.
-    pub(super) fn content(&self, release: &ObjectName, identity: &str) -> Option<PayloadHash> {
-        self.releases.get(release).filter(|(begun, _)| begun == identity).map(|(_, content)| *content)
+    /// Returns the content of the chart that was begun for `release`, if it belongs to the same `entry`.
+    pub(super) fn content(&self, release: &ObjectName, entry: &str) -> Option<PayloadHash> {
+        self.releases.get(release).filter(|(begun, _)| begun == entry).map(|(_, content)| *content)
     }
 }

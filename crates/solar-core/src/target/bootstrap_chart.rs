@@ -236,7 +236,7 @@ fn with_userdata(
     userdata: PayloadHash,
 ) -> BootstrapState {
     let uninstalls = !releases.removed.is_empty();
-    let releases = input(registry, release_charts);
+    let releases = input(view, registry, release_charts);
     // The two names only differ for an empty chart, because the change is held back otherwise.
     let name =
         record.installation.as_ref().map_or_else(|| view.target.bootstrap_name(), |it| it.chart.to_string());
@@ -311,6 +311,7 @@ fn free_version(
 }
 
 fn input(
+    view: &View<'_>,
     registry: &CachedRegistry,
     release_charts: &ReleaseCharts,
 ) -> BTreeMap<String, api::BootstrapRelease> {
@@ -320,7 +321,7 @@ fn input(
     });
     let pull = registry.pull.as_ref();
     let entry = |chart: &ReleaseChart, digest: &str| {
-        let coordinates = &chart.state.chart.coordinates;
+        let (coordinates, release) = (&chart.state.chart.coordinates, &chart.bound.release);
         api::BootstrapRelease {
             repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
             insecure: registry.plain_http,
@@ -331,6 +332,11 @@ fn input(
             digest: digest.to_owned(),
             identity: Some(chart.assigned.identity.clone()),
             identity_assumed: chart.assigned.is_assumed,
+            revision: chart.bound.revision.as_ref().map(|revision| revision.meta.name.to_string()),
+            target_values: release
+                .per_cluster
+                .as_ref()
+                .and_then(|it| it.wanted_from(&release.meta.name, view.target)),
         }
     };
     rendered.map(|(chart, digest)| (chart.bound.unique_name().to_owned(), entry(chart, digest))).collect()

@@ -15,7 +15,6 @@ use crate::coordinates::Coordinates;
 use crate::hash::PayloadHash;
 use crate::names;
 use crate::object::ObjectName;
-use crate::payload::Excess;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_task::{self, CachedRenderTask};
 use crate::retry;
@@ -152,9 +151,9 @@ pub(super) fn examine(view: &View<'_>, owned: &Owned, chart: Chart) -> ChartStat
     ChartState { chart, artifact, stage, bind, create, discard }
 }
 
-/// Returns the state of a chart whose input exceeds a limit. It gets neither an artifact nor a task.
-pub(super) fn oversized(view: &View<'_>, chart: Chart, excess: Excess) -> ChartState {
-    let stage = Stage::Failed { message: excess.message(), is_final: true };
+/// Returns the state of a chart whose values cannot be used. It gets no task.
+pub(super) fn invalid(view: &View<'_>, chart: Chart, message: String) -> ChartState {
+    let stage = Stage::Failed { message, is_final: true };
     ChartState { artifact: chart.artifact(view), chart, stage, bind: None, create: false, discard: None }
 }
 

@@ -54,7 +54,7 @@ pub(super) fn of_change(
         let reason = match (before, &*new.reason) {
             (Some(installed::FAILED), installed::FAILED) | (None | Some(SILENT), installed::SILENT) => None,
             (_, installed::FAILED) => Some(INSTALL_FAILED),
-            (_, installed::SILENT) => Some(installed::SILENT),
+            (_, installed::SILENT) => Some(SILENT),
             _ => None,
         };
         events.extend(reason.map(|reason| warning(reason, &new.message)));

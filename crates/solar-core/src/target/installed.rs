@@ -55,7 +55,12 @@ impl<'a> Installed<'a> {
         let accepted = releases.accepted.iter().map(|bound| {
             (
                 bound.unique_name(),
-                ExpectedRelease { name: &bound.release.meta.name, digest: None, since: None },
+                ExpectedRelease {
+                    name: &bound.release.meta.name,
+                    digest: None,
+                    since: None,
+                    takes_values: bound.release.takes_values(),
+                },
             )
         });
         let has_chart = current.is_some() || view.target.status.get().chart_url.is_some();
@@ -77,10 +82,7 @@ impl<'a> Installed<'a> {
             self.observation.map(|observation| self.expected.progress(observation)).unwrap_or_default();
         let verdicts = releases.accepted.iter().map(|bound| {
             let progress = progress.get(bound.unique_name()).copied().unwrap_or(Progress::Unknown);
-            (
-                bound.release.meta.name.clone(),
-                Verdict::new(&bound.release.meta, &bound.version.meta, progress),
-            )
+            (bound.release.meta.name.clone(), Verdict::new(&bound.release, &bound.version, progress))
         });
         verdicts.collect()
     }

@@ -17,6 +17,7 @@
 //! | `conditions`, `status`, `readiness` | the status, and the number of Targets by readiness |
 //! | `installed` | what the report of the cluster means for the Target and its Releases |
 //! | `events`, `condition_events`, `acceptance` | events, and the condition `Accepted` of ReleaseBindings |
+//! | `preview` | what the Target would install, for `plan` |
 //! | `state` | what the actor keeps between reconciles |
 //! | `task_spec`, `confirm` | the specs of new tasks, and checks before steps that cannot be undone |
 
@@ -40,6 +41,7 @@ mod outdated;
 mod owned;
 mod plan;
 mod predecessors;
+mod preview;
 mod readiness;
 mod registry;
 mod release_charts;
@@ -65,6 +67,7 @@ pub use plan::{
     TargetMemory, TargetOptions, TargetPlan, TargetStep,
 };
 pub use predecessors::Predecessors;
+pub use preview::{Accepted, Preview, preview};
 pub use readiness::{Readiness, ReadinessCounts, since};
 pub use state::{REPEAT_AFTER, RecentAction, TargetState};
 pub use status::{failure, postponable};

@@ -252,6 +252,8 @@ pub struct NewReleaseTask {
     pub release: ObjectName,
     /// The revision of the Release's spec.
     pub release_revision: Revision,
+    /// The ReleaseRevision that stands for the Release and the ComponentVersion, if there is a rollout.
+    pub stored: Option<Box<crate::object::Meta>>,
     /// The ComponentVersion with the resources.
     pub component_version: ObjectName,
     /// The revision of the ComponentVersion's spec.

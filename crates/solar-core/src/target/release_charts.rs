@@ -88,12 +88,12 @@ impl ReleaseCharts {
                 Stage::Preparing => false,
                 Stage::WithoutTask | Stage::Rendering => true,
                 Stage::Rendered { .. } => {
-                    view.memory.begun.content(release, &assigned.identity) == Some(content)
+                    view.memory.begun.content(release, &entry(bound, assigned)) == Some(content)
                 }
                 _ => return None,
             };
             if is_begun {
-                begun.releases.insert(release.clone(), (assigned.identity.clone(), content));
+                begun.releases.insert(release.clone(), (entry(bound, assigned), content));
             }
         }
         Some(begun)
@@ -139,6 +139,7 @@ impl ReleaseChart {
             registry: registry.clone(),
             release: release.meta.name.clone(),
             release_revision: release.meta.revision(),
+            stored: self.bound.revision.as_ref().map(|it| Box::new(it.meta.clone())),
             component_version: version.meta.name.clone(),
             component_version_revision: version.meta.revision(),
             pull_secrets: self.secrets.clone(),
@@ -152,6 +153,15 @@ impl ReleaseChart {
         };
         TargetStep::CreateReleaseTask(order)
     }
+}
+
+/// Returns what the bootstrap chart says about a release, besides its chart. A chart that was begun with other words must
+/// not be delivered with these.
+fn entry(bound: &BoundRelease, assigned: &Assigned) -> String {
+    let rules = bound.release.per_cluster.as_ref().filter(|it| !it.rules.is_empty());
+    let rules = rules.map(|it| PayloadHash::of(&it.rules).to_hex()).unwrap_or_default();
+    let revision = bound.revision.as_ref().map_or("", |it| &it.meta.name.name);
+    format!("{}{rules}{revision}", assigned.identity)
 }
 
 /// Returns the content of Chart.yaml. It may only contain what determines the tag.
@@ -234,19 +244,21 @@ fn release_chart(
     let secrets: BTreeMap<Box<str>, Option<PullAccess>> = (bound.version.repositories.keys())
         .map(|address| (address.clone(), releases.secrets.of(address).cloned().flatten()))
         .collect();
+    let (values, fault) = bound.release.values_for(&view.target.labels);
     let content = ReleaseContent {
         chart: &assigned.release_chart,
         component: &assigned.component,
         resources: bound.version.resources,
         entrypoint: &bound.version.entrypoint,
-        values: bound.release.values,
+        values,
         target_namespace: &bound.release.target_namespace,
         pull_secrets: &secrets,
     };
     let release = &bound.release.meta.name;
-    let state_of = |content| chart_state(view, owned, tasks, registry, &bound.release, content);
+    let state_of =
+        |content| chart_state(view, owned, tasks, registry, &bound.release, content, fault.as_deref());
     let newest = state_of(content.hash());
-    let begun = view.memory.begun.content(release, &assigned.identity);
+    let begun = view.memory.begun.content(release, &entry(bound, assigned));
     let begun = begun.filter(|begun| *begun != newest.chart.content && !newest.stage.is_begun());
     let begun = begun.map(state_of).filter(|begun| begun.stage.is_begun());
     ReleaseChart {
@@ -267,6 +279,7 @@ fn chart_state(
     registry: &CachedRegistry,
     release: &CachedRelease,
     content: PayloadHash,
+    fault: Option<&str>,
 ) -> ChartState {
     let repository = layout::release_repository(&view.name().namespace, &release.meta.name);
     let generation = existing_generation(view, owned, tasks, &repository, content);
@@ -276,8 +289,8 @@ fn chart_state(
             registry.coordinates(&repository, &layout::release_tag(generation, &ContentHash::of(content)));
         let task = task_name(view, owned, &release.meta.name, &coordinates);
         let chart = Chart { coordinates, registry: registry.meta.name.clone(), task, content };
-        match release.excess {
-            Some(excess) => chart::oversized(view, chart, excess),
+        match fault {
+            Some(fault) => chart::invalid(view, chart, fault.to_owned()),
             None => chart::examine(view, owned, chart),
         }
     };

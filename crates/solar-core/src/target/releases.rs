@@ -23,6 +23,7 @@ use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::InstalledRelease;
 use crate::resolver::{self, Candidate, FilterReason, Filtered};
+use crate::rollout::{self, CachedRevision, CachedRollout};
 use crate::table::IndexKey;
 
 /// A binding with its Release and ComponentVersion.
@@ -31,6 +32,8 @@ pub(super) struct BoundRelease {
     pub(super) binding: Arc<CachedReleaseBinding>,
     pub(super) release: Arc<CachedRelease>,
     pub(super) version: Arc<CachedComponentVersion>,
+    /// The ReleaseRevision from which both come, if the Release has a rollout.
+    pub(super) revision: Option<Arc<CachedRevision>>,
 }
 
 impl BoundRelease {
@@ -124,7 +127,7 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
         view.cache.release_bindings.by(&key).cloned().partition(|binding| is_visible(view, binding));
     let (mut bound, mut missing, mut acceptances) = (Vec::new(), Vec::new(), Vec::new());
     for binding in &visible {
-        match look_up(view, binding) {
+        match look_up(view, record, binding) {
             Ok(release) => bound.push(release),
             Err(sentence) => {
                 let accepted = Wanted::unknown(accepted::TYPE, accepted::MISSING_DEPENDENCIES, &*sentence);
@@ -306,13 +309,19 @@ fn is_visible(view: &View<'_>, binding: &CachedReleaseBinding) -> bool {
 
 /// Returns the Release and ComponentVersion behind `binding`, or what is missing. A terminating Release counts until it
 /// is gone.
-fn look_up(view: &View<'_>, binding: &Arc<CachedReleaseBinding>) -> Result<BoundRelease, String> {
+fn look_up(
+    view: &View<'_>,
+    record: &Record,
+    binding: &Arc<CachedReleaseBinding>,
+) -> Result<BoundRelease, String> {
     let name = &binding.meta.name;
     let readable = |kind, name| view.cache.unreadable.sentence(kind, name).map_or(Ok(()), Err);
     readable("Release", &binding.release)?;
     let Some(release) = view.cache.releases.get(&binding.release) else {
         return Err(format!("Release {} of ReleaseBinding {name} does not exist", binding.release));
     };
+    let revision = release.rollout.as_ref().map(|it| pick(view, record, &binding.release, it)).transpose()?;
+    let release = revision.as_ref().map_or_else(|| release.clone(), |it| Arc::new(it.release(release)));
     let wanted = &release.component_version;
     let missing = |fault: &str| format!("ComponentVersion {wanted} of Release {} {fault}", release.meta.name);
     if !view.watches(&wanted.namespace) {
@@ -321,12 +330,31 @@ fn look_up(view: &View<'_>, binding: &Arc<CachedReleaseBinding>) -> Result<Bound
     if !grant::allowed(view.cache, "Release", &name.namespace, "ComponentVersion", &wanted.namespace) {
         return Err(missing("is not granted by a ReferenceGrant in its namespace"));
     }
+    if let Some(version) = revision.as_ref().map(|revision| revision.version.clone()) {
+        return Ok(BoundRelease { binding: binding.clone(), release, version, revision });
+    }
     readable("ComponentVersion", wanted)?;
     let version = view.cache.component_versions.get(wanted).ok_or_else(|| missing("does not exist"))?;
     if !version.meta.can_be_depended_on(COMPONENT_VERSION_REF_FINALIZER) {
         return Err(missing("is being deleted"));
     }
-    Ok(BoundRelease { binding: binding.clone(), release: release.clone(), version: version.clone() })
+    Ok(BoundRelease { binding: binding.clone(), version: version.clone(), release, revision })
+}
+
+/// Returns the revision of `release` for this Target, or what is missing.
+fn pick(
+    view: &View<'_>,
+    record: &Record,
+    release: &ObjectName,
+    of: &CachedRollout,
+) -> Result<Arc<CachedRevision>, String> {
+    let path = repository(view, release);
+    let mut installed = record.installation.iter().flat_map(|installation| &installation.releases);
+    let has = installed.find(|it| *it.repository == path).and_then(|it| it.revision.as_deref());
+    let name = of.pick(release, view.target, has.map(|it| &it.name));
+    let name = name.ok_or_else(|| format!("Release {release} has no revision yet"))?;
+    let found = rollout::find(view.cache, &name).cloned();
+    found.ok_or_else(|| format!("ReleaseRevision {name} of Release {release} does not exist"))
 }
 
 fn resolve(

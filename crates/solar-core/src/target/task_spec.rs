@@ -6,7 +6,7 @@ use super::cached::CachedTarget;
 use super::plan::{NewBootstrapTask, NewReleaseTask};
 use crate::coordinates::Coordinates;
 use crate::object::ObjectName;
-use crate::{content, hostname};
+use crate::{content, hostname, values};
 
 /// An object has changed since the decision, so the task cannot be created. The change wakes the Target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub fn release_task(
             entrypoint: version.spec.entrypoint.clone(),
         },
         target_namespace: release.spec.target_namespace.clone().unwrap_or_default(),
-        values: release.spec.values.clone().unwrap_or_default(),
+        values: values::merged(&release.spec, &target.labels),
     };
     let spec = api::RenderTaskSpec {
         type_: api::RenderTaskType::Release,

@@ -12,6 +12,7 @@ use crate::registry_binding::REGISTRY_BINDING;
 use crate::release_binding::RELEASE_BINDING;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
+use crate::rollout::wake_rollouts_of;
 use crate::table::IndexKey;
 use crate::target::{CachedTarget, TARGET};
 use crate::target_report::TARGET_REPORT;
@@ -37,6 +38,7 @@ impl Triggers for CachedTarget {
         {
             add(to, TARGET, &name);
         }
+        wake_rollouts_of(cache, &name, to);
         if cache.reports.get(&name).is_some() {
             add(to, TARGET_REPORT, &name);
         }

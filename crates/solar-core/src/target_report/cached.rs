@@ -62,6 +62,8 @@ pub struct Chart {
     pub installed: Option<PayloadHash>,
     /// The digest of the chart that Flux tries to install instead.
     pub attempted: Option<PayloadHash>,
+    /// Whether it has values from its Target.
+    pub has_target_values: bool,
     /// The cause of a problem.
     pub message: Option<Box<str>>,
 }
@@ -76,6 +78,7 @@ impl Chart {
             state: chart.state,
             installed: digest(&chart.digest),
             attempted: digest(&chart.attempted_digest),
+            has_target_values: chart.has_target_values,
             message: message.map(|message| escape::line(message).into()),
         }
     }

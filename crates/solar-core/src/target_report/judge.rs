@@ -44,6 +44,8 @@ pub struct ExpectedRelease<'a> {
     pub digest: Option<PayloadHash>,
     /// Since when that chart has been the current one. After a revert, an earlier report has the same digest.
     pub since: Option<Timestamp>,
+    /// Whether it has `valuesFromTarget`.
+    pub takes_values: bool,
 }
 
 impl Chart {
@@ -61,7 +63,18 @@ impl Chart {
         }
     }
 
-    fn describe_problem(&self, what: &str) -> String {
+    /// Returns the digest `wanted`, unless the state may describe other values from the Target. Those change with the
+    /// bootstrap chart, while the digest stays.
+    pub(crate) fn comparable(
+        &self,
+        wanted: Option<PayloadHash>,
+        takes_values: bool,
+        has_bootstrap: bool,
+    ) -> Option<PayloadHash> {
+        wanted.filter(|_| has_bootstrap || !(takes_values || self.has_target_values))
+    }
+
+    pub(crate) fn describe_problem(&self, what: &str) -> String {
         let predicate = match self.state {
             ChartState::Suspended => "is suspended",
             ChartState::Edited => "was edited",
@@ -73,22 +86,34 @@ impl Chart {
     }
 }
 
-impl Expected<'_> {
-    /// Returns whether the bootstrap chart keeps the current Releases from the cluster.
-    fn is_blocked(&self, report: &Observation) -> bool {
-        let progress = report.bootstrap.progress(self.bootstrap.map(|(_, digest)| digest));
+impl Observation {
+    /// Returns whether the cluster cannot install the bootstrap chart with the digest `wanted`.
+    pub(crate) fn is_blocked(&self, wanted: Option<PayloadHash>) -> bool {
         // A cluster that cannot fetch its bootstrap charts gets no later version either.
-        self.has_chart && (progress == Progress::Failed || report.bootstrap.state == ChartState::FetchFailed)
+        self.bootstrap.progress(wanted) == Progress::Failed || self.bootstrap.state == ChartState::FetchFailed
+    }
+}
+
+impl Expected<'_> {
+    fn is_blocked(&self, report: &Observation) -> bool {
+        self.has_chart && report.is_blocked(self.bootstrap.map(|(_, digest)| digest))
+    }
+
+    fn has_bootstrap(&self, report: &Observation) -> bool {
+        self.bootstrap.is_some_and(|(_, digest)| report.bootstrap.installed == Some(digest))
+    }
+
+    fn of_release(&self, report: &Observation, release: &ExpectedRelease<'_>, chart: &Chart) -> Progress {
+        chart.progress(chart.comparable(release.digest, release.takes_values, self.has_bootstrap(report)))
     }
 
     /// Returns the state of each accepted Release, by unique name.
     pub fn progress(&self, report: &Observation) -> BTreeMap<&str, Progress> {
         let reported: BTreeMap<&str, &Chart> = report.releases.iter().map(|it| (&*it.name, it)).collect();
-        let has_bootstrap =
-            self.bootstrap.is_some_and(|(_, digest)| report.bootstrap.installed == Some(digest));
+        let has_bootstrap = self.has_bootstrap(report);
         let progress = |name, release: &ExpectedRelease<'_>| match reported
             .get(name)
-            .map(|it| it.progress(release.digest))
+            .map(|it| self.of_release(report, release, it))
         {
             Some(Progress::Installed) if !has_bootstrap && Some(report.time()) < release.since => {
                 Progress::Installing
@@ -114,7 +139,7 @@ impl Expected<'_> {
         }
         for chart in &report.releases {
             match self.releases.get(&*chart.name) {
-                Some(release) if chart.progress(release.digest) == Progress::Failed => {
+                Some(release) if self.of_release(report, release, chart) == Progress::Failed => {
                     problems.push(chart.describe_problem(&format!("Release {}", release.name)));
                 }
                 None if bootstrap == Progress::Installed && chart.state.is_problem() => {
@@ -176,6 +201,7 @@ mod tests {
             state,
             installed: digest(installed),
             attempted: digest(attempted),
+            has_target_values: false,
             message: Some("why".into()),
         }
     }
@@ -210,7 +236,12 @@ mod tests {
             bootstrap: Some((4, PayloadHash([4; 32]))),
             releases: [(
                 "web",
-                ExpectedRelease { name: &name, digest: Some(PayloadHash([2; 32])), since: None },
+                ExpectedRelease {
+                    name: &name,
+                    digest: Some(PayloadHash([2; 32])),
+                    since: None,
+                    takes_values: false,
+                },
             )]
             .into(),
         };

@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::cached::{CachedReport, TARGET_REPORT};
 use crate::cache::Cache;
 use crate::release::RELEASE;
+use crate::rollout::wake_rollouts_of;
 use crate::table::IndexKey;
 use crate::target::TARGET;
 use crate::triggers::{Affected, Triggers, add};
@@ -23,6 +24,7 @@ impl Triggers for CachedReport {
             });
         if !is_heartbeat {
             add(to, TARGET, name);
+            wake_rollouts_of(cache, name, to);
         }
         if new.is_none() {
             for binding in cache.release_bindings.by(&IndexKey::Target(name.clone())) {

@@ -18,6 +18,7 @@ pub fn installed((names, identity): Row) -> InstalledRelease {
         identity: identity.trim_end_matches('?').into(),
         is_assumed: identity.ends_with('?'),
         incomplete: None,
+        revision: None,
     }
 }
 

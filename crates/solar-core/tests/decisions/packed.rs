@@ -100,6 +100,7 @@ proptest! {
             conditions: conditions.clone(),
         })?;
         comes_back(api::ReleaseStatus {
+rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec![api::StageStatus::default()], ..Default::default() }),
             targets: numbers.2.map(|failed| api::TargetCounts { installed: 1, installing: 2, failed, unknown: 4 }),
             observed_generation: None,
             conditions: conditions.clone(),

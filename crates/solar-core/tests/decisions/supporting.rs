@@ -52,10 +52,10 @@ fn resolve(
     release.spec.unique_name = unique_name.map(Into::into);
     let record = CachedRelease::from(&release);
     let resolved = release::resolve(&cache, &record, None);
-    let status = release::status(&cache, &record, &resolved, None, at(1));
+    let status = release::status(&cache, &record, &resolved, None, None, at(1));
     if let Some(status) = &status {
         release.status = Some(status.clone());
-        let again = release::status(&cache, &CachedRelease::from(&release), &resolved, None, at(2));
+        let again = release::status(&cache, &CachedRelease::from(&release), &resolved, None, None, at(2));
         assert_eq!(again, None, "nothing is written twice");
     }
     (resolved, status)
@@ -67,7 +67,7 @@ fn a_release_reports_a_version_in_an_unwatched_namespace() {
     let cache = Cache::default();
     let resolved = release::resolve(&cache, &release, Some(&["edge".into()]));
     assert_eq!(resolved, Resolved::NotWatched);
-    let status = release::status(&cache, &release, &resolved, None, at(1)).unwrap();
+    let status = release::status(&cache, &release, &resolved, None, None, at(1)).unwrap();
     assert_eq!(status.conditions[0].reason, "NotWatched");
     assert!(status.conditions[0].message.contains("--watch-namespace"));
     assert_eq!(
@@ -112,7 +112,8 @@ fn a_release_keeps_its_unique_name_when_the_version_is_deleted() {
     let cache = Cache::default();
     let record = CachedRelease::from(&release);
     let status =
-        release::status(&cache, &record, &release::resolve(&cache, &record, None), None, at(1)).unwrap();
+        release::status(&cache, &record, &release::resolve(&cache, &record, None), None, None, at(1))
+            .unwrap();
     assert_eq!(status.effective_unique_name.as_deref(), Some("web"));
 }
 

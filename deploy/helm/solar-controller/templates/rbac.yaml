@@ -22,6 +22,9 @@ rules:
   - apiGroups: [solar.opendefense.cloud]
     resources: [releasebindings]
     verbs: [get, list, watch, create, patch, delete]
+  - apiGroups: [solar.opendefense.cloud]
+    resources: [releaserevisions]
+    verbs: [get, list, watch, create, delete]
   # Some clusters require this for owner references with blockOwnerDeletion.
   - apiGroups: [solar.opendefense.cloud]
     resources: [targets/finalizers, profiles/finalizers]

@@ -33,6 +33,15 @@ spec:
     - jsonPath: .status.targets.unknown
       name: Unknown
       type: integer
+    - jsonPath: .status.conditions[?(@.type=="RolledOut")].reason
+      name: Rollout
+      type: string
+    - jsonPath: .status.rollout.stage
+      name: Stage
+      type: string
+    - jsonPath: .status.rollout.progress
+      name: Progress
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -99,6 +108,51 @@ spec:
                 minimum: -2147483648.0
                 nullable: true
                 type: integer
+              overrides:
+                description: Values for some Targets, merged over `values` in order.
+                items:
+                  description: Values for some Targets.
+                  properties:
+                    targetSelector:
+                      description: Selects the Targets by their labels. It must not be empty.
+                      properties:
+                        matchExpressions:
+                          description: Requirements that must all be met.
+                          items:
+                            properties:
+                              key:
+                                description: The label key.
+                                type: string
+                              operator:
+                                description: In, NotIn, Exists or DoesNotExist.
+                                type: string
+                              values:
+                                description: The values for In and NotIn; empty for Exists and DoesNotExist.
+                                items:
+                                  type: string
+                                type: array
+                            required:
+                            - key
+                            - operator
+                            type: object
+                          type: array
+                        matchLabels:
+                          additionalProperties:
+                            type: string
+                          description: Labels that an object must have, with their values.
+                          type: object
+                      type: object
+                      x-kubernetes-map-type: atomic
+                    values:
+                      default: {}
+                      description: Helm values.
+                      type: object
+                      x-kubernetes-preserve-unknown-fields: true
+                  required:
+                  - targetSelector
+                  type: object
+                maxItems: 64
+                type: array
               priority:
                 default: 0
                 description: Among Releases with the same unique name, the highest priority wins.
@@ -106,6 +160,129 @@ spec:
                 maximum: 2147483647.0
                 minimum: -2147483648.0
                 type: integer
+              rollout:
+                description: >-
+                  The stages in which a change reaches the Targets. Without it, all get a change
+                  at once.
+                nullable: true
+                properties:
+                  approvals:
+                    description: "The approvals for stages with `approval: Manual`."
+                    items:
+                      description: Allows one revision to enter one stage.
+                      properties:
+                        revision:
+                          description: The revision, as in `status.rollout.revision`.
+                          type: string
+                        stage:
+                          description: Name of the stage.
+                          type: string
+                      required:
+                      - revision
+                      - stage
+                      type: object
+                    type: array
+                  gate:
+                    default: Installed
+                    description: "When a Target is done: once the change is `Installed`, or, for fleets without reports, `Rendered`."
+                    enum:
+                    - Installed
+                    - Rendered
+                    type: string
+                  paused:
+                    default: false
+                    description: Whether to keep the change from further Targets.
+                    type: boolean
+                  stages:
+                    default: []
+                    description: |-
+                      The stages in order; at most 20. A Target belongs to the first one that selects it, or else to a last stage
+                      `(others)`.
+                    items:
+                      description: Targets that get a change before those of later stages.
+                      properties:
+                        approval:
+                          default: Automatic
+                          description: "`Manual` waits for an entry in `approvals` before the stage starts."
+                          enum:
+                          - Automatic
+                          - Manual
+                          type: string
+                        batchSize:
+                          description: How many Targets get the change together, such as `5` or `10%`; all by default.
+                          nullable: true
+                          pattern: ^(100|[1-9]?[0-9])%$
+                          x-kubernetes-int-or-string: true
+                        deadline:
+                          description: >-
+                            A Target that is not done this long after the start of its batch counts as
+                            failed; no limit by default.
+                          maxLength: 32
+                          nullable: true
+                          pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
+                          type: string
+                        maxFailed:
+                          description: How many Targets may fail, such as `2` or `1%`; none by default.
+                          nullable: true
+                          pattern: ^(100|[1-9]?[0-9])%$
+                          x-kubernetes-int-or-string: true
+                        maxSilent:
+                          description: How many Targets may be silent, suspended or without a report; none by default.
+                          nullable: true
+                          pattern: ^(100|[1-9]?[0-9])%$
+                          x-kubernetes-int-or-string: true
+                        name:
+                          description: Name of the stage.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        soak:
+                          description: How long to watch the finished stage before going on, such as `30m` or `2d`.
+                          maxLength: 32
+                          nullable: true
+                          pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
+                          type: string
+                        targetSelector:
+                          description: >-
+                            Selects the Targets by their labels. Without it, the stage has all remaining
+                            Targets.
+                          nullable: true
+                          properties:
+                            matchExpressions:
+                              description: Requirements that must all be met.
+                              items:
+                                properties:
+                                  key:
+                                    description: The label key.
+                                    type: string
+                                  operator:
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: The values for In and NotIn; empty for Exists and DoesNotExist.
+                                    items:
+                                      type: string
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: Labels that an object must have, with their values.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      required:
+                      - name
+                      type: object
+                    type: array
+                    x-kubernetes-list-map-keys:
+                    - name
+                    x-kubernetes-list-type: map
+                type: object
               targetNamespace:
                 description: >-
                   Namespace of the workload; that of Flux by default. A change is held back while
@@ -129,6 +306,28 @@ spec:
                 description: Helm values.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              valuesFromTarget:
+                description: Values that are copied from each Target. They are applied last.
+                items:
+                  description: A value that is copied from the Target.
+                  properties:
+                    from:
+                      description: "`name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`."
+                      maxLength: 512
+                      type: string
+                    optional:
+                      description: Whether a Target may lack the value.
+                      type: boolean
+                    to:
+                      description: The path in the values, such as `ingress.host`. Write a dot in a key as `\.`.
+                      maxLength: 512
+                      type: string
+                  required:
+                  - from
+                  - to
+                  type: object
+                maxItems: 64
+                type: array
             required:
             - componentVersionRef
             type: object
@@ -143,7 +342,9 @@ spec:
             properties:
               conditions:
                 default: []
-                description: The conditions `Ready`, `ComponentVersionResolved` and `Installed`.
+                description: >-
+                  The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `RolledOut`
+                  and `Installed`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -191,6 +392,126 @@ spec:
                 description: Never set; kept for compatibility.
                 nullable: true
                 type: string
+              rollout:
+                description: How far the last change has come. Absent without `spec.rollout`.
+                nullable: true
+                properties:
+                  awaitsApproval:
+                    description: The stage that waits for an approval.
+                    nullable: true
+                    type: string
+                  batchTime:
+                    description: When the current batch started.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  cursor:
+                    description: "`NAMESPACE/NAME` of the last Target of that stage that may have the revision. Targets are sorted by name."
+                    nullable: true
+                    type: string
+                  phase:
+                    description: "`Staged`, `AtOnce` for the first revision and a return to the stable one, or `Complete`."
+                    enum:
+                    - Staged
+                    - AtOnce
+                    - Complete
+                    type: string
+                  previous:
+                    description: The stable revision before that.
+                    nullable: true
+                    type: string
+                  previousCursor:
+                    description: The cursor before the current batch.
+                    nullable: true
+                    type: string
+                  progress:
+                    description: The Targets that are done, and all Targets, such as `12/200`.
+                    nullable: true
+                    type: string
+                  releaseUID:
+                    description: The uid of the Release. Another one means that it was restored from a backup.
+                    nullable: true
+                    type: string
+                  restoreTime:
+                    description: When the Release was restored.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  revision:
+                    description: The revision that is rolled out.
+                    type: string
+                  soakTime:
+                    description: When the stage began to soak.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  stable:
+                    description: >-
+                      The last revision that has passed all stages. New Targets get it until the
+                      cursor passes them.
+                    type: string
+                  stage:
+                    description: The last stage that has started.
+                    nullable: true
+                    type: string
+                  stages:
+                    description: The stages, until the rollout is complete.
+                    items:
+                      description: >-
+                        The Targets of a stage. Those that the cursor has not passed only count in
+                        `total`.
+                      properties:
+                        done:
+                          description: Targets that have passed the gate.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          type: integer
+                        failed:
+                          description: Targets that fail, or have missed the deadline.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          type: integer
+                        name:
+                          description: Name of the stage.
+                          type: string
+                        pending:
+                          description: Targets that are on their way.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          type: integer
+                        silent:
+                          description: Targets that are silent, suspended or without a report.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          type: integer
+                        total:
+                          description: All its Targets.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          type: integer
+                      required:
+                      - done
+                      - failed
+                      - name
+                      - pending
+                      - silent
+                      - total
+                      type: object
+                    type: array
+                  stagesHash:
+                    description: Identifies the names and selectors of the stages that the cursor refers to.
+                    nullable: true
+                    type: string
+                required:
+                - phase
+                - revision
+                - stable
+                type: object
               targets:
                 description: >-
                   The Targets that accept the Release, by the state of its current version.

@@ -167,10 +167,52 @@ spec:
                               description: Host and repository, without a tag.
                               maxLength: 1400
                               type: string
+                            revision:
+                              description: "`NAMESPACE/NAME` of its ReleaseRevision, if the Release has a rollout."
+                              nullable: true
+                              type: string
                             tag:
                               description: Tag of the chart.
                               maxLength: 256
                               type: string
+                            targetValues:
+                              description: What the Release takes from the Target.
+                              nullable: true
+                              properties:
+                                metadata:
+                                  additionalProperties:
+                                    type: string
+                                  default: {}
+                                  description: The name, namespace and labels that the rules refer to, by their `from`.
+                                  type: object
+                                release:
+                                  description: Namespace and name of the Release.
+                                  type: string
+                                rules:
+                                  description: Its `spec.valuesFromTarget`.
+                                  items:
+                                    description: A value that is copied from the Target.
+                                    properties:
+                                      from:
+                                        description: "`name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`."
+                                        maxLength: 512
+                                        type: string
+                                      optional:
+                                        description: Whether a Target may lack the value.
+                                        type: boolean
+                                      to:
+                                        description: The path in the values, such as `ingress.host`. Write a dot in a key as `\.`.
+                                        maxLength: 512
+                                        type: string
+                                    required:
+                                    - from
+                                    - to
+                                    type: object
+                                  type: array
+                              required:
+                              - release
+                              - rules
+                              type: object
                           required:
                           - digest
                           - repository

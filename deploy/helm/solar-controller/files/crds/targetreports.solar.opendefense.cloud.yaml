@@ -59,6 +59,11 @@ spec:
                     nullable: true
                     pattern: ^sha256:[0-9a-f]{64}$
                     type: string
+                  hasTargetValues:
+                    description: >-
+                      Whether it has values from its Target, which only the current bootstrap chart
+                      can bring up to date.
+                    type: boolean
                   message:
                     description: Why it is not installed, usually in Flux's words. At most 1024 bytes.
                     maxLength: 1024
@@ -123,6 +128,11 @@ spec:
                       nullable: true
                       pattern: ^sha256:[0-9a-f]{64}$
                       type: string
+                    hasTargetValues:
+                      description: >-
+                        Whether it has values from its Target, which only the current bootstrap chart
+                        can bring up to date.
+                      type: boolean
                     message:
                       description: Why it is not installed, usually in Flux's words. At most 1024 bytes.
                       maxLength: 1024

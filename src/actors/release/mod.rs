@@ -1,5 +1,7 @@
-//! The actor of a Release: reports whether its ComponentVersion resolves and on how many Targets it is installed, and
-//! protects the version from deletion.
+//! The actor of a Release: reports whether its ComponentVersion resolves and on how many Targets it is installed,,
+//! protects the version from deletion, and advances the rollout.
+
+mod rollout;
 
 use std::time::Duration;
 
@@ -18,7 +20,7 @@ use super::explain::{Explain, status_change};
 use super::finalizers::{protect, remove_own};
 use super::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
 use super::unreadable;
-use crate::adapters::kubernetes::Expect;
+use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::release::ReleaseMessage;
 
 /// The actors of Releases.
@@ -66,19 +68,32 @@ impl Reconciler for ReleaseKind {
             or_keep(held, &mut failed)?;
         }
         let (tally, count_again) = count_targets(ctx, &release);
-        let status = release::status(&app.cache.read(), &release, &resolved, tally, app.clock.wall());
+        let (decision, decide_again) = rollout::decide(&app, &release, &resolved, &mut failed).await;
+        let release = rollout::copy_cursor(ctx, release, decision.as_ref()).await?;
+        let status = release::status(
+            &app.cache.read(),
+            &release,
+            &resolved,
+            tally,
+            decision.as_ref(),
+            app.clock.wall(),
+        );
         // A terminating Release without finalizers is already gone.
         if let Some(status) =
             status.filter(|_| !release.meta.terminating || !release.meta.finalizers.is_empty())
         {
             let expect =
                 Expect { uid: &release.meta.uid, resource_version: Some(&release.meta.resource_version) };
-            let written = write_status::<_, Release, _>(ctx, expect, &release.status.get(), &status).await?;
-            if let Some(written) = written {
+            let stored = release.status.get();
+            if let Some(written) = write_status::<_, Release, _>(ctx, expect, &stored, &status).await? {
                 keep(ctx, &written);
             }
+            for event in solar_core::rollout::events(&stored, &status) {
+                app.events.emit(Regarding::new(Self::KIND, &release.meta), event);
+            }
         }
-        failed.map(|()| count_again.into())
+        rollout::delete_unused(&app, &release).await?;
+        failed.map(|()| count_again.into_iter().chain(decide_again).min().into())
     }
 
     fn debounce(app: &App, key: &ActorKey) -> Duration {
@@ -110,7 +125,7 @@ impl Explain for ReleaseKind {
     fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
         let release = cache.releases.get(name)?;
         let resolved = release::resolve(cache, release, app.options.target.watched.as_deref());
-        let status = release::status(cache, release, &resolved, None, app.clock.wall());
+        let status = release::status(cache, release, &resolved, None, None, app.clock.wall());
         let stored = release.status.get().conditions;
         Some(status.iter().map(|status| status_change(&stored, &status.conditions)).collect())
     }

@@ -1,0 +1,49 @@
+//! Values that differ between the clusters of a Release.
+
+use std::collections::BTreeMap;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use kube::KubeSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::schema;
+use crate::shared::JsonObject;
+
+/// Values for some Targets.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Override {
+    /// Selects the Targets by their labels. It must not be empty.
+    #[schemars(schema_with = "schema::label_selector")]
+    pub target_selector: LabelSelector,
+    /// Helm values.
+    #[serde(default)]
+    #[schemars(schema_with = "schema::any_object")]
+    pub values: JsonObject,
+}
+
+/// A value that is copied from the Target.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct ValueFromTarget {
+    /// `name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`.
+    #[schemars(length(max = 512))]
+    pub from: String,
+    /// The path in the values, such as `ingress.host`. Write a dot in a key as `\.`.
+    #[schemars(length(max = 512))]
+    pub to: String,
+    /// Whether a Target may lack the value.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub optional: bool,
+}
+
+/// What a Release takes from one Target.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct TargetValues {
+    /// Namespace and name of the Release.
+    pub release: String,
+    /// Its `spec.valuesFromTarget`.
+    pub rules: Vec<ValueFromTarget>,
+    /// The name, namespace and labels that the rules refer to, by their `from`.
+    #[serde(default)]
+    pub metadata: BTreeMap<String, String>,
+}

@@ -1,0 +1,129 @@
+//! Finds the first stable revision of a Release. If `spec.rollout` was added together with an edit, only the tasks of its
+//! Targets still know what runs.
+
+use std::collections::BTreeMap;
+
+use solar_api::{self as api, ReleaseRevisionSpec, RenderTaskSpec};
+
+use super::members::{bootstraps, targets};
+use super::revision;
+use crate::cache::Cache;
+use crate::hash::PayloadHash;
+use crate::layout;
+use crate::object::{Meta, ObjectName};
+use crate::release::CachedRelease;
+use crate::table::IndexKey;
+
+/// The most Targets whose tasks are read. They stand for different charts.
+const MAX_SAMPLES: usize = 32;
+
+/// What the Targets of a Release have.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Running {
+    /// This revision, according to most of those that lack the wanted one. The Release has lost its status.
+    Revision(String),
+    /// Charts without a revision, if any.
+    Charts(Vec<Sample>),
+}
+
+/// The tasks of a Target that stands for all with the same release chart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Sample {
+    /// The task of its release chart.
+    pub release: Meta,
+    /// The task of its bootstrap chart.
+    pub bootstrap: Meta,
+    /// The hash of the values that the Release has for it now.
+    pub wanted: PayloadHash,
+}
+
+/// Returns what the Targets of `release` have. `wanted` is the revision of its spec.
+pub fn running(cache: &Cache, release: &CachedRelease, wanted: &str) -> Running {
+    let (mut revisions, mut samples) = (BTreeMap::<&str, usize>::new(), BTreeMap::new());
+    for target in targets(cache, &release.meta.name).into_iter().filter(|target| !target.suspended) {
+        let name = &target.meta.name;
+        let repository = layout::release_repository(&name.namespace, &release.meta.name);
+        let Some(bootstrap) = bootstraps(cache, name).into_iter().next() else { continue };
+        let Some(entry) = bootstrap.installs.iter().find(|it| *it.repository == repository) else { continue };
+        if let Some(installed) =
+            entry.revision.as_ref().filter(|it| revision::find(cache, &it.name).is_some())
+        {
+            *revisions.entry(revision::id_in(&installed.name.name)).or_default() += 1;
+            continue;
+        }
+        let tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone()));
+        let tasks = tasks.filter(|task| task.coordinates.chart_path() == repository);
+        let newest = tasks.max_by_key(|task| layout::parse_release_tag(&task.coordinates.tag).map(|it| it.0));
+        if let Some(task) = newest {
+            let wanted = release.values_for(&target.labels).0;
+            let sample = || Sample { release: task.meta.clone(), bootstrap: bootstrap.meta.clone(), wanted };
+            samples.entry((task.content, wanted)).or_insert_with(sample);
+        }
+    }
+    revisions.remove(wanted);
+    match revisions.into_iter().max_by_key(|(_, count)| *count) {
+        Some((id, _)) => Running::Revision(id.to_owned()),
+        None => Running::Charts(samples.into_values().take(MAX_SAMPLES).collect()),
+    }
+}
+
+/// Returns the revision that yields the charts of the samples. `live` is that of the spec of `release`. Each sample is
+/// [`Sample::wanted`] with the specs of both tasks.
+///
+/// # Errors
+/// If the charts differ in a way that the spec does not explain.
+pub fn recover(
+    cache: &Cache,
+    release: &CachedRelease,
+    mut live: ReleaseRevisionSpec,
+    samples: &[(PayloadHash, &RenderTaskSpec, &RenderTaskSpec)],
+) -> Result<ReleaseRevisionSpec, String> {
+    let name = &release.meta.name;
+    let charts: Vec<_> = samples
+        .iter()
+        .filter_map(|(wanted, task, bootstrap)| {
+            let config = task.release.as_ref()?;
+            let resources: BTreeMap<String, api::ResourceAccess> =
+                config.input.resources.iter().map(|(name, it)| (name.clone(), it.access())).collect();
+            let taken = bootstrap
+                .bootstrap
+                .as_ref()?
+                .input
+                .releases
+                .values()
+                .filter_map(|it| it.target_values.as_ref());
+            let rules = taken.filter(|it| it.release == name.to_string()).flat_map(|it| it.rules.clone());
+            let rest =
+                (resources, &config.input.entrypoint, &config.target_namespace, rules.collect::<Vec<_>>());
+            Some((PayloadHash::of_object(Some(&config.values)) == *wanted, &config.values, rest))
+        })
+        .collect();
+    let Some((_, values, rest)) = charts.first() else { return Ok(live) };
+    let has_live_values = charts.iter().all(|(is_wanted, ..)| *is_wanted);
+    if charts.iter().any(|other| other.2 != *rest || !has_live_values && other.1 != *values) {
+        return Err("The Targets run different charts, and this spec yields other ones, so no stable revision is known: \
+                    go back to the spec without spec.rollout, wait until the Targets are ready, and then add only \
+                    spec.rollout"
+            .to_owned());
+    }
+    if !has_live_values {
+        (live.values, live.overrides) = (Some((*values).clone()), Vec::new());
+    }
+    let (resources, entrypoint, namespace, rules) = rest.clone();
+    if (&resources, entrypoint) != (&live.resources, &live.entrypoint) {
+        let component = IndexKey::Component(release.component_version.sibling(&*live.component_ref.name));
+        let hash = PayloadHash::of(&resources);
+        let mut versions = cache.component_versions.by(&component);
+        let found: Option<&ObjectName> =
+            versions.find(|it| it.resources == hash && it.entrypoint == *entrypoint).map(|it| &it.meta.name);
+        live.component_version_ref =
+            found.map_or(live.component_version_ref, |it| it.reference_from(&name.namespace));
+    }
+    Ok(ReleaseRevisionSpec {
+        target_namespace: Some(namespace.clone()).filter(|it| !it.is_empty()),
+        values_from_target: rules,
+        resources,
+        entrypoint: entrypoint.clone(),
+        ..live
+    })
+}

@@ -1,0 +1,184 @@
+//! The cached part of a ReleaseRevision. Its name follows from its content.
+
+use std::cmp::Reverse;
+use std::sync::Arc;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
+use solar_api as api;
+
+use crate::cache::Cache;
+use crate::component_version::CachedComponentVersion;
+use crate::fit::fit;
+use crate::hash::PayloadHash;
+use crate::object::{Meta, ObjectName};
+use crate::protection::Protected;
+use crate::release::triggers::targets_of_release;
+use crate::release::{CachedRelease, RELEASE};
+use crate::table::{CachedObject, IndexKey};
+use crate::triggers::{Affected, Triggers, add, has_changed, protect};
+
+/// Length of the name of the Release in that of a revision.
+const MAX_PREFIX: usize = 240;
+/// The number of revisions that are kept for `undo`, whether they are in use or not.
+const KEPT: usize = 5;
+
+/// A ReleaseRevision.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CachedRevision {
+    /// Metadata.
+    pub meta: Meta,
+    /// When it was created, in seconds since 1970.
+    created: i64,
+    /// The [`id`] of its content.
+    id: String,
+    /// A Release with its content, and no other fields.
+    content: CachedRelease,
+    /// The ComponentVersion as it was.
+    pub version: Arc<CachedComponentVersion>,
+}
+
+/// The revision of a release in a bootstrap chart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InstalledRevision {
+    /// The ReleaseRevision.
+    pub name: ObjectName,
+    /// The digest of its release chart.
+    pub digest: Option<PayloadHash>,
+    /// Whether the bootstrap chart has values for it.
+    pub takes_values: bool,
+}
+
+impl InstalledRevision {
+    pub(crate) fn of(release: &api::BootstrapRelease) -> Option<Self> {
+        let (namespace, name) = release.revision.as_deref()?.split_once('/')?;
+        Some(Self {
+            name: ObjectName::new(namespace, name),
+            digest: PayloadHash::of_digest(&release.digest),
+            takes_values: release.target_values.is_some(),
+        })
+    }
+}
+
+/// Identifies the content of a Release and its ComponentVersion. The letter keeps YAML from reading it as a number.
+pub fn id(release: &CachedRelease, version: &CachedComponentVersion) -> String {
+    let content = (
+        release.component_version.to_string(),
+        &*release.target_namespace,
+        release.values.to_hex(),
+        release.per_cluster.as_ref().map(|it| it.hash.to_hex()),
+        &*version.component.name,
+        version.resources.to_hex(),
+        &version.entrypoint,
+    );
+    format!("r{}", &PayloadHash::of(&content).to_hex()[..9])
+}
+
+/// Returns the [`id`] of a revision in `namespace`.
+pub fn id_of_spec(namespace: &str, spec: &api::ReleaseRevisionSpec) -> String {
+    let (release, version) = objects(namespace, spec);
+    id(&CachedRelease::from(&release), &CachedComponentVersion::from(&version))
+}
+
+/// Returns the name of the revision `id` of `release`.
+pub fn name(release: &ObjectName, id: &str) -> ObjectName {
+    release.sibling(format!("{}-{id}", fit(&release.name, MAX_PREFIX)))
+}
+
+/// Returns the id in the name of a revision.
+pub fn id_in(name: &str) -> &str {
+    name.rsplit('-').next().unwrap_or_default()
+}
+
+/// Returns the revision with this name, unless it has another content than its name says.
+pub fn find<'a>(cache: &'a Cache, revision: &ObjectName) -> Option<&'a Arc<CachedRevision>> {
+    cache.revisions.get(revision).filter(|it| name(&it.content.meta.name, &it.id) == *revision)
+}
+
+/// Returns the Release and the ComponentVersion that a revision in `namespace` stands for.
+pub fn objects(namespace: &str, spec: &api::ReleaseRevisionSpec) -> (api::Release, api::ComponentVersion) {
+    let mut release = api::Release::new(&spec.release_ref.name, spec.release(api::ReleaseSpec::default()));
+    release.metadata.namespace = Some(namespace.to_owned());
+    let metadata = ObjectMeta {
+        name: Some(spec.component_version_ref.name.clone()),
+        namespace: Some(spec.component_version_ref.namespace_or(namespace).to_owned()),
+        ..ObjectMeta::default()
+    };
+    (release, api::ComponentVersion { metadata, spec: spec.component_version(), status: None })
+}
+
+/// Returns the revisions of `release` that can be deleted.
+pub fn unused(cache: &Cache, release: &CachedRelease) -> Vec<Meta> {
+    let mut all: Vec<_> = cache.revisions.by(&IndexKey::Release(release.meta.name.clone())).collect();
+    all.sort_by_key(|it| Reverse(it.created));
+    let kept = if release.rollout.is_some() { KEPT } else { 0 };
+    let is_unused = |it: &&Arc<CachedRevision>| {
+        !it.meta.terminating && (release.rollout.is_none() || !is_needed(cache, release, it))
+    };
+    all.into_iter().skip(kept).filter(is_unused).map(|it| it.meta.clone()).collect()
+}
+
+fn is_needed(cache: &Cache, release: &CachedRelease, revision: &CachedRevision) -> bool {
+    let state = release.rollout.as_ref().and_then(|rollout| rollout.state.as_ref());
+    let mut named =
+        state.into_iter().flat_map(|it| [&it.revision, &it.stable].into_iter().chain(&it.previous));
+    named.any(|id| *id == revision.id)
+        || cache.render_tasks.count(&IndexKey::Revision(revision.meta.name.clone())) > 0
+}
+
+impl CachedRevision {
+    /// Returns `live` with the content of this revision.
+    pub fn release(&self, live: &CachedRelease) -> CachedRelease {
+        let CachedRelease { component_version, target_namespace, values, excess, per_cluster, .. } =
+            self.content.clone();
+        CachedRelease { component_version, target_namespace, values, excess, per_cluster, ..live.clone() }
+    }
+
+    /// Returns the name of its Release.
+    pub fn release_name(&self) -> &ObjectName {
+        &self.content.meta.name
+    }
+}
+
+impl From<&api::ReleaseRevision> for CachedRevision {
+    fn from(revision: &api::ReleaseRevision) -> Self {
+        let meta = Meta::of(&revision.metadata);
+        let (release, version) = objects(&meta.name.namespace, &revision.spec);
+        let (content, version) = (CachedRelease::from(&release), CachedComponentVersion::from(&version));
+        Self {
+            created: revision.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
+            id: id(&content, &version),
+            content,
+            version: Arc::new(version),
+            meta,
+        }
+    }
+}
+
+impl CachedObject for CachedRevision {
+    fn conditions(&self) -> Vec<Condition> {
+        Vec::new()
+    }
+    fn index(&self) -> Vec<IndexKey> {
+        let mut keys = self.content.index();
+        keys.push(IndexKey::Release(self.release_name().clone()));
+        keys
+    }
+}
+
+impl Triggers for CachedRevision {
+    const IS_OPTIONAL: bool = true;
+
+    fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
+        protect(to, Protected::ComponentVersion, old, new, |it| Some(it.version.meta.name.clone()));
+        if !has_changed(old.map(|it| &it.meta), new.map(|it| &it.meta)) {
+            return;
+        }
+        for revision in old.iter().chain(&new) {
+            let name = revision.release_name();
+            add(to, RELEASE, name);
+            if cache.releases.get(name).is_some_and(|release| is_needed(cache, release, revision)) {
+                targets_of_release(cache, name, to);
+            }
+        }
+    }
+}

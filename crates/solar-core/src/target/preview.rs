@@ -1,0 +1,62 @@
+//! What a Target would install, according to the same stages as [`decide`](super::decide).
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use solar_api::conditions::releases_rendered::{ALL_RENDERED, NO_RELEASE_BINDINGS, PENDING};
+
+use super::cached::CachedTarget;
+use super::installation::Record;
+use super::owned::Owned;
+use super::plan::{TargetMemory, TargetOptions};
+use super::view::View;
+use super::{conditions, registry, release_charts, releases, workloads};
+use crate::cache::Cache;
+use crate::component_version::CachedComponentVersion;
+use crate::release::CachedRelease;
+
+/// What a Target would install.
+#[derive(Clone, Debug, Default)]
+pub struct Preview {
+    /// The accepted Releases.
+    pub releases: Vec<Accepted>,
+    /// Why its last bootstrap chart would stay instead.
+    pub obstacle: Option<String>,
+}
+
+/// A Release that a Target accepts.
+#[derive(Clone, Debug)]
+pub struct Accepted {
+    /// The name of the workload.
+    pub unique_name: String,
+    /// The Release.
+    pub release: Arc<CachedRelease>,
+    /// Its ComponentVersion.
+    pub version: Arc<CachedComponentVersion>,
+}
+
+/// Returns what `target` installs once all delays are over.
+pub fn preview(cache: &Cache, target: &CachedTarget, options: &TargetOptions, now: Timestamp) -> Preview {
+    let memory = TargetMemory::default();
+    let view = &View { cache, target, memory: &memory, options, now };
+    let owned = Owned::of(view);
+    let registry = registry::resolve(view);
+    let record = Record::of(&owned.tasks, None);
+    let releases = releases::collect(view, &owned, &record);
+    let workloads = workloads::plan(view, &owned, &record, &releases);
+    let charts = release_charts::plan(view, &owned, registry.usable.as_deref(), &releases, &workloads);
+    let rendered = conditions::releases_rendered(view, &registry, &releases, &workloads, &charts).condition;
+    let obstacle = match rendered.reason {
+        _ if target.suspended => Some("The Target is suspended".to_owned()),
+        _ if registry.usable.is_none() => Some(registry.condition.message),
+        ALL_RENDERED | PENDING => target.excess.map(crate::payload::Excess::message),
+        NO_RELEASE_BINDINGS if releases.ungranted.is_empty() => None,
+        _ => Some(rendered.message),
+    };
+    let accepted = releases.accepted.iter().map(|bound| Accepted {
+        unique_name: bound.unique_name().to_owned(),
+        release: bound.release.clone(),
+        version: bound.version.clone(),
+    });
+    Preview { releases: accepted.collect(), obstacle }
+}

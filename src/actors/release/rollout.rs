@@ -1,0 +1,262 @@
+//! The part of a Release's actor that stores revisions and advances the rollout.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use object_actors::Context;
+use serde_json::json;
+use solar_api::conditions::rolled_out::{INVALID, PROGRESSING, REVISION_NOT_STORED, TYPE};
+use solar_api::names::ROLLOUT_ANNOTATION;
+use solar_api::{
+    ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RenderTask, RolloutPhase, RolloutStatus,
+};
+use solar_core::component_version::CachedComponentVersion;
+use solar_core::condition::{self, Wanted};
+use solar_core::release::{CachedRelease, Resolved};
+use solar_core::rollout::{self, CachedRollout, Decision, Running};
+use solar_core::target::TARGET;
+
+use super::ReleaseKind;
+use crate::actors::app::App;
+use crate::actors::error::ReconcileError;
+use crate::actors::pending_writes::keep;
+use crate::actors::references::controlled_by;
+use crate::adapters::kubernetes::{ApiError, Expect, Problem};
+
+/// How often to check whether the Targets are listed.
+const UNTIL_LISTED: Duration = Duration::from_secs(1);
+
+/// Why the cursor stays where it is.
+enum Halt {
+    Waits(&'static str, String),
+    Failed(ReconcileError),
+}
+
+impl From<ApiError> for Halt {
+    fn from(error: ApiError) -> Self {
+        Self::Failed(error.into())
+    }
+}
+
+/// Decides how the rollout goes on. Returns `None` if there is none, or if its status stays. An error goes to `failed`.
+pub(super) async fn decide(
+    app: &App,
+    release: &CachedRelease,
+    resolved: &Resolved,
+    failed: &mut Result<(), ReconcileError>,
+) -> (Option<Decision>, Option<Duration>) {
+    let Some(rollout) = release.rollout.as_deref().filter(|_| !release.meta.terminating) else {
+        return (None, None);
+    };
+    let now = app.clock.wall();
+    let mut state = rollout.state.clone();
+    if let Some(state) = state.as_mut().filter(|_| rollout.is_restored) {
+        state.restore_time = Some(Time(now));
+    }
+    let stays = |reason, message| Decision {
+        state: state.clone(),
+        condition: Wanted::no(TYPE, reason, message),
+        wake_after: None,
+    };
+    // The gates need all Targets with their tasks and reports.
+    if !app.actors.is_open(TARGET.0) {
+        let stored = release.status.get().conditions;
+        let is_current = condition::find(&stored, TYPE)
+            .is_some_and(|it| it.observed_generation == Some(release.meta.generation));
+        let message = "Waits for the controller of Targets, which must run in the same process".to_owned();
+        return (
+            (!is_current).then(|| stays(PROGRESSING, message)),
+            app.options.runs(TARGET).then_some(UNTIL_LISTED),
+        );
+    }
+    let decision = match advance(app, release, rollout, resolved, state.clone()).await {
+        Ok(decision) => decision,
+        Err(Halt::Waits(reason, message)) => stays(reason, message),
+        Err(Halt::Failed(error)) => {
+            let error = error.redacted();
+            let message = format!(
+                "The revision cannot be stored; check the CRD and the role for ReleaseRevisions: {error}"
+            );
+            *failed = Err(error);
+            stays(REVISION_NOT_STORED, message)
+        }
+    };
+    let mut decision = decision;
+    if let Some(state) = &mut decision.state {
+        state.release_uid = Some(release.meta.uid.to_string());
+        if state.phase == RolloutPhase::Staged && !is_stored(app, release, &state.stable) {
+            let lost = format!(
+                ". The stable revision {} is missing, so its Targets get no chart until their stage",
+                state.stable
+            );
+            decision.condition.message.push_str(&lost);
+        }
+    }
+    let wake_after = decision.wake_after;
+    (Some(decision), wake_after)
+}
+
+async fn advance(
+    app: &App,
+    release: &CachedRelease,
+    rollout: &CachedRollout,
+    resolved: &Resolved,
+    state: Option<RolloutStatus>,
+) -> Result<Decision, Halt> {
+    let stages = rollout.stages.as_ref().map_err(|why| Halt::Waits(INVALID, why.clone()))?;
+    if let Some(fault) = release.fault() {
+        return Err(Halt::Waits(INVALID, fault));
+    }
+    let version = app.cache.read().component_versions.get(&release.component_version).cloned();
+    let Some(version) = version.filter(|_| matches!(resolved, Resolved::Found { .. })) else {
+        return Err(Halt::Waits(
+            PROGRESSING,
+            format!("Waits for ComponentVersion {}", release.component_version),
+        ));
+    };
+    let (name, wanted) = (&release.meta.name, rollout::id(release, &version));
+    if !is_stored(app, release, &wanted) {
+        store(app, release, live(app, release, &version).await?).await?;
+    }
+    let state = if let Some(state) = state {
+        state
+    } else {
+        let stable = first_stable(app, release, &version, &wanted).await?;
+        RolloutStatus {
+            phase: RolloutPhase::AtOnce,
+            revision: stable.clone(),
+            stable,
+            ..RolloutStatus::default()
+        }
+    };
+    // The watch wakes this actor. No Target may be sent to a revision that it cannot see.
+    if !is_stored(app, release, &wanted) {
+        return Err(awaited(&wanted));
+    }
+    let now = app.clock.wall();
+    let state = rollout::begin(state, &wanted, stages, now);
+    let members = match state.phase {
+        RolloutPhase::Complete => Vec::new(),
+        _ => rollout::members(&app.cache.read(), name, stages, &wanted, now),
+    };
+    Ok(rollout::advance(stages, state, &members, now))
+}
+
+fn awaited(id: &str) -> Halt {
+    Halt::Waits(PROGRESSING, format!("Revision {id} is being stored"))
+}
+
+fn is_stored(app: &App, release: &CachedRelease, id: &str) -> bool {
+    rollout::find(&app.cache.read(), &rollout::name(&release.meta.name, id)).is_some()
+}
+
+/// Returns the revision of the current specs.
+async fn live(
+    app: &App,
+    release: &CachedRelease,
+    version: &CachedComponentVersion,
+) -> Result<ReleaseRevisionSpec, Halt> {
+    let (name, payloads) = (&release.meta.name, &app.payloads);
+    let whole = payloads.get::<Release>(&app.api, name, &release.meta.revision()).await?;
+    let whole_version =
+        payloads.get::<ComponentVersion>(&app.api, &version.meta.name, &version.meta.revision()).await?;
+    let (spec, wanted) = (
+        ReleaseRevisionSpec::of(&name.name, &whole.spec, &whole_version.spec),
+        rollout::id(release, version),
+    );
+    // Otherwise one of them has changed again, which wakes this actor.
+    if rollout::id_of_spec(&name.namespace, &spec) == wanted { Ok(spec) } else { Err(awaited(&wanted)) }
+}
+
+async fn store(app: &App, release: &CachedRelease, spec: ReleaseRevisionSpec) -> Result<(), Halt> {
+    let name = rollout::name(&release.meta.name, &rollout::id_of_spec(&release.meta.name.namespace, &spec));
+    if app.cache.read().revisions.get(&name).is_some() {
+        let message = format!("ReleaseRevision {name} has another content than its name says: delete it");
+        return if is_stored(app, release, rollout::id_in(&name.name)) {
+            Ok(())
+        } else {
+            Err(Halt::Waits(INVALID, message))
+        };
+    }
+    let mut revision = ReleaseRevision::new(&name.name, spec);
+    let mut owner = controlled_by::<Release>(&release.meta.name, &release.meta.uid);
+    owner.block_owner_deletion = None;
+    revision.metadata.namespace = Some(name.namespace.to_string());
+    revision.metadata.owner_references = Some(vec![owner]);
+    match app.api.create(&revision).await {
+        Ok(created) => drop(app.payloads.keep(created)),
+        Err(ApiError { problem: Problem::AlreadyExists, .. }) => {}
+        Err(error) => return Err(error.into()),
+    }
+    Ok(())
+}
+
+/// Returns the revision that the Targets run, and stores it if necessary.
+async fn first_stable(
+    app: &App,
+    release: &CachedRelease,
+    version: &CachedComponentVersion,
+    wanted: &str,
+) -> Result<String, Halt> {
+    let running = rollout::running(&app.cache.read(), release, wanted);
+    let samples = match running {
+        Running::Revision(id) => return Ok(id),
+        Running::Charts(samples) => samples,
+    };
+    let mut tasks = Vec::new();
+    for sample in &samples {
+        let [own, bootstrap] = [&sample.release, &sample.bootstrap];
+        let own = app.payloads.get::<RenderTask>(&app.api, &own.name, &own.revision()).await?;
+        let bootstrap =
+            app.payloads.get::<RenderTask>(&app.api, &bootstrap.name, &bootstrap.revision()).await?;
+        tasks.push((sample.wanted, own, bootstrap));
+    }
+    let specs: Vec<_> =
+        tasks.iter().map(|(wanted, own, bootstrap)| (*wanted, &own.spec, &bootstrap.spec)).collect();
+    let live = live(app, release, version).await?;
+    let spec = rollout::recover(&app.cache.read(), release, live, &specs)
+        .map_err(|why| Halt::Waits(INVALID, why))?;
+    let id = rollout::id_of_spec(&release.meta.name.namespace, &spec);
+    if id != wanted {
+        store(app, release, spec).await?;
+    }
+    if is_stored(app, release, &id) { Ok(id) } else { Err(awaited(&id)) }
+}
+
+/// Copies the cursor to an annotation, which a backup without status keeps. Returns the Release afterwards.
+pub(super) async fn copy_cursor(
+    ctx: &Context<ReleaseKind>,
+    release: Arc<CachedRelease>,
+    decision: Option<&Decision>,
+) -> Result<Arc<CachedRelease>, ReconcileError> {
+    let wanted = match (&release.rollout, decision) {
+        (None, _) => None,
+        (Some(_), Some(decision)) => decision.state.as_ref().map(rollout::durable),
+        (Some(_), None) => return Ok(release),
+    };
+    if wanted.as_deref() == release.cursor_copy.as_deref() || release.meta.terminating {
+        return Ok(release);
+    }
+    let expect = Expect { uid: &release.meta.uid, resource_version: Some(&release.meta.resource_version) };
+    let change = json!({ "metadata": { "annotations": { ROLLOUT_ANNOTATION: wanted } } });
+    Ok(keep(ctx, &ctx.app.api.merge::<Release>(&release.meta.name, expect, change).await?))
+}
+
+/// Deletes the revisions that nothing needs, except that of the current spec.
+pub(super) async fn delete_unused(app: &App, release: &CachedRelease) -> Result<(), ReconcileError> {
+    if !app.actors.is_open(TARGET.0) {
+        return Ok(());
+    }
+    let (unused, wanted) = {
+        let cache = app.cache.read();
+        let version =
+            cache.component_versions.get(&release.component_version).filter(|_| release.rollout.is_some());
+        (rollout::unused(&cache, release), version.map(|version| rollout::id(release, version)))
+    };
+    for revision in unused.iter().filter(|it| Some(rollout::id_in(&it.name.name)) != wanted.as_deref()) {
+        let expect = Expect { uid: &revision.uid, resource_version: None };
+        app.api.delete::<ReleaseRevision>(&revision.name, expect).await?;
+    }
+    Ok(())
+}

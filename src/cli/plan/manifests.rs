@@ -1,0 +1,145 @@
+//! Reads manifests as kubectl does.
+
+use std::fs::{self, File};
+use std::io::{self, Read};
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use solar_core::object::ObjectName;
+
+use super::world::EDITABLE;
+use crate::cli::render::yaml_options;
+
+/// The largest file, in bytes.
+const MAX_FILE: u64 = 64 << 20;
+
+/// An object of a kind that matters for charts.
+pub(super) struct Manifest {
+    pub file: String,
+    pub kind: &'static str,
+    pub name: ObjectName,
+    pub object: Value,
+}
+
+/// Returns the objects in `paths`. Those of other API groups are skipped.
+pub(super) fn read(paths: &[PathBuf], is_recursive: bool, namespace: &str) -> Result<Vec<Manifest>, String> {
+    let mut files = Vec::new();
+    for path in paths {
+        collect(path, is_recursive, &mut files)
+            .map_err(|error| format!("cannot read {}: {error}", path.display()))?;
+    }
+    let (mut manifests, mut objects) = (Vec::new(), 0);
+    for path in files {
+        let file =
+            if path == Path::new("-") { "standard input".to_owned() } else { path.display().to_string() };
+        let found = text(&path).and_then(|text| documents(&text)).map_err(|why| format!("{file}: {why}"))?;
+        for object in found.into_iter().flat_map(items) {
+            objects += 1;
+            manifests.extend(manifest(&file, object, namespace).map_err(|why| format!("{file}: {why}"))?);
+        }
+    }
+    if objects == 0 {
+        return Err("the files contain no object; -R also reads the folders within a folder".to_owned());
+    }
+    if objects > manifests.len() {
+        crate::cli::warn(&format!(
+            "note: {} of {objects} objects are of other kinds, and are skipped",
+            objects - manifests.len()
+        ));
+    }
+    Ok(manifests)
+}
+
+fn collect(path: &Path, is_recursive: bool, files: &mut Vec<PathBuf>) -> io::Result<()> {
+    if !path.is_dir() {
+        files.push(path.to_owned());
+        return Ok(());
+    }
+    let mut entries = fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()?;
+    entries.sort_by_key(fs::DirEntry::file_name);
+    for entry in entries {
+        let path = entry.path();
+        let is_manifest =
+            path.extension().is_some_and(|it| ["yaml", "yml", "json"].iter().any(|known| it == *known));
+        // Links to folders are not followed, because they may form a loop.
+        let is_wanted =
+            if entry.file_type()?.is_dir() { is_recursive } else { is_manifest && !path.is_dir() };
+        if is_wanted {
+            collect(&path, is_recursive, files)?;
+        }
+    }
+    Ok(())
+}
+
+fn text(path: &Path) -> Result<String, String> {
+    let source: Box<dyn Read> = if path == Path::new("-") {
+        Box::new(io::stdin())
+    } else {
+        Box::new(File::open(path).map_err(|error| error.to_string())?)
+    };
+    let mut bytes = Vec::new();
+    source.take(MAX_FILE + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+    if bytes.len() as u64 > MAX_FILE {
+        return Err(format!("it is larger than {} MiB: split it", MAX_FILE >> 20));
+    }
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        String::from_utf16(&rest.as_chunks().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>()).ok()
+    };
+    let text = match &*bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
+    };
+    text.ok_or_else(|| "it is not Unicode text: save it as UTF-8".to_owned())
+}
+
+fn documents(text: &str) -> Result<Vec<Value>, String> {
+    if text.trim_start().starts_with('{')
+        && let Ok(objects) = serde_json::Deserializer::from_str(text).into_iter().collect()
+    {
+        return Ok(objects);
+    }
+    let mut documents = Vec::new();
+    let mut line = 0;
+    // One at a time, because the limits of the parser count for its whole input.
+    for document in text.split_inclusive("\n---") {
+        let own = document.strip_suffix("---").filter(|rest| rest.ends_with('\n')).unwrap_or(document);
+        // The parser's message may quote a Secret.
+        let parsed =
+            serde_saphyr::from_multiple_with_options::<Value>(own, yaml_options()).map_err(|error| {
+                format!("line {} is neither YAML nor JSON", line + error.location().map_or(1, |it| it.line()))
+            })?;
+        documents.extend(parsed.into_iter().filter(|document| !document.is_null()));
+        line += own.matches('\n').count() as u64;
+    }
+    Ok(documents)
+}
+
+fn items(mut document: Value) -> Vec<Value> {
+    let is_list = document["kind"].as_str().is_some_and(|kind| kind.ends_with("List"));
+    match document.get_mut("items").filter(|_| is_list) {
+        Some(Value::Array(found)) => std::mem::take(found).into_iter().flat_map(items).collect(),
+        _ => vec![document],
+    }
+}
+
+fn manifest(file: &str, object: Value, namespace: &str) -> Result<Option<Manifest>, String> {
+    let (Some(api_version), Some(kind)) = (object["apiVersion"].as_str(), object["kind"].as_str()) else {
+        return Err("a document has no apiVersion or no kind".to_owned());
+    };
+    let Some(version) = api_version.strip_prefix(solar_api::GROUP) else { return Ok(None) };
+    if version.strip_prefix('/') != Some(solar_api::VERSION) {
+        return Err(format!("the apiVersion {api_version} is unknown"));
+    }
+    let Some(kind) = EDITABLE.iter().find(|known| **known == kind) else {
+        let is_known = solar_api::crds().iter().any(|crd| crd.spec.names.kind == kind);
+        return if is_known { Ok(None) } else { Err(format!("the kind {kind} is unknown")) };
+    };
+    let metadata = &object["metadata"];
+    let namespace = metadata["namespace"].as_str().filter(|it| !it.is_empty()).unwrap_or(namespace);
+    let name = ObjectName::new(namespace, metadata["name"].as_str().unwrap_or_default());
+    if !name.is_possible() {
+        return Err(format!("no {kind} can be named `{name}`"));
+    }
+    Ok(Some(Manifest { file: file.to_owned(), kind, name, object }))
+}

@@ -1,0 +1,109 @@
+//! Prints a plan.
+
+use std::collections::BTreeSet;
+
+use serde::Serialize;
+use solar_explain::escape;
+
+use super::changes::{Action, Change, Difference, Groups};
+use crate::terminal::{Color, Terminal, grouped};
+
+/// The most Targets that the text names for a change.
+const MAX_NAMED: usize = 5;
+
+/// Numbers of workloads, and of blocked Targets.
+#[derive(Serialize)]
+struct Summary {
+    targets: usize,
+    uninstall: usize,
+    blocked: usize,
+    unblocked: usize,
+    install: usize,
+    upgrade: usize,
+}
+
+impl Summary {
+    fn of(groups: &Groups) -> Self {
+        let count = |action| {
+            groups.iter().filter(|(it, _)| it.action == action).map(|(_, targets)| targets.len()).sum()
+        };
+        Self {
+            targets: groups.values().flatten().collect::<BTreeSet<_>>().len(),
+            uninstall: count(Action::Uninstall),
+            blocked: count(Action::Blocked),
+            unblocked: count(Action::Unblocked),
+            install: count(Action::Install),
+            upgrade: count(Action::Upgrade),
+        }
+    }
+}
+
+pub(super) fn json(groups: &Groups) -> String {
+    #[derive(Serialize)]
+    struct Group<'a> {
+        #[serde(flatten)]
+        change: &'a Change,
+        targets: &'a [String],
+    }
+    let changes: Vec<_> = groups.iter().map(|(change, targets)| Group { change, targets }).collect();
+    escape::lines(&format!("{:#}", serde_json::json!({ "summary": Summary::of(groups), "changes": changes })))
+}
+
+fn targets(count: usize) -> String {
+    format!("{} Target{}", grouped(count), if count == 1 { "" } else { "s" })
+}
+
+pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
+    if groups.is_empty() {
+        return "No workload would change.".to_owned();
+    }
+    let paint = |color, text: String| terminal.paint(color, &escape::line(&text));
+    let mut lines = Vec::new();
+    for (change, names) in groups {
+        let Change { release, workload, .. } = change;
+        let (what, on) = (format!("{workload} (Release {release})"), targets(names.len()));
+        let when = match (&change.stage, change.stage_number) {
+            (Some(name), Some(number)) => format!(", in stage {number}, {name}"),
+            _ if change.bypasses_stages => ", at once: this bypasses the stages".to_owned(),
+            _ => String::new(),
+        };
+        lines.push(match change.action {
+            Action::Uninstall => paint(Color::Bad, format!("!!! UNINSTALL {what} from {on}")),
+            Action::Blocked => paint(
+                Color::Bad,
+                format!("No new chart for {on}: {}", change.cause.as_deref().unwrap_or_default()),
+            ),
+            Action::Unblocked => paint(
+                Color::Waiting,
+                format!(
+                    "Changes that were held back, including uninstalls, reach {on}. Before: {}",
+                    change.cause.as_deref().unwrap_or_default()
+                ),
+            ),
+            Action::Install => paint(Color::Good, format!("Install {what} on {on}{when}")),
+            Action::Upgrade => paint(Color::Waiting, format!("Upgrade {what} on {on}{when}")),
+        });
+        let (named, more) = names.split_at(names.len().min(MAX_NAMED));
+        let more = if more.is_empty() { String::new() } else { format!(" and {} more", grouped(more.len())) };
+        lines.push(paint(Color::Dim, format!("  {}{more}", named.join(", "))));
+        for Difference { path, before, after } in &change.diff {
+            lines.extend(before.iter().map(|value| paint(Color::Bad, format!("  - {path}: {value}"))));
+            lines.extend(after.iter().map(|value| paint(Color::Good, format!("  + {path}: {value}"))));
+        }
+        lines.push(String::new());
+    }
+    let Summary { targets: affected, uninstall, blocked, unblocked, install, upgrade } = Summary::of(groups);
+    let parts = [
+        (uninstall, "to UNINSTALL"),
+        (install, "to install"),
+        (upgrade, "to upgrade"),
+        (blocked, "blocked"),
+        (unblocked, "unblocked"),
+    ];
+    let parts = parts
+        .iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, what)| format!("{} {what}", grouped(*count)));
+    lines.push(format!("{}: {}", targets(affected), parts.collect::<Vec<_>>().join(", ")));
+    lines.join("\n")
+}

@@ -1,0 +1,95 @@
+//! `rollout status`: progress bars on a terminal, and a line for each change elsewhere.
+
+use std::time::Duration;
+
+use solar_api::StageStatus;
+use solar_api::conditions::{STALLED, rolled_out};
+use solar_explain::escape;
+use tokio::time::Instant;
+
+use super::{Subject, staged};
+use crate::terminal::{Cell, Color, Terminal, table};
+
+const INTERVAL: Duration = Duration::from_millis(500);
+/// Width of a progress bar.
+const BAR: i32 = 30;
+/// Failed reads in a row that end the command. A rollout outlasts a restart of the API server.
+const MAX_FAILURES: u32 = 60;
+
+const COMPLETE: u8 = 0;
+const HAS_STALLED: u8 = 1;
+const UNFINISHED: u8 = 3;
+
+/// Prints the progress for at most `timeout`, and returns the exit code.
+pub(super) async fn follow(mut subject: Subject<'_>, timeout: Option<Duration>) -> Result<u8, String> {
+    let (began, mut shown, mut failures) = (Instant::now(), String::new(), 0);
+    loop {
+        let terminal = Terminal::of_stdout();
+        let is_over = timeout.is_some_and(|timeout| began.elapsed() >= timeout);
+        let reason = subject.condition().map(|condition| &*condition.reason);
+        let is_outdated = matches!(reason, Some(rolled_out::COMPLETE | rolled_out::BUDGET_EXCEEDED))
+            && subject.has_unseen_edit().await;
+        if is_outdated {
+            subject.release.status = None;
+        }
+        let code = match subject.condition() {
+            Some(condition) if condition.status == "True" => Some(COMPLETE),
+            Some(condition) if STALLED.contains(&&*condition.reason) => Some(HAS_STALLED),
+            _ => is_over.then_some(UNFINISHED),
+        };
+        let text = text(&subject, terminal, terminal.is_screen || code.is_some());
+        if text != shown {
+            // A screen that is redrawn cuts long lines, and the last message may name a cause.
+            if terminal.is_screen && code.is_none() {
+                let _ = terminal.replace(&text);
+            } else {
+                Terminal::print(&text);
+            }
+            shown = text;
+        }
+        if let Some(code) = code {
+            return Ok(code);
+        }
+        tokio::time::sleep(INTERVAL).await;
+        match staged(subject.client, &subject.name).await {
+            Ok(release) => (subject.release, failures) = (release, 0),
+            Err(_) if failures < MAX_FAILURES => failures += 1,
+            Err(message) => return Err(message),
+        }
+    }
+}
+
+fn text(subject: &Subject<'_>, terminal: Terminal, has_bars: bool) -> String {
+    let Some(condition) = subject.condition() else {
+        return "The controller has not processed the last change yet".to_owned();
+    };
+    let line = escape::line(&format!("{}: {}", condition.reason, condition.message));
+    let stages = subject.state().map_or(&[][..], |state| &state.stages);
+    if stages.is_empty() || !has_bars {
+        return line;
+    }
+    let header = ["STAGE", "", "DONE", "PENDING", "FAILED", "SILENT"].map(Cell::from);
+    let rows: Vec<_> = [header].into_iter().chain(stages.iter().map(row)).collect();
+    format!("{}\n{line}", table(&rows, terminal))
+}
+
+fn row(stage: &StageStatus) -> [Cell; 6] {
+    let StageStatus { name, total, done, pending, failed, silent } = stage;
+    let filled = i64::from(*done) * i64::from(BAR) / i64::from(*total).max(1);
+    let bar: String = (0..BAR).map(|at| if i64::from(at) < filled { '#' } else { '-' }).collect();
+    let color = match (*failed, *pending) {
+        (1.., _) => Color::Bad,
+        (_, 1..) => Color::Waiting,
+        _ if *done > 0 => Color::Good,
+        _ => Color::Dim,
+    };
+    let [pending, failed, silent] = [pending, failed, silent].map(|count| Cell::from(count.to_string()));
+    [
+        Cell::from(&**name),
+        Cell::colored(format!("[{bar}]"), color),
+        format!("{done}/{total}").into(),
+        pending,
+        failed,
+        silent,
+    ]
+}

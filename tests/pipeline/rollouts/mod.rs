@@ -1,0 +1,7 @@
+//! Values per cluster, staged rollouts and `plan`, with simulated clusters.
+
+mod fleet;
+mod plan;
+mod seeds;
+mod stages;
+mod values;
