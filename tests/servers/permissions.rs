@@ -42,6 +42,8 @@ const RARE: &[(&str, &str)] = &[
     ("get", "releaserevisions"),
     ("create", "releaserevisions"),
     ("delete", "releaserevisions"),
+    // The test may delete the bindings of a Profile before the controller does.
+    ("delete", "releasebindings"),
     // A repeated event.
     ("patch", "events"),
 ];
