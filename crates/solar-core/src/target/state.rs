@@ -185,7 +185,10 @@ impl TargetState {
     fn postpone_progress(&mut self, plan: &mut TargetPlan, target: &CachedTarget, now: Moment) {
         let Some(write) = status::postponable(target, &plan.steps) else { return self.progress.end() };
         if let Some(TargetStep::WriteStatus(status)) = plan.steps.get(write) {
-            let state = status.conditions.iter().map(condition::content_hash).fold(0, u64::wrapping_add);
+            // Until `Installed` is stored, its message has the current time, and would postpone the write forever.
+            let own =
+                status.conditions.iter().filter(|it| it.type_ != solar_api::conditions::installed::TYPE);
+            let state = own.map(condition::content_hash).fold(0, u64::wrapping_add);
             if std::mem::replace(&mut self.progress_state, state) != state {
                 self.progress.end();
             }
