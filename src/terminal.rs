@@ -222,11 +222,8 @@ pub(crate) fn age(since: Timestamp, now: Timestamp) -> String {
 
 /// Parses a duration such as `90s`, `5m` or `1h30m`.
 pub(crate) fn duration(text: &str) -> Result<Duration, String> {
-    let with_days = || text.parse::<jiff::Span>()?.to_duration(jiff::SpanRelativeTo::days_are_24_hours());
-    let span: jiff::SignedDuration = text
-        .parse()
-        .or_else(|_| with_days())
-        .map_err(|_| format!("{text:?} is not a duration: write it like 90s, 5m or 1h30m"))?;
+    let span = solar_core::duration::parse(text)
+        .ok_or_else(|| format!("{text:?} is not a duration: write it like 90s, 5m or 1h30m"))?;
     Duration::try_from(span).map_err(|_| format!("{text:?} is less than zero"))
 }
 

@@ -22,6 +22,22 @@ pub struct ConnectArgs {
     pub context: Option<String>,
 }
 
+/// Returns the namespace, if there is one, and the name in `[KIND/][NAMESPACE/]NAME`. `flag` is `--namespace`.
+pub(super) fn reference<'a>(
+    kind: &str,
+    text: &'a str,
+    flag: Option<&'a str>,
+) -> Result<(Option<&'a str>, &'a str), String> {
+    // `trace` needs the kind, so the other commands accept it.
+    let is_kind = |(first, rest): &(&str, &str)| {
+        *first == kind && (rest.contains('/') || flag.is_some_and(|it| it != kind))
+    };
+    let text = text.split_once('/').filter(is_kind).map_or(text, |(_, rest)| rest);
+    let (named, name) =
+        text.split_once('/').map_or((None, text), |(namespace, name)| (Some(namespace), name));
+    Ok((namespace(named, flag)?, name))
+}
+
 /// Which Target.
 #[derive(Clone, Debug, Args)]
 pub struct TargetArgs {
@@ -36,14 +52,7 @@ pub struct TargetArgs {
 impl TargetArgs {
     /// Returns the namespace, if there is one, and the name of the Target.
     pub(super) fn reference(&self) -> Result<(Option<&str>, &str), String> {
-        // `trace` needs the kind.
-        let target =
-            self.target.strip_prefix("target/").filter(|rest| rest.contains('/')).unwrap_or(&self.target);
-        let (named, name) = match target.split_once('/') {
-            Some((namespace, name)) => (Some(namespace), name),
-            None => (None, target),
-        };
-        Ok((namespace(named, self.namespace.as_deref())?, name))
+        reference("target", &self.target, self.namespace.as_deref())
     }
 
     /// Returns the name of the Target. `default` is the namespace of the context.

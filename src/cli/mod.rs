@@ -12,6 +12,7 @@ pub mod docs;
 pub mod election;
 pub mod flags;
 pub mod function_runner;
+mod input;
 pub mod package;
 pub mod package_sync;
 pub mod plan;

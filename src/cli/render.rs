@@ -42,7 +42,7 @@ struct Manifest {
 /// # Errors
 /// Says what is wrong with the manifest or the output path.
 pub fn run(args: &RenderArgs) -> Result<(), String> {
-    let manifest = fs::read_to_string(&args.manifest)
+    let manifest = super::input::text(&args.manifest)
         .map_err(|error| format!("cannot read {}: {error}", args.manifest.display()))?;
     let chart = render_manifest(&manifest, &args.output)?;
     let RenderedChart { name, version, files, tgz, .. } = &chart;

@@ -16,7 +16,16 @@ mod packages;
 mod pages;
 mod registries;
 mod reports;
+mod rollouts;
+#[allow(dead_code, reason = "the rollouts use a part of it")]
+#[path = "../pipeline/scene.rs"]
+mod scene;
+#[allow(dead_code, reason = "the rollouts use a part of it")]
+#[path = "../pipeline/rollouts/fleet.rs"]
+mod staged_fleet;
 mod story;
+#[path = "../support/mod.rs"]
+mod support;
 mod trace;
 
 use std::num::NonZeroUsize;
@@ -57,7 +66,7 @@ fn all(seeds: impl Iterator<Item = u64> + Send) -> Vec<String> {
             scope.spawn(|| {
                 loop {
                     let Some(seed) = seeds.lock().unwrap().next() else { return };
-                    if let Err(why) = story::run(seed, Keep::Nothing) {
+                    if let Err(why) = story::run(seed, Keep::Nothing).and_then(|_| rollouts::run(seed)) {
                         println!("seed {seed} failed: {}", why.lines().next().unwrap_or_default());
                         failed.lock().unwrap().push(format!(
                             "seed {seed} failed; replay it with `make sim SEED={seed}`\n{why}"
@@ -113,7 +122,7 @@ fn the_trace_of_a_seed() {
 fn many_seeds() {
     if let Some(seed) = number("SEED") {
         let keep = std::env::var_os("TRACE").map_or(Keep::Summary, |path| Keep::File(path.into()));
-        match story::run(seed, keep) {
+        match story::run(seed, keep).and_then(|report| rollouts::run(seed).map(|()| report)) {
             Err(why) => panic!("seed {seed}: {why}"),
             Ok(report) => println!("seed {seed}: {:?}", report.summary),
         }

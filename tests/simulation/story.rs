@@ -67,10 +67,13 @@ pub struct Report {
 pub fn run(seed: u64, keep: Keep) -> Result<Report, String> {
     let run = std::thread::Builder::new().name(format!("seed {seed}"));
     let run = run.spawn(move || on_this_thread(seed, keep)).map_err(|error| error.to_string())?;
-    run.join().map_err(|panic| {
-        let text = panic.downcast_ref::<String>().cloned();
-        text.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).unwrap_or_default()
-    })
+    run.join().map_err(message_of)
+}
+
+/// Returns the message of a panic.
+pub fn message_of(panic: Box<dyn std::any::Any + Send>) -> String {
+    let text = panic.downcast_ref::<String>().cloned();
+    text.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).unwrap_or_default()
 }
 
 fn on_this_thread(seed: u64, keep: Keep) -> Report {
@@ -908,7 +911,8 @@ fn hook_up(world: &Arc<World>, plan: Plan, seed: u64) {
 }
 
 /// Returns the rates of API faults, per 1,000 requests to which they can apply.
-fn api_rates() -> FaultRates {
+/// Returns how often the API server fails, per 1,000 requests.
+pub fn api_rates() -> FaultRates {
     FaultRates {
         actor: None,
         conflict: 20,

@@ -133,7 +133,7 @@ impl ChartState {
         }
     }
 
-    /// Returns whether somebody has to act.
+    /// Returns whether an operator has to act.
     pub fn is_problem(self) -> bool {
         !matches!(self, Self::Installed | Self::Installing)
     }

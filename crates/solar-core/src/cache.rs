@@ -9,12 +9,14 @@ use std::sync::Arc;
 
 use crate::coordinates::Coordinates;
 use crate::interner::Interner;
+use crate::journal::Journal;
 use crate::object::{Meta, ObjectName};
+use crate::release_binding::CachedReleaseBinding;
 use crate::render_binding::CachedRenderBinding;
 use crate::render_task::CachedRenderTask;
 use crate::table::{AnyTable, CachedObject, HasMeta, IndexKey, Table};
 use crate::target::{CachedTarget, Predecessors, ReadinessCounts};
-use crate::target_report::InstallationCounts;
+use crate::target_report::{CachedReport, InstallationCounts};
 use crate::unreadable::UnreadableObjects;
 
 /// Registers the kinds: declares [`Cache`] with a table for each, and implements [`HasTable`]. The function after `then` is
@@ -30,6 +32,7 @@ macro_rules! tables {
             pub unreadable: UnreadableObjects,
             /// The namespaces whose TargetReports the controller may not list; `None` stands for all.
             pub forbidden_reports: BTreeSet<Option<Arc<str>>>,
+            pub(crate) journal: Journal,
             orphaned_bindings: OrphanedBindings,
             installations: InstallationCounts,
             readiness: ReadinessCounts,
@@ -79,9 +82,9 @@ macro_rules! tables {
 
 tables! {
     Target in targets: crate::target::CachedTarget, then target_changed;
-    TargetReport in reports: crate::target_report::CachedReport;
+    TargetReport in reports: crate::target_report::CachedReport, then report_changed;
     Release in releases: crate::release::CachedRelease;
-    ReleaseBinding in release_bindings: crate::release_binding::CachedReleaseBinding;
+    ReleaseBinding in release_bindings: crate::release_binding::CachedReleaseBinding, then release_binding_changed;
     ReleaseRevision in revisions: crate::rollout::CachedRevision;
     Component in components: crate::component::CachedComponent;
     ComponentVersion in component_versions: crate::component_version::CachedComponentVersion;
@@ -220,7 +223,29 @@ mod sealed {
     }
 }
 
+/// Notes the Targets of the old and the new version of an object in the journal.
+fn note<R>(cache: &mut Cache, old: Option<&R>, new: Option<&R>, target: impl Fn(&R) -> &ObjectName) {
+    let has_readers = !cache.reports.is_empty() || !cache.revisions.is_empty();
+    let (old, new) = (old.map(&target), new.map(&target));
+    for target in old.filter(|_| old != new).into_iter().chain(new) {
+        cache.journal.note(target, has_readers);
+    }
+}
+
+fn report_changed(cache: &mut Cache, old: Option<&CachedReport>, new: Option<&CachedReport>) {
+    note(cache, old, new, |report| &report.meta.name);
+}
+
+fn release_binding_changed(
+    cache: &mut Cache,
+    old: Option<&CachedReleaseBinding>,
+    new: Option<&CachedReleaseBinding>,
+) {
+    note(cache, old, new, |binding| &binding.target);
+}
+
 fn target_changed(cache: &mut Cache, old: Option<&CachedTarget>, new: Option<&CachedTarget>) {
+    note(cache, old, new, |target| &target.meta.name);
     cache.readiness.change(old, new);
     cache.installations.change(old, new);
     if old.map(|target| &target.meta.uid) == new.map(|target| &target.meta.uid) {
@@ -242,6 +267,7 @@ fn target_changed(cache: &mut Cache, old: Option<&CachedTarget>, new: Option<&Ca
 }
 
 fn render_task_changed(cache: &mut Cache, old: Option<&CachedRenderTask>, new: Option<&CachedRenderTask>) {
+    note(cache, old, new, |task| &task.owner);
     if let Some(deleted) = old.filter(|old| new.is_none_or(|new| new.meta.uid != old.meta.uid)) {
         let others = cache.render_tasks.by(&IndexKey::Owner(deleted.owner.clone()));
         cache.predecessors.task_deleted(deleted, others.map(AsRef::as_ref));

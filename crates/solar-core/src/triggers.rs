@@ -30,6 +30,9 @@ pub trait Triggers: HasTable {
     /// Whether the controller also works without the CRD of this kind, or without the permission to list it.
     const IS_OPTIONAL: bool = false;
 
+    /// Notes whether the controller lacks the permission to list this kind in a namespace, or in all.
+    fn set_forbidden(_cache: &mut Cache, _namespace: Option<&Arc<str>>, _is_forbidden: bool) {}
+
     /// Notes when the watch has shown this version.
     fn arrives(&mut self, _at: Timestamp) {}
 

@@ -14,7 +14,7 @@ use crate::selector;
 use crate::target::CachedTarget;
 
 /// The most bytes of the values and overrides of a Release with `valuesFromTarget`. Values that do not fit into a
-/// ConfigMap are written into the HelmRelease, where they would win against those of the Target.
+/// ConfigMap are written into the HelmRelease, where they would win against the Target's values.
 const MAX_SHARED: usize = 512 * 1024;
 /// The most bytes that a Release takes from a Target.
 const MAX_FROM_TARGET: usize = 64 * 1024;
@@ -97,7 +97,7 @@ fn find<'a>(object: &'a JsonObject, path: &[String]) -> Found<'a> {
     }
 }
 
-/// Returns what is wrong with the overrides and the values from Targets.
+/// Returns the first error in the overrides and the values from Targets.
 fn check(spec: &ReleaseSpec) -> Result<(), String> {
     for (at, layer) in spec.overrides.iter().enumerate() {
         let field = format!("spec.overrides[{at}].targetSelector");
@@ -190,7 +190,7 @@ pub struct PerCluster {
     /// `spec.valuesFromTarget`.
     pub rules: Vec<ValueFromTarget>,
     selectors: Vec<LabelSelector>,
-    /// The values and those of each override, as a JSON list. Text needs far less memory than parsed values.
+    /// The values of the Release and of each override, as a JSON list. Text needs far less memory than parsed values.
     layers: Box<str>,
     /// The results so far, by the overrides that apply.
     known: Mutex<BTreeMap<Vec<usize>, Merged>>,

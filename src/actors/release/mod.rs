@@ -1,4 +1,4 @@
-//! The actor of a Release: reports whether its ComponentVersion resolves and on how many Targets it is installed,,
+//! The actor of a Release: reports whether its ComponentVersion resolves and on how many Targets it is installed,
 //! protects the version from deletion, and advances the rollout.
 
 mod rollout;
@@ -12,6 +12,7 @@ use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::release::{self, CachedRelease, RELEASE, Resolved, Tally, Verdicts};
+use solar_core::rollout::Roster;
 use solar_core::target::TARGET;
 
 use super::app::App;
@@ -26,18 +27,25 @@ use crate::messages::release::ReleaseMessage;
 /// The actors of Releases.
 pub struct ReleaseKind;
 
+/// How far the Targets of a Release have come.
+#[derive(Debug, Default)]
+pub struct Progress {
+    verdicts: Verdicts,
+    roster: Roster,
+}
+
 impl Reconciler for ReleaseKind {
     const KIND: &'static str = RELEASE.0;
     type App = App;
     type Message = ReleaseMessage;
-    type Memory = ObjectMemory<CachedRelease, Verdicts>;
+    type Memory = ObjectMemory<CachedRelease, Progress>;
     type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         while let Some(received) = ctx.next_message() {
             let ReleaseMessage::Verdict(verdict) = received.message;
-            ctx.memory().core.insert(received.from.object.clone(), verdict);
+            ctx.memory().core.verdicts.insert(received.from.object.clone(), verdict);
         }
         catch_up::<_, _, _, Release>(ctx).await?;
         if unreadable::report::<_, Release>(ctx).await? {
@@ -68,7 +76,10 @@ impl Reconciler for ReleaseKind {
             or_keep(held, &mut failed)?;
         }
         let (tally, count_again) = count_targets(ctx, &release);
-        let (decision, decide_again) = rollout::decide(&app, &release, &resolved, &mut failed).await;
+        let mut roster = std::mem::take(&mut ctx.memory().core.roster);
+        let (decision, decide_again) =
+            rollout::decide(&app, &release, &resolved, &mut roster, &mut failed).await;
+        ctx.memory().core.roster = roster;
         let release = rollout::copy_cursor(ctx, release, decision.as_ref()).await?;
         let status = release::status(
             &app.cache.read(),
@@ -102,7 +113,10 @@ impl Reconciler for ReleaseKind {
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         let is_gone = app.cache.read().releases.get(&key.object).is_none();
-        is_gone || has_caught_up(app, &key.object, &mut memory.pending) && memory.core.is_empty()
+        is_gone
+            || has_caught_up(app, &key.object, &mut memory.pending)
+                && memory.core.verdicts.is_empty()
+                && memory.core.roster.is_empty()
     }
 }
 
@@ -112,7 +126,7 @@ fn count_targets(ctx: &Context<ReleaseKind>, release: &CachedRelease) -> (Option
     if !ctx.app.options.runs(TARGET) {
         return (None, None);
     }
-    let tally = release::tally(&ctx.app.cache.read(), release, &mut ctx.memory().core);
+    let tally = release::tally(&ctx.app.cache.read(), release, &mut ctx.memory().core.verdicts);
     let warm_in = (ctx.app.began() + release::WARM_UP).duration_since(ctx.app.now());
     if tally.is_complete || warm_in.is_zero() || release.status.get().targets.is_none() {
         (Some(tally), None)

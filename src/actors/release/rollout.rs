@@ -14,7 +14,7 @@ use solar_api::{
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::condition::{self, Wanted};
 use solar_core::release::{CachedRelease, Resolved};
-use solar_core::rollout::{self, CachedRollout, Decision, Running};
+use solar_core::rollout::{self, CachedRollout, Decision, Roster, Running};
 use solar_core::target::TARGET;
 
 use super::ReleaseKind;
@@ -44,9 +44,11 @@ pub(super) async fn decide(
     app: &App,
     release: &CachedRelease,
     resolved: &Resolved,
+    roster: &mut Roster,
     failed: &mut Result<(), ReconcileError>,
 ) -> (Option<Decision>, Option<Duration>) {
     let Some(rollout) = release.rollout.as_deref().filter(|_| !release.meta.terminating) else {
+        *roster = Roster::default();
         return (None, None);
     };
     let now = app.clock.wall();
@@ -70,7 +72,7 @@ pub(super) async fn decide(
             app.options.runs(TARGET).then_some(UNTIL_LISTED),
         );
     }
-    let decision = match advance(app, release, rollout, resolved, state.clone()).await {
+    let decision = match advance(app, release, rollout, resolved, roster, state.clone()).await {
         Ok(decision) => decision,
         Err(Halt::Waits(reason, message)) => stays(reason, message),
         Err(Halt::Failed(error)) => {
@@ -102,6 +104,7 @@ async fn advance(
     release: &CachedRelease,
     rollout: &CachedRollout,
     resolved: &Resolved,
+    roster: &mut Roster,
     state: Option<RolloutStatus>,
 ) -> Result<Decision, Halt> {
     let stages = rollout.stages.as_ref().map_err(|why| Halt::Waits(INVALID, why.clone()))?;
@@ -136,11 +139,11 @@ async fn advance(
     }
     let now = app.clock.wall();
     let state = rollout::begin(state, &wanted, stages, now);
-    let members = match state.phase {
-        RolloutPhase::Complete => Vec::new(),
-        _ => rollout::members(&app.cache.read(), name, stages, &wanted, now),
-    };
-    Ok(rollout::advance(stages, state, &members, now))
+    match state.phase {
+        RolloutPhase::Complete => *roster = Roster::default(),
+        _ => roster.update(&app.cache.read(), name, stages, &wanted, now),
+    }
+    Ok(rollout::advance(stages, state, roster, now))
 }
 
 fn awaited(id: &str) -> Halt {
@@ -243,7 +246,7 @@ pub(super) async fn copy_cursor(
     Ok(keep(ctx, &ctx.app.api.merge::<Release>(&release.meta.name, expect, change).await?))
 }
 
-/// Deletes the revisions that nothing needs, except that of the current spec.
+/// Deletes the revisions that nothing needs, except the current spec's revision.
 pub(super) async fn delete_unused(app: &App, release: &CachedRelease) -> Result<(), ReconcileError> {
     if !app.actors.is_open(TARGET.0) {
         return Ok(());

@@ -115,18 +115,9 @@ impl SharedCache {
         affected
     }
 
-    /// Notes whether the controller lacks the permission to list a kind in a namespace, or in all. Only for reports does a
-    /// hidden object mean something else than a missing one.
+    /// Notes whether the controller lacks the permission to list a kind in a namespace, or in all.
     pub fn set_forbidden<R: Triggers>(&self, namespace: Option<&Arc<str>>, is_forbidden: bool) {
-        if R::KIND != "TargetReport" {
-            return;
-        }
-        let scopes = &mut self.write().forbidden_reports;
-        if is_forbidden {
-            scopes.insert(namespace.cloned());
-        } else {
-            scopes.remove(&namespace.cloned());
-        }
+        R::set_forbidden(&mut self.write(), namespace, is_forbidden);
     }
 
     /// Removes the object `name`. Returns the affected actors.

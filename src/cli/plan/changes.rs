@@ -245,7 +245,7 @@ fn settings(world: &Outcome, (outcome, accepted): (&TargetOutcome, &Accepted)) -
     settings
 }
 
-/// Returns what a Release takes from a Target: the values if `is_literal`, or else their sources.
+/// Returns what a Release takes from a Target: the values if `is_literal`, otherwise their sources.
 fn taken(outcome: &TargetOutcome, accepted: &Accepted, is_literal: bool) -> Settings {
     let Some(wanted) = wanted(outcome, accepted) else { return Settings::new() };
     if !is_literal {

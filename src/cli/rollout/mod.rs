@@ -95,14 +95,8 @@ impl RolloutCommand {
 
 impl ReleaseArgs {
     fn name(&self, default: &str) -> Result<ObjectName, String> {
-        // `trace` needs the kind.
-        let is_kind =
-            |rest: &&str| rest.contains('/') || self.namespace.as_ref().is_some_and(|it| it != "release");
-        let text = self.release.strip_prefix("release/").filter(is_kind).unwrap_or(&self.release);
-        let (named, name) =
-            text.split_once('/').map_or((None, text), |(namespace, name)| (Some(namespace), name));
-        let name =
-            ObjectName::new(connect::namespace(named, self.namespace.as_deref())?.unwrap_or(default), name);
+        let (namespace, name) = connect::reference("release", &self.release, self.namespace.as_deref())?;
+        let name = ObjectName::new(namespace.unwrap_or(default), name);
         if name.is_possible() { Ok(name) } else { Err(format!("no Release can be named `{name}`")) }
     }
 }

@@ -2,6 +2,5 @@
 
 mod fleet;
 mod plan;
-mod seeds;
 mod stages;
 mod values;

@@ -1,6 +1,6 @@
 //! Counts on how many Targets a Release is installed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use solar_api::conditions::{accepted, target_resolved};
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::condition::{self, Status, Wanted};
+use crate::journal::Bookmark;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
@@ -48,8 +49,73 @@ fn input(release: &CachedRelease, version: &CachedComponentVersion) -> u64 {
     hasher.finish()
 }
 
-/// The last verdict of each Target.
-pub type Verdicts = BTreeMap<ObjectName, Verdict>;
+/// What a Target adds to the counts.
+#[derive(Clone, Copy, Debug)]
+struct Entry {
+    progress: Progress,
+    has_report: bool,
+    verdict: Option<Verdict>,
+}
+
+/// The last verdict of each Target, and their sums.
+#[derive(Debug, Default)]
+pub struct Verdicts {
+    /// The verdicts that are not counted yet.
+    received: BTreeMap<ObjectName, Verdict>,
+    entries: BTreeMap<ObjectName, Entry>,
+    counts: TargetCounts,
+    reports: i32,
+    verdicts: i32,
+    /// The `input` for which the entries were made, and whether reports were hidden then.
+    basis: (Option<u64>, bool),
+    bookmark: Bookmark,
+}
+
+impl Verdicts {
+    /// Keeps the verdict of `target` for the next count.
+    pub fn insert(&mut self, target: ObjectName, verdict: Verdict) {
+        self.received.insert(target, verdict);
+    }
+
+    /// Returns whether there is no verdict.
+    pub fn is_empty(&self) -> bool {
+        self.verdicts == 0 && self.received.is_empty()
+    }
+
+    fn add(&mut self, entry: Entry, sign: i32) {
+        *match entry.progress {
+            Progress::Installed => &mut self.counts.installed,
+            Progress::Installing => &mut self.counts.installing,
+            Progress::Failed => &mut self.counts.failed,
+            Progress::Unknown => &mut self.counts.unknown,
+        } += sign;
+        self.reports += sign * i32::from(entry.has_report);
+        self.verdicts += sign * i32::from(entry.verdict.is_some());
+    }
+
+    /// Counts `target` again. Drops its verdict if it no longer counts.
+    fn update(&mut self, cache: &Cache, release: &ObjectName, target: ObjectName) {
+        let earlier = self.entries.remove(&target).inspect(|earlier| self.add(*earlier, -1));
+        let verdict = self.received.remove(&target).or(earlier.and_then(|earlier| earlier.verdict));
+        if cache.targets.get(&target).is_none() || bindings(cache, release, &target).all(is_refused) {
+            return;
+        }
+        let (current, is_hidden) = self.basis;
+        let has_report = cache.reports.get(&target).is_some() || is_hidden && verdict.is_some();
+        let verdict = verdict.filter(|_| has_report);
+        let progress = match verdict {
+            None if !has_report => Progress::Unknown,
+            Some(verdict) if Some(verdict.input) == current || verdict.progress == Progress::Unknown => {
+                verdict.progress
+            }
+            // The Target has not seen the last change yet.
+            _ => Progress::Installing,
+        };
+        let entry = Entry { progress, has_report, verdict };
+        self.add(entry, 1);
+        self.entries.insert(target, entry);
+    }
+}
 
 /// The result of counting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -60,38 +126,51 @@ pub struct Tally {
     pub is_complete: bool,
 }
 
-/// Counts the Targets of `release`, and drops the verdicts of those that no longer count.
+/// Counts the Targets of `release`. Visits only the changed Targets, unless the Release or its version has changed.
 pub fn tally(cache: &Cache, release: &CachedRelease, verdicts: &mut Verdicts) -> Tally {
-    let earlier = std::mem::take(verdicts);
-    let is_hidden = !cache.forbidden_reports.is_empty();
-    if cache.reports.is_empty() && (earlier.is_empty() || !is_hidden) {
+    let (name, is_hidden) = (&release.meta.name, !cache.forbidden_reports.is_empty());
+    if cache.reports.is_empty() && (verdicts.is_empty() || !is_hidden) {
+        *verdicts = Verdicts::default();
         return Tally::default();
     }
-    let current = cache.component_versions.get(&release.component_version).map(|it| input(release, it));
-    let (mut counts, mut reports) = (TargetCounts::default(), 0);
-    let bindings = cache.release_bindings.by(&IndexKey::Release(release.meta.name.clone()));
-    for target in bindings.filter(|it| !is_refused(it)).filter_map(|it| cache.targets.get(&it.target)) {
-        let name = &target.meta.name;
-        let has_report = cache.reports.get(name).is_some() || is_hidden && earlier.contains_key(name);
-        reports += usize::from(has_report);
-        let verdict = earlier.get(name).filter(|_| has_report);
-        verdicts.extend(verdict.map(|verdict| (name.clone(), *verdict)));
-        let progress = match verdict {
-            None if !has_report => Progress::Unknown,
-            Some(verdict) if Some(verdict.input) == current || verdict.progress == Progress::Unknown => {
-                verdict.progress
-            }
-            // The Target has not seen the last change yet.
-            _ => Progress::Installing,
-        };
-        *match progress {
-            Progress::Installed => &mut counts.installed,
-            Progress::Installing => &mut counts.installing,
-            Progress::Failed => &mut counts.failed,
-            Progress::Unknown => &mut counts.unknown,
-        } += 1;
+    let basis =
+        (cache.component_versions.get(&release.component_version).map(|it| input(release, it)), is_hidden);
+    if std::mem::replace(&mut verdicts.basis, basis) != basis {
+        verdicts.bookmark = Bookmark::default();
     }
-    Tally { counts: (reports > 0).then_some(counts), is_complete: reports > 0 && verdicts.len() == reports }
+    let mut changed = changed_targets(cache, name, &mut verdicts.bookmark, verdicts.entries.keys());
+    changed.extend(verdicts.received.keys().cloned());
+    for target in changed {
+        verdicts.update(cache, name, target);
+    }
+    let has_reports = verdicts.reports > 0;
+    Tally {
+        counts: has_reports.then_some(verdicts.counts),
+        is_complete: has_reports && verdicts.verdicts == verdicts.reports,
+    }
+}
+
+/// Returns the Targets that may have changed for `release` since `bookmark`. If the journal cannot tell, these are the
+/// bound Targets and the `known` ones.
+pub(crate) fn changed_targets<'a>(
+    cache: &'a Cache,
+    release: &ObjectName,
+    bookmark: &mut Bookmark,
+    known: impl Iterator<Item = &'a ObjectName>,
+) -> BTreeSet<ObjectName> {
+    let key = IndexKey::Release(release.clone());
+    let all = || cache.release_bindings.by(&key).map(|it| &it.target).chain(known).cloned().collect();
+    cache.journal.read(bookmark, cache.release_bindings.count(&key)).unwrap_or_else(all)
+}
+
+/// Returns the bindings between `release` and `target`.
+pub(crate) fn bindings<'a>(
+    cache: &'a Cache,
+    release: &'a ObjectName,
+    target: &ObjectName,
+) -> impl Iterator<Item = &'a CachedReleaseBinding> + use<'a> {
+    let bindings = cache.release_bindings.by(&IndexKey::Target(target.clone()));
+    bindings.map(AsRef::as_ref).filter(move |binding| binding.release == *release)
 }
 
 pub(crate) fn is_refused(binding: &CachedReleaseBinding) -> bool {

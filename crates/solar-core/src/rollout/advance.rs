@@ -10,7 +10,7 @@ use solar_api::conditions::rolled_out::{
 use solar_api::{RolloutPhase, RolloutStatus, StageStatus};
 
 use super::cursor::{has_passed, is_up_to, position};
-use super::members::{Member, Standing};
+use super::members::{Members, Roster, Standing};
 use super::stages::{OTHERS, Stages};
 use crate::condition::Wanted;
 use crate::object::ObjectName;
@@ -52,9 +52,9 @@ pub fn begin(state: RolloutStatus, wanted: &str, stages: &Stages, now: Timestamp
     }
 }
 
-/// Moves the cursor as far as the gates allow. `members` are sorted by name.
-pub fn advance(stages: &Stages, state: RolloutStatus, members: &[Member], now: Timestamp) -> Decision {
-    let mut run = Run { stages, members, now, state, due: None };
+/// Moves the cursor as far as the gates allow.
+pub fn advance(stages: &Stages, state: RolloutStatus, roster: &Roster, now: Timestamp) -> Decision {
+    let mut run = Run { stages, members: &roster.stages, now, state, due: None };
     run.state.awaits_approval = None;
     let waits = match run.state.phase {
         RolloutPhase::Staged => run.staged(),
@@ -73,10 +73,10 @@ pub fn advance(stages: &Stages, state: RolloutStatus, members: &[Member], now: T
     Decision { state: Some(run.state), condition, wake_after }
 }
 
-/// The Targets of a stage that the cursor has passed.
+/// The Targets of a stage that the cursor has passed. Counting them visits only the unfinished ones.
 #[derive(Default)]
 struct Tally<'a> {
-    /// Including the others.
+    /// All Targets of the stage.
     total: usize,
     done: usize,
     pending: Vec<&'a ObjectName>,
@@ -89,7 +89,8 @@ type Flow = Result<(), Wanted>;
 
 struct Run<'a> {
     stages: &'a Stages,
-    members: &'a [Member],
+    /// By stage.
+    members: &'a [Members],
     now: Timestamp,
     state: RolloutStatus,
     due: Option<Timestamp>,
@@ -110,20 +111,19 @@ impl<'a> Run<'a> {
         Some(end)
     }
 
-    fn of_stage(&self, stage: usize) -> impl Iterator<Item = &'a Member> + use<'a> {
-        self.members.iter().filter(move |member| member.stage == stage)
+    fn total(&self) -> usize {
+        self.members.iter().map(|members| members.names.len()).sum()
     }
 
     fn tally(&mut self, stage: usize) -> Tally<'a> {
-        let mut tally = Tally::default();
+        let Members { names, open } = &self.members[stage];
+        let passed = names.partition_point(|name| has_passed(self.stages, &self.state, stage, name));
+        let mut tally = Tally { total: names.len(), done: passed, ..Tally::default() };
         let is_current =
             self.state.phase != RolloutPhase::Staged || position(self.stages, &self.state) == Some(stage);
         let batch_time = self.state.batch_time.get_or_insert(Time(self.now)).0;
-        for Member { name, standing, .. } in self.of_stage(stage) {
-            tally.total += 1;
-            if !has_passed(self.stages, &self.state, stage, name) {
-                continue;
-            }
+        for (name, standing) in open.iter().take_while(|(name, _)| names[..passed].last() >= Some(name)) {
+            tally.done -= 1;
             let is_in_batch = is_current && !is_up_to(name, self.state.previous_cursor.as_ref());
             match standing {
                 Standing::Done => tally.done += 1,
@@ -182,7 +182,7 @@ impl<'a> Run<'a> {
         }
         self.state.restore_time = None;
         // Bindings that are created again must not find the rest of the stages skipped.
-        if self.members.is_empty() && self.state.stage.is_some() {
+        if self.total() == 0 && self.state.stage.is_some() {
             return Err(self.waits(PROGRESSING, "has lost all its Targets, and waits for a ReleaseBinding"));
         }
         let current = position(self.stages, &self.state);
@@ -190,7 +190,7 @@ impl<'a> Run<'a> {
             self.healthy(earlier)?;
         }
         for at in current.unwrap_or_default()..self.stages.list.len() {
-            if self.of_stage(at).next().is_none() {
+            if self.members[at].names.is_empty() {
                 continue;
             }
             if Some(at) != current {
@@ -254,15 +254,16 @@ impl<'a> Run<'a> {
     /// Passes the next `size` Targets that are not done yet. Returns false if the cursor has passed the whole stage.
     fn start_batch(&mut self, at: usize, size: usize) -> bool {
         let (mut last, mut taken) = (None, 0);
-        for member in self.of_stage(at).filter(|it| !is_up_to(&it.name, self.state.cursor.as_ref())) {
-            taken += usize::from(member.standing != Standing::Done);
+        let Members { names, open } = &self.members[at];
+        for name in &names[names.partition_point(|name| is_up_to(name, self.state.cursor.as_ref()))..] {
+            taken += usize::from(open.contains_key(name));
             if taken > size {
                 break;
             }
-            last = Some(member.name.to_string());
+            last = Some(name);
         }
         let Some(last) = last else { return false };
-        self.state.previous_cursor = self.state.cursor.replace(last);
+        self.state.previous_cursor = self.state.cursor.replace(last.to_string());
         (self.state.batch_time, self.state.soak_time) = (Some(Time(self.now)), None);
         true
     }
@@ -306,7 +307,7 @@ impl<'a> Run<'a> {
         });
         let stages: Vec<_> = stages.filter(|stage| stage.total > 0 || stage.name != OTHERS).collect();
         let done: i32 = stages.iter().map(|stage| stage.done).sum();
-        (self.state.progress, self.state.stages) = (Some(format!("{done}/{}", self.members.len())), stages);
+        (self.state.progress, self.state.stages) = (Some(format!("{done}/{}", self.total())), stages);
     }
 }
 
@@ -335,19 +336,20 @@ mod tests {
         for (second, fleet, expected) in steps {
             let letters =
                 fleet.split(' ').enumerate().flat_map(|(stage, it)| it.chars().map(move |it| (stage, it)));
-            let members = letters.zip('a'..).filter_map(|((stage, letter), name)| {
+            let mut members = Roster::default();
+            members.stages.resize_with(2, Members::default);
+            for ((stage, letter), name) in letters.zip('a'..) {
                 let standing = match letter {
                     'd' => Standing::Done,
                     'p' => Standing::Pending(Some(Timestamp::UNIX_EPOCH)),
                     'b' => Standing::Blocked("why".into()),
                     'f' => Standing::Failed("why".into()),
                     's' => Standing::Silent("is silent"),
-                    _ => return None,
+                    _ => continue,
                 };
-                Some(Member { name: ObjectName::new("n", name.to_string()), stage, standing })
-            });
+                members.stages[stage].set(&ObjectName::new("n", name.to_string()), Some(standing));
+            }
             let now = Timestamp::from_second(*second).unwrap();
-            let members: Vec<_> = members.collect();
             let decision = advance(stages, state, &members, now);
             state = decision.state.clone().unwrap();
             let parts = [Some(decision.condition.reason), state.stage.as_deref(), state.cursor.as_deref()];

@@ -14,9 +14,9 @@ use crate::triggers::{Affected, add};
 /// The rollout of a Release.
 #[derive(Clone, Debug, PartialEq)]
 pub struct CachedRollout {
-    /// The stages, or what is wrong with them.
+    /// The stages, or their error.
     pub stages: Result<Stages, String>,
-    /// `status.rollout`, or else its copy in the annotation; `None` before the first decision.
+    /// `status.rollout` or its copy in the annotation; `None` before the first decision.
     pub state: Option<RolloutStatus>,
     /// Whether `state` comes from a backup.
     pub is_restored: bool,
@@ -77,8 +77,8 @@ impl CachedRollout {
         has_passed.then_some(&state.revision)
     }
 
-    /// Returns the revision of `release` for `target`: the new one if the cursor has passed it, or else the one that it
-    /// `has`, or else the stable one.
+    /// Returns the revision of `release` for `target`: the new revision if the cursor has passed it. Otherwise it keeps
+    /// the revision that it `has`, and a new Target gets the stable revision.
     pub fn pick(
         &self,
         release: &ObjectName,

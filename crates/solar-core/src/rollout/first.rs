@@ -20,7 +20,7 @@ const MAX_SAMPLES: usize = 32;
 /// What the Targets of a Release have.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Running {
-    /// This revision, according to most of those that lack the wanted one. The Release has lost its status.
+    /// The most common revision of the Targets that lack the wanted one. The Release has lost its status.
     Revision(String),
     /// Charts without a revision, if any.
     Charts(Vec<Sample>),
@@ -67,7 +67,7 @@ pub fn running(cache: &Cache, release: &CachedRelease, wanted: &str) -> Running 
     }
 }
 
-/// Returns the revision that yields the charts of the samples. `live` is that of the spec of `release`. Each sample is
+/// Returns the revision that yields the charts of the samples. `live` is the current spec of `release`. Each sample is
 /// [`Sample::wanted`] with the specs of both tasks.
 ///
 /// # Errors

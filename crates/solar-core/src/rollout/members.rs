@@ -1,5 +1,6 @@
 //! How far each Target has come with a revision. Only the digest of that revision's chart counts.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -10,8 +11,9 @@ use solar_api::{Gate, RenderTaskType};
 use super::stages::Stages;
 use crate::cache::Cache;
 use crate::hash::PayloadHash;
+use crate::journal::Bookmark;
 use crate::object::ObjectName;
-use crate::release::is_refused;
+use crate::release::{bindings, changed_targets, is_refused};
 use crate::render_task::CachedRenderTask;
 use crate::table::IndexKey;
 use crate::target::{self, CachedTarget};
@@ -33,33 +35,84 @@ pub enum Standing {
     Silent(&'static str),
 }
 
-/// A Target of a rollout.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Member {
-    /// Its name.
-    pub name: ObjectName,
-    /// The position of its stage.
-    pub stage: usize,
-    /// How far it has come, or would be if the cursor had passed it.
-    pub standing: Standing,
+/// The Targets of one stage.
+#[derive(Debug, Default)]
+pub(super) struct Members {
+    /// All of them, sorted.
+    pub(super) names: Vec<ObjectName>,
+    /// How far the unfinished Targets have come, or would have if the cursor had passed them.
+    pub(super) open: BTreeMap<ObjectName, Standing>,
 }
 
-/// Returns the Targets that accept `release` or still have it, by name. A typo that makes them refuse it must not empty
-/// their stages.
-pub(super) fn targets<'a>(cache: &'a Cache, release: &ObjectName) -> Vec<&'a Arc<CachedTarget>> {
-    let has_it = |target: &ObjectName| {
-        let path = layout::release_repository(&target.namespace, release);
-        bootstraps(cache, target)
+impl Members {
+    /// Sets the standing of a Target; `None` removes it from the stage.
+    pub(super) fn set(&mut self, name: &ObjectName, standing: Option<Standing>) {
+        match (self.names.binary_search(name), &standing) {
+            (Err(at), Some(_)) => self.names.insert(at, name.clone()),
+            (Ok(at), None) => drop(self.names.remove(at)),
+            _ => {}
+        }
+        match standing.filter(|standing| *standing != Standing::Done) {
+            Some(standing) => self.open.insert(name.clone(), standing),
+            None => self.open.remove(name),
+        };
+    }
+}
+
+/// The Targets of an open rollout by stage. The Release's actor keeps it between reconciles.
+#[derive(Debug, Default)]
+pub struct Roster {
+    pub(super) stages: Vec<Members>,
+    /// The revision, the hash of the stages, and the gate for which it was made.
+    basis: (String, String, Gate),
+    bookmark: Bookmark,
+}
+
+impl Roster {
+    /// Returns whether it has no stages, as outside a rollout.
+    pub fn is_empty(&self) -> bool {
+        self.stages.is_empty()
+    }
+
+    /// Updates the progress towards the revision `id`. Visits only the changed Targets, unless the revision or the stages
+    /// have changed. A Target that falls silent changes, too: its status says so.
+    pub fn update(&mut self, cache: &Cache, release: &ObjectName, stages: &Stages, id: &str, now: Timestamp) {
+        let basis = (id.to_owned(), stages.hash.clone(), stages.gate);
+        if self.basis != basis {
+            let stages = stages.list.iter().map(|_| Members::default()).collect();
+            *self = Self { stages, basis, bookmark: Bookmark::default() };
+        }
+        let revision = super::name(release, id);
+        let known = self.stages.iter().flat_map(|members| &members.names);
+        for name in changed_targets(cache, release, &mut self.bookmark, known) {
+            let target = member(cache, release, &name);
+            let own = target.map(|target| stages.of(&target.labels));
+            for (at, members) in self.stages.iter_mut().enumerate() {
+                let target = target.filter(|_| own == Some(at));
+                members.set(&name, target.map(|target| standing(cache, target, &revision, stages.gate, now)));
+            }
+        }
+    }
+}
+
+/// Returns the Target `name` if it accepts `release` or still has it. A typo that makes Targets refuse the Release must
+/// not empty their stages.
+fn member<'a>(cache: &'a Cache, release: &ObjectName, name: &ObjectName) -> Option<&'a Arc<CachedTarget>> {
+    let has_it = || {
+        let path = layout::release_repository(&name.namespace, release);
+        bootstraps(cache, name)
             .first()
             .is_some_and(|task| task.installs.iter().any(|it| *it.repository == path))
     };
+    let is_bound = bindings(cache, release, name).any(|binding| !is_refused(binding) || has_it());
+    cache.targets.get(name).filter(|target| is_bound && !target.meta.terminating)
+}
+
+/// Returns all Targets of the rollouts of `release`, by name.
+pub(super) fn targets<'a>(cache: &'a Cache, release: &ObjectName) -> Vec<&'a Arc<CachedTarget>> {
     let bindings = cache.release_bindings.by(&IndexKey::Release(release.clone()));
-    let bindings = bindings.filter(|it| !is_refused(it) || has_it(&it.target));
-    let mut targets: Vec<_> = bindings.filter_map(|binding| cache.targets.get(&binding.target)).collect();
-    targets.retain(|target| !target.meta.terminating);
-    targets.sort_unstable_by(|a, b| a.meta.name.cmp(&b.meta.name));
-    targets.dedup_by(|a, b| a.meta.name == b.meta.name);
-    targets
+    let names: BTreeSet<_> = bindings.map(|binding| &binding.target).collect();
+    names.into_iter().filter_map(|name| member(cache, release, name)).collect()
 }
 
 /// Returns the tasks of the bootstrap charts of `target`, the newest first.
@@ -68,23 +121,6 @@ pub(super) fn bootstraps<'a>(cache: &'a Cache, target: &ObjectName) -> Vec<&'a A
     let mut tasks: Vec<_> = tasks.filter(|task| task.type_ == RenderTaskType::Bootstrap).collect();
     tasks.sort_by_key(|task| std::cmp::Reverse(layout::parse_bootstrap_tag(&task.coordinates.tag)));
     tasks
-}
-
-/// Returns the Targets of `release` by name, with their progress towards the revision `id`.
-pub fn members(
-    cache: &Cache,
-    release: &ObjectName,
-    stages: &Stages,
-    id: &str,
-    now: Timestamp,
-) -> Vec<Member> {
-    let revision = super::name(release, id);
-    let member = |target: &Arc<CachedTarget>| Member {
-        name: target.meta.name.clone(),
-        stage: stages.of(&target.labels),
-        standing: standing(cache, target, &revision, stages.gate, now),
-    };
-    targets(cache, release).into_iter().map(member).collect()
 }
 
 fn standing(

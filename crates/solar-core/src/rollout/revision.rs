@@ -17,7 +17,7 @@ use crate::release::{CachedRelease, RELEASE};
 use crate::table::{CachedObject, IndexKey};
 use crate::triggers::{Affected, Triggers, add, has_changed, protect};
 
-/// Length of the name of the Release in that of a revision.
+/// The most characters of the Release's name in a revision's name.
 const MAX_PREFIX: usize = 240;
 /// The number of revisions that are kept for `undo`, whether they are in use or not.
 const KEPT: usize = 5;

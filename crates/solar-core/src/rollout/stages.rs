@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use jiff::{SignedDuration, SpanRelativeTo};
+use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use solar_api as api;
 
 use crate::hash::PayloadHash;
-use crate::selector;
+use crate::{duration, selector};
 
 /// The stage of the Targets that no other stage selects. No other stage can have this name.
 pub(super) const OTHERS: &str = "(others)";
@@ -59,10 +59,8 @@ impl Stage {
             Some(value) => Share::parse(value).ok_or(format!("{field} is neither a count nor 0% to 100%")),
         };
         let duration = |field: &str, text: &Option<String>| {
-            let parse =
-                |text: &String| text.parse::<jiff::Span>()?.to_duration(SpanRelativeTo::days_are_24_hours());
-            let parsed = text.as_ref().map(parse).transpose();
-            parsed.map_err(|_| format!("{field} is not a duration: write it like 90s, 1h30m or 2d"))
+            let wrong = || format!("{field} is not a duration: write it like 90s, 1h30m or 2d");
+            text.as_deref().map(|text| duration::parse(text).ok_or_else(wrong)).transpose()
         };
         if let Some(selector) = &stage.target_selector {
             selector::validate(selector).map_err(|error| format!("targetSelector.{error}"))?;
@@ -119,7 +117,7 @@ impl Stages {
         for (at, stage) in rollout.stages.iter().chain(has_others.then_some(&others)).enumerate() {
             let wrong = |why: &str| format!("spec.rollout.stages[{at}].{why}");
             if list.iter().any(|earlier| earlier.name == stage.name) {
-                return Err(wrong("name is that of an earlier stage: rename it"));
+                return Err(wrong("name is taken by an earlier stage: rename it"));
             }
             if stage.target_selector.is_none() && at + 1 < rollout.stages.len() {
                 return Err(wrong(
@@ -175,7 +173,7 @@ mod tests {
             (json!([{ "name": "a", "soak": "1s1h" }]), "[0].soak is not a duration"),
             (json!([{ "name": "a", "targetSelector": {} }]), "[0].targetSelector is empty"),
             (json!([{ "name": "b" }, canary]), "[0].targetSelector is missing"),
-            (json!([canary, { "name": "a" }]), "[1].name is that of an earlier stage"),
+            (json!([canary, { "name": "a" }]), "[1].name is taken by an earlier stage"),
             (json!(vec![canary.clone(); 21]), "more than 20 stages"),
         ] {
             let fault =

@@ -1,4 +1,4 @@
-//! Collects the bound releases, and selects those that the Target installs.
+//! Collects the bound releases, and selects the releases to install.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};

@@ -15,7 +15,7 @@ use crate::target::{CachedTarget, Readiness};
 /// Status and reason of the Targets that are not up to date, the worst first.
 const BEHIND: [(&str, &str); 3] = [("False", FAILED), ("Unknown", SILENT), ("False", INSTALLING)];
 
-/// The number of Targets with a report, and the names of those that are not up to date.
+/// The number of Targets with a report, and the names of the outdated Targets.
 #[derive(Debug, Default)]
 pub struct InstallationCounts {
     up_to_date: usize,

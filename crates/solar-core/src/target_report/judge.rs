@@ -54,7 +54,7 @@ impl Chart {
         let is_wanted = wanted.is_some() && self.subject() == wanted;
         match self.state {
             ChartState::Installed if is_wanted && self.installed == wanted => Progress::Installed,
-            // A failure without a digest, such as a missing Flux, is that of every version.
+            // A failure without a digest, such as a missing Flux, applies to every version.
             ChartState::Failed | ChartState::FetchFailed if is_wanted || self.subject().is_none() => {
                 Progress::Failed
             }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use jiff::{SignedDuration, SpanRelativeTo, Timestamp};
+use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api::conditions::{installed, report_problem};
 
@@ -20,9 +20,7 @@ const TOLERATED_SKEW: SignedDuration = SignedDuration::from_mins(1);
 
 /// Returns the duration in `spec.reportInterval`.
 pub fn interval(text: Option<&str>) -> Duration {
-    let parse =
-        |text: &str| text.parse::<jiff::Span>().ok()?.to_duration(SpanRelativeTo::days_are_24_hours()).ok();
-    text.and_then(parse)
+    text.and_then(crate::duration::parse)
         .filter(SignedDuration::is_positive)
         .map_or(DEFAULT_INTERVAL, SignedDuration::unsigned_abs)
 }

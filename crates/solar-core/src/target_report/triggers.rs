@@ -1,5 +1,7 @@
 //! The actors that a change of a TargetReport affects.
 
+use std::sync::Arc;
+
 use jiff::Timestamp;
 
 use super::cached::{CachedReport, TARGET_REPORT};
@@ -30,6 +32,15 @@ impl Triggers for CachedReport {
             for binding in cache.release_bindings.by(&IndexKey::Target(name.clone())) {
                 add(to, RELEASE, &binding.release);
             }
+        }
+    }
+
+    /// A hidden report means a silent cluster. A missing report means a cluster without an agent.
+    fn set_forbidden(cache: &mut Cache, namespace: Option<&Arc<str>>, is_forbidden: bool) {
+        if is_forbidden {
+            cache.forbidden_reports.insert(namespace.cloned());
+        } else {
+            cache.forbidden_reports.remove(&namespace.cloned());
         }
     }
 

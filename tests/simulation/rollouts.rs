@@ -1,18 +1,22 @@
-//! Random stories of rollouts. `ROLLOUT_SEEDS=FROM..TO` runs other seeds.
+//! The second story of each seed: a staged rollout with edits, kills, restores and changing clusters. In odd seeds the
+//! API server also fails and lags.
 //!
 //! Each edit has a higher `replicaCount`. The Target `c-0` always stays a working canary, so the rules need not ask the
 //! controller what it allows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
 use std::time::Duration;
 
+use kube_embedded::{Fault, FaultPlan};
 use serde_json::json;
 use solar_api::names::SIMULATE_LABEL;
 
-use super::fleet::{
+use crate::scene::{HERE, kill_and_start, pass};
+use crate::staged_fleet::{
     broken, edit, fleet, join, label, lose_status, message, reason, release, replicas, stages, values,
 };
-use crate::scene::{HERE, kill_and_start, pass};
+use crate::story::{api_rates, message_of};
 use crate::support::{Simulation, on_paused_time, options};
 
 /// What a Target was given, and whether it has ever been a canary.
@@ -121,7 +125,7 @@ async fn pass_checking(story: &mut Story, sim: &Simulation, times: u32, step: Du
     }
 }
 
-async fn run(seed: u64) {
+async fn tell(seed: u64) {
     let (mut rng, names) = (fastrand::Rng::with_seed(seed), ["c-0", "c-1", "r-1", "r-4", "r-7"]);
     let mut sim = fleet(&names).await;
     edit(&sim, stages(json!({ "soak": "3s" }), json!({ "batchSize": 1, "maxSilent": 1, "deadline": "2m" })))
@@ -129,12 +133,23 @@ async fn run(seed: u64) {
     let edges = names.map(|name| (name.to_owned(), Edge { count: 1, was_canary: name.starts_with('c') }));
     let mut story = Story { edges: edges.into(), proven: [1].into(), newest: 1, ..Story::default() };
     story.steps.push(format!("seed {seed}"));
+    if seed % 2 == 1 {
+        let plan = Mutex::new(FaultPlan::random(seed, api_rates()));
+        sim.server.set_faults(FaultPlan::new().decide(move |request| {
+            if request.actor.starts_with("controller") {
+                plan.lock().unwrap().next_fault(request)
+            } else {
+                Fault::None
+            }
+        }));
+    }
     for _ in 0..30 {
         story.step(&mut sim, &mut rng).await;
         let times = rng.u32(0..12);
         pass_checking(&mut story, &sim, times, Duration::from_millis(rng.u64(1..900))).await;
     }
-    pass_checking(&mut story, &sim, 20, Duration::from_secs(30)).await;
+    sim.server.set_faults(FaultPlan::new());
+    pass_checking(&mut story, &sim, 30, Duration::from_secs(30)).await;
     let said = message(&sim);
     let names_target = story.edges.keys().any(|name| said.contains(&format!("fleet/{name}")));
     assert!(reason(&sim, "RolledOut") == "Complete" || names_target, "{said}: {:#?}", story.steps);
@@ -149,11 +164,7 @@ async fn run(seed: u64) {
     assert!(story.edges.values().all(|edge| edge.count == last), "{:#?}", story.steps);
 }
 
-#[test]
-fn no_target_is_early_or_goes_back_and_every_rollout_ends_or_names_its_cause() {
-    let range = std::env::var("ROLLOUT_SEEDS").unwrap_or_else(|_| "0..8".to_owned());
-    let (from, to) = range.split_once("..").unwrap();
-    for seed in from.parse().unwrap()..to.parse().unwrap() {
-        on_paused_time(move || run(seed));
-    }
+/// Runs the story of `seed`. The error is the message of the failed check.
+pub fn run(seed: u64) -> Result<(), String> {
+    std::panic::catch_unwind(|| on_paused_time(move || tell(seed))).map_err(message_of)
 }
