@@ -25,6 +25,8 @@ sim: ## Simulate SEEDS seeds (100) from FROM (0) on all cores, for at most LIMIT
 
 lint: ## Check formatting, lints and the links of doc comments; warnings are errors
 	$(CARGO) fmt --all --check
+	@for module in $$(git ls-files '*/main.go' | xargs -n1 dirname); do \
+		(cd $$module && go vet . && test -z "$$(gofmt -l .)") || { echo "go vet or gofmt fails in $$module" >&2; exit 1; }; done
 	$(CARGO) clippy --workspace --all-targets --all-features -- -D warnings
 	$(CARGO) clippy -p solar-controller --no-default-features -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --all-features --no-deps
@@ -55,12 +57,12 @@ image: ## Build the image and push it: make image IMAGE=registry.example.com/pla
 	$(CONTAINER_TOOL) build --file deploy/Dockerfile --tag '$(IMAGE)' .
 	$(CONTAINER_TOOL) push '$(IMAGE)'
 
-bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, memory of the cache
+bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, memory of the cache
 	MIMALLOC_PURGE_DELAY=0 $(CARGO) bench --workspace --all-features
 	$(CARGO) test --workspace --all-features --test consumers -- with_an_agent --nocapture
 
 fuzz: ## Run each fuzz target for SECONDS_EACH seconds (60); needs a C++ compiler
-	@CARGO=$(CARGO) crates/krm/fuzz/run.sh
+	@CARGO=$(CARGO) tests/fuzz/run.sh
 
 dev: ## Run the controller, an API server and a registry in one process
 	$(CARGO) run -- dev

@@ -58,7 +58,9 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               digest:
-                description: Digest of the component descriptor's manifest.
+                description: >-
+                  Digest of the component descriptor's manifest. For a plain chart, the digest in
+                  the entrypoint's `tag`.
                 maxLength: 256
                 nullable: true
                 type: string
@@ -164,7 +166,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: The conditions `Ready` and `Available`.
+                description: The conditions `Ready`, `Available` and `TagMoved`.
                 items:
                   properties:
                     lastTransitionTime:

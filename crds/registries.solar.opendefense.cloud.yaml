@@ -38,10 +38,43 @@ spec:
           spec:
             description: "An OCI registry: its host, the credentials for pushing, and the pull secret of target clusters."
             properties:
+              discovery:
+                description: Selects the OCM components that discovery reads. By default it reads all.
+                nullable: true
+                properties:
+                  components:
+                    description: Names of components, which are read instead of the registry's catalog.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 1000
+                    type: array
+                  exclude:
+                    description: Patterns for the names of components that are left out.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 100
+                    type: array
+                  include:
+                    description: Patterns, of which a component's name must match one. `*` stands for any text.
+                    items:
+                      maxLength: 255
+                      minLength: 1
+                      type: string
+                    maxItems: 100
+                    type: array
+                  semver:
+                    description: Range of the versions, such as `>=1.2.0 <2.0.0`.
+                    maxLength: 256
+                    minLength: 1
+                    nullable: true
+                    type: string
+                type: object
               flavor:
-                description: >-
-                  The type of registry, if it sends webhooks. Accepted for compatibility; has no
-                  effect.
+                description: "The type of registry, if it sends webhooks: `zot`, `distribution` or `harbor`. Events are recognized by their content."
                 maxLength: 63
                 nullable: true
                 type: string
@@ -69,8 +102,8 @@ spec:
                 type: boolean
               scanInterval:
                 description: >-
-                  Interval between scans by discovery, as a Go duration such as `30m`. Accepted
-                  for compatibility; has no effect.
+                  Interval between scans for OCM components, as a Go duration such as `30m`.
+                  Needs the flag `--discovery`.
                 maxLength: 64
                 nullable: true
                 pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$
@@ -81,7 +114,7 @@ spec:
               solarSecretRef:
                 description: >-
                   Secret in this namespace with the credentials to push and delete charts, and to
-                  check descriptors.
+                  read components.
                 nullable: true
                 properties:
                   name:
@@ -128,11 +161,26 @@ spec:
                 type: string
               webhookPath:
                 description: >-
-                  Path that receives the webhooks of this registry. Accepted for compatibility;
-                  has no effect.
+                  Path below `/webhook/NAMESPACE/` that receives the webhooks of this registry.
+                  Needs `webhookSecretRef`.
                 maxLength: 1024
                 nullable: true
                 type: string
+              webhookSecretRef:
+                description: >-
+                  Secret in this namespace with the `token` that webhooks must send. Without it,
+                  the webhook is off.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-map-type: atomic
             required:
             - hostname
             type: object
@@ -147,7 +195,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: The condition `Ready`.
+                description: The conditions `Ready` and `Discovered`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -182,6 +230,70 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              discovery:
+                description: The result of discovery.
+                nullable: true
+                properties:
+                  lastScanTime:
+                    description: >-
+                      When the last scan ended. For an unchanged result, it is only renewed after an
+                      hour and two intervals.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  moved:
+                    default: 0
+                    description: Number of these tags that have moved to another digest.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  repositories:
+                    default: 0
+                    description: Number of repositories that were read.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  skipped:
+                    default: 0
+                    description: Number of tags and repositories that were skipped.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  skippedVersions:
+                    description: The first 20 that were skipped.
+                    items:
+                      description: A version that has no ComponentVersion.
+                      properties:
+                        message:
+                          default: ""
+                          description: Why it was skipped, for people.
+                          type: string
+                        reason:
+                          default: ""
+                          description: Why it was skipped, as one word.
+                          type: string
+                        repository:
+                          default: ""
+                          description: Its repository.
+                          type: string
+                        tag:
+                          default: ""
+                          description: Its tag; empty if the tags of the repository cannot be listed.
+                          type: string
+                      type: object
+                    maxItems: 20
+                    type: array
+                  versions:
+                    default: 0
+                    description: Number of tags that have a ComponentVersion.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                type: object
               observedGeneration:
                 description: Generation of the spec that the conditions describe.
                 format: int64

@@ -205,7 +205,8 @@ pub async fn left_endpoints(app: &App, artifact: &CachedRenderArtifact) -> Optio
     Some([endpoint(&registry.hostname.host)?, endpoint(base_url)?])
 }
 
-async fn read_secret(app: &App, secret: &ObjectName) -> Result<Secret, AccessError> {
+/// Returns a Secret that is at most a second old.
+pub async fn read_secret(app: &App, secret: &ObjectName) -> Result<Secret, AccessError> {
     if !secret.is_possible() {
         return Err(AccessError::SecretName(secret.clone()));
     }

@@ -33,6 +33,7 @@ use solar_core::triggers::Triggers;
 use super::app::{App, Options};
 use super::binding::BindingKind;
 use super::component_version::ComponentVersionKind;
+use super::discovery::DiscoveryKind;
 use super::explain::Explain;
 use super::package::PackageKind;
 use super::package_revision::PackageRevisionKind;
@@ -65,6 +66,9 @@ const CHARTS: &[&str] = &[
     "Target",
     "TargetReport",
 ];
+
+/// The kinds that scans need.
+const DISCOVERY: &[&str] = &["Component", "ComponentVersion", "Registry"];
 
 /// Kinds for packages. They are optional, because not every cluster has their CRDs.
 const PACKAGES: &[&str] = &["PackageRevision", "PackageRevisionResources"];
@@ -102,7 +106,7 @@ pub const CONTROLLERS: &[Controller] = &[
 ];
 
 impl Controller {
-    /// Returns its actors.
+    /// Returns its actors. Those of discovery only run with their own flag.
     pub fn actors(&self) -> BTreeSet<ActorKind> {
         if *self == ALL {
             return all_actors();
@@ -160,6 +164,7 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
         ObjectKind::of::<api::ReferenceGrant, CachedGrant>(),
         ObjectKind::of::<api::Registry, CachedRegistry>()
             .with::<RegistryStatusKind>(&["ReferenceGrant", "Registry", "Target"])
+            .with::<DiscoveryKind<api::Registry>>(DISCOVERY)
             .with::<ProtectionKind<api::Registry>>(&[
                 "ReferenceGrant",
                 "Registry",
@@ -184,6 +189,7 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
                 "Target",
             ]),
         ObjectKind::of::<api::Component, CachedComponent>()
+            .with::<DiscoveryKind<api::Component>>(DISCOVERY)
             .with::<ProtectionKind<api::Component>>(&["Component", "ComponentVersion"]),
         ObjectKind::of::<api::ComponentVersion, CachedComponentVersion>()
             .with::<ComponentVersionKind>(&["Component", "ComponentVersion", "ReferenceGrant", "Registry"])

@@ -9,6 +9,7 @@ mod bootstrap_history;
 mod bootstrap_tags;
 mod chart_job;
 pub mod component_version;
+pub mod discovery;
 pub mod error;
 pub mod explain;
 pub mod failures;

@@ -144,6 +144,8 @@ async fn report(
     let status = |conditions: &[Condition]| RegistryStatus {
         observed_generation: observed_generation(conditions),
         conditions: conditions.to_vec(),
+        // The actor of discovery writes it.
+        discovery: None,
     };
     let meta = &registry.meta;
     let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };

@@ -41,6 +41,10 @@ pub struct ControllerArgs {
     /// Namespaces to watch, separated by commas; all by default. Each namespace needs one connection per kind
     #[arg(long, value_delimiter = ',', value_parser = namespace, value_name = "NAMESPACE")]
     pub watch_namespace: Vec<String>,
+    /// Create ComponentVersions for the components and charts in registries; always on in `dev`. Leave it off while SolAr's
+    /// own discovery runs
+    #[arg(long)]
+    pub discovery: bool,
     /// Keys of labels, separated by commas, that are copied from a Target, Profile or PackageRevision to the objects that
     /// are created for it. Use it if a policy of the cluster demands a label
     #[arg(long, value_delimiter = ',', value_parser = label_key, value_name = "KEY")]
@@ -126,6 +130,10 @@ pub struct ControllerArgs {
     /// `dev`. An address that other machines can reach needs --metrics-secure, and clients need a token
     #[arg(long, value_parser = address_or_off, value_name = "ADDRESS")]
     pub debug_bind_address: Option<ListenAddress>,
+    /// Address for the webhooks of registries, with --discovery: HOST:PORT, :PORT for all interfaces, or off; :8083 by
+    /// default, a free port in `dev`
+    #[arg(long, value_parser = address_or_off, value_name = "ADDRESS")]
+    pub webhook_bind_address: Option<ListenAddress>,
     /// Format of the log lines on standard error. The variable SOLAR_LOG sets the levels, for example
     /// solar_controller=debug
     #[arg(long, default_value = "text", value_name = "FORMAT")]
@@ -144,6 +152,8 @@ impl ControllerArgs {
         if self.controllers.is_empty() {
             self.controllers = vec![ALL];
         }
+        self.discovery = true;
+        self.webhook_bind_address.get_or_insert_with(|| ListenAddress::loopback(0));
         self.health_bind_address.get_or_insert_with(ListenAddress::off);
         self.metrics_bind_address.get_or_insert_with(ListenAddress::off);
         self.debug_bind_address.get_or_insert_with(|| ListenAddress::loopback(0));
@@ -192,20 +202,23 @@ impl ControllerArgs {
         Ok(())
     }
 
-    /// Returns the addresses for health, metrics and the debug pages, with their flags.
-    fn addresses(&self) -> [(&'static str, ListenAddress); 3] {
+    /// Returns the addresses for health, metrics, webhooks and the debug pages, with their flags.
+    fn addresses(&self) -> [(&'static str, ListenAddress); 4] {
+        let webhook =
+            self.webhook_bind_address.clone().unwrap_or_else(|| ListenAddress::all_interfaces(8083));
         let [health, metrics] = [(&self.health_bind_address, 8081), (&self.metrics_bind_address, 8080)]
             .map(|(address, port)| address.clone().unwrap_or_else(|| ListenAddress::all_interfaces(port)));
         [
             ("--health-bind-address", health),
             ("--metrics-bind-address", metrics),
+            ("--webhook-bind-address", if self.discovery { webhook } else { ListenAddress::off() }),
             ("--debug-bind-address", self.debug_address()),
         ]
     }
 
     /// Returns the settings of the HTTP ports. An address that the user chose has no substitute.
     pub fn endpoints(&self) -> Settings {
-        let [health, metrics, debug] = self.addresses();
+        let [health, metrics, webhook, debug] = self.addresses();
         let port = |(flag, address), chosen: &Option<ListenAddress>, free| Port {
             flag,
             address,
@@ -215,6 +228,7 @@ impl ControllerArgs {
             health: port(health, &self.health_bind_address, ListenAddress::all_interfaces(0)),
             metrics: port(metrics, &self.metrics_bind_address, ListenAddress::all_interfaces(0)),
             debug: port(debug, &self.debug_bind_address, ListenAddress::loopback(0)),
+            webhook: Port { flag: webhook.0, address: webhook.1, substitute: None },
             certificate: self.metrics_certificate(),
         }
     }
@@ -249,6 +263,7 @@ impl ControllerArgs {
             render_timeout: self.render_timeout,
             render_requeue_delay: self.render_requeue_delay,
             actor_threads: self.actor_threads,
+            discovery: self.discovery,
             inherit_labels: self.inherit_labels.clone(),
             ..Options::default()
         };

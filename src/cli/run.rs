@@ -126,7 +126,7 @@ async fn attend(
 fn announce(args: &RunArgs, cluster: &Cluster, endpoints: &Endpoints) {
     let RunArgs { controller: args, election, .. } = args;
     let list = |names: Vec<String>| if names.is_empty() { "all".to_owned() } else { names.join(",") };
-    let [health, metrics, debug_pages] = endpoints.addresses();
+    let [health, metrics, webhooks, debug_pages] = endpoints.addresses();
     tracing::info!(
         version = env!("CARGO_PKG_VERSION"),
         cluster = %cluster.url(),
@@ -136,6 +136,7 @@ fn announce(args: &RunArgs, cluster: &Cluster, endpoints: &Endpoints) {
         health,
         metrics,
         debug = debug_pages,
+        webhooks,
         "solar-controller starts"
     );
     if !election.leader_elect {

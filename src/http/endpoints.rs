@@ -1,4 +1,4 @@
-//! The HTTP ports for health, metrics and debugging.
+//! The HTTP ports for health, metrics, debugging and webhooks.
 
 use std::fmt::Debug;
 use std::sync::Arc;
@@ -36,6 +36,8 @@ pub struct Settings {
     pub metrics: Port,
     /// The port for the debug pages.
     pub debug: Port,
+    /// The port for the webhooks of registries.
+    pub webhook: Port,
     /// The certificate of the metrics, if they are protected.
     pub certificate: Option<CertificateFiles>,
 }
@@ -47,6 +49,7 @@ pub struct Endpoints {
     /// The certificate of the metrics. With it, clients need a token, too.
     certificate: Option<Arc<Certificate>>,
     debug: Option<TcpListener>,
+    webhook: Option<TcpListener>,
     /// Whether other machines can reach the debug pages.
     is_debug_remote: bool,
     /// The recorded metrics. The debug pages use them, too.
@@ -67,6 +70,7 @@ impl Endpoints {
         let is_debug_remote = !settings.debug.address.is_loopback();
         let health = open(settings.health).await?;
         let metrics = open(settings.metrics).await?;
+        let webhook = open(settings.webhook).await?;
         let debug = open(settings.debug).await?;
         let is_recorded = metrics.is_some() || debug.is_some();
         let recorded = if is_recorded { Some(metrics::record()?) } else { None };
@@ -76,19 +80,22 @@ impl Endpoints {
             metrics,
             certificate: certificate.map(Arc::new),
             debug,
+            webhook,
             is_debug_remote,
             recorded,
             flags,
         })
     }
 
-    /// Returns the addresses of health, metrics and the debug pages, for messages. If port 0 was requested, they show
+    /// Returns the addresses of health, metrics, webhooks and the debug pages, for messages. If port 0 was requested, they show
     /// the actual port.
-    pub fn addresses(&self) -> [String; 3] {
-        [self.health.as_ref(), self.metrics.as_ref(), self.debug.as_ref()].map(|listener| {
-            let address = listener.and_then(|listener| listener.local_addr().ok());
-            address.map_or_else(|| "off".to_owned(), |address| address.to_string())
-        })
+    pub fn addresses(&self) -> [String; 4] {
+        [self.health.as_ref(), self.metrics.as_ref(), self.webhook.as_ref(), self.debug.as_ref()].map(
+            |listener| {
+                let address = listener.and_then(|listener| listener.local_addr().ok());
+                address.map_or_else(|| "off".to_owned(), |address| address.to_string())
+            },
+        )
     }
 
     /// Serves the ports until the returned value is dropped.
@@ -96,6 +103,9 @@ impl Endpoints {
         let mut tasks = Vec::new();
         if let Some(listener) = self.health {
             tasks.push(spawner.spawn("health", serve_health(listener, running.clone())));
+        }
+        if let Some(listener) = self.webhook {
+            tasks.push(spawner.spawn("webhooks", super::webhook::serve(listener, running.app.clone())));
         }
         if let Some(metrics) = self.recorded.clone() {
             tasks.push(spawner.spawn("metrics upkeep", keep_small(metrics)));

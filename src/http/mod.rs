@@ -1,4 +1,4 @@
-//! The HTTP ports for health, metrics and the debug pages: routes, TLS and authorization.
+//! The HTTP ports for health, metrics, the debug pages and webhooks: routes, TLS and authorization.
 
 pub mod address;
 pub mod authorization;
@@ -7,3 +7,4 @@ pub mod endpoints;
 pub mod health;
 pub(crate) mod pages;
 pub mod tls;
+mod webhook;

@@ -31,6 +31,7 @@ pub const PAGES: &[Page] = &[
     page!("concepts"),
     page!("install"),
     page!("first-cluster"),
+    page!("discovery"),
     page!("reports"),
     page!("values"),
     page!("rollouts"),

@@ -112,6 +112,16 @@ pub const FAMILIES: &[Family] = &[
     ),
     gauge("solar_build_info", &["version"], "Always 1. The label is the version of the controller."),
     counter(
+        "solar_discovery_versions_total",
+        &["result"],
+        "Versions that discovery has `created`, `completed` or `skipped`.",
+    ),
+    counter(
+        "solar_discovery_webhooks_total",
+        &["code"],
+        "Webhooks of registries, by the HTTP status of the response.",
+    ),
+    counter(
         "solar_events_dropped_total",
         &[],
         "Kubernetes events that were dropped because the queue was full.",

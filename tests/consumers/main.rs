@@ -4,6 +4,9 @@
 mod chart;
 #[path = "../../crates/solar-render/tests/common/mod.rs"]
 mod charts;
+#[path = "../support/components.rs"]
+mod components;
+mod discovery;
 #[path = "../fixtures/mod.rs"]
 mod fixtures;
 mod flux;

@@ -19,7 +19,7 @@ use crate::flux;
 use crate::helm::{Helm, documents};
 
 /// The only template of the workload charts `app` and `other`. It has no namespace, as in most charts.
-const WORKLOAD: &str = r#"{{- if .Values.broken }}{{ fail "broken on purpose" }}{{ end }}
+pub const WORKLOAD: &str = r#"{{- if .Values.broken }}{{ fail "broken on purpose" }}{{ end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -192,6 +192,8 @@ impl Story {
             &format!("--kubeconfig={}", servers.cluster.kubeconfig(ADMIN).display()),
             &format!("--watch-namespace={namespace}"),
             "--leader-elect=false",
+            "--discovery",
+            "--webhook-bind-address=off",
             "--health-bind-address=off",
             "--metrics-bind-address=off",
             "--debug-bind-address=off",
@@ -256,6 +258,15 @@ impl Story {
         story
     }
 
+    /// Runs `push` as a user of the registry.
+    pub fn publish<T>(&self, push: impl AsyncFnOnce(&crate::components::Publisher) -> T) -> T {
+        let Remote { runtime, client, endpoint } = &self.remote;
+        runtime.block_on(push(&crate::components::Publisher {
+            client: client.clone(),
+            endpoint: endpoint.clone(),
+        }))
+    }
+
     /// Pushes the charts of a folder in `tests/fixtures`.
     pub fn push_fixtures(&self, folder: &str) {
         let Remote { runtime, client, endpoint } = &self.remote;
@@ -283,7 +294,8 @@ impl Story {
         format!("{}/{name}", collection(kind, self.namespace))
     }
 
-    fn create(&self, kind: &str, name: &str, spec: Value) {
+    /// Creates an object of the controller's API group.
+    pub fn create(&self, kind: &str, name: &str, spec: Value) {
         let version = "solar.opendefense.cloud/v1alpha1";
         let object =
             json!({ "apiVersion": version, "kind": kind, "metadata": { "name": name }, "spec": spec });

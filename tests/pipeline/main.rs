@@ -4,9 +4,12 @@ mod agent;
 mod artifact_protocol;
 mod artifacts;
 mod bad_input;
+#[path = "../support/components.rs"]
+mod components;
 mod conflicting_objects;
 mod contested_status;
 mod crd_deletion;
+mod discovery;
 mod empty_selector;
 mod failures;
 mod fairness;

@@ -4,7 +4,10 @@
 mod agents;
 mod availability;
 mod cleanup;
+#[path = "../support/components.rs"]
+mod components;
 mod credentials;
+mod discovery;
 mod election;
 mod lifecycle;
 mod metrics;
@@ -67,6 +70,7 @@ on_both_servers! {
     lifecycle::the_first_signal_waits_for_running_reconciles_and_the_second_exits_at_once,
     scope::only_the_namespaces_in_watch_namespace_are_watched,
     scope::only_the_selected_controllers_run_and_only_their_kinds_are_watched,
+    discovery::the_webhooks_of_distribution_reach_the_leader_through_a_standby,
     availability::only_the_leader_checks_descriptors,
     availability::a_missing_descriptor_and_its_return_are_reported,
     availability::metrics_count_finished_running_and_waiting_checks,

@@ -64,6 +64,16 @@ fn permitted(file: &str) -> BTreeSet<Permission> {
     permissions
 }
 
+/// Asserts that a process with discovery has used all of its role, and nothing that the roles lack.
+pub fn assert_discovery(cluster: &TestCluster, who: &str) {
+    let asked = cluster.requests(who).into_iter().filter(|asked| !asked.resource.is_empty());
+    let asked: BTreeSet<Permission> = asked
+        .map(|it| (it.verb, format!("{}/{}", it.resource, it.subresource).trim_end_matches('/').to_owned()))
+        .collect();
+    let extra: BTreeSet<_> = asked.difference(&permitted("cluster-role.yaml")).cloned().collect();
+    assert_eq!(extra, permitted("../discovery/role.yaml"));
+}
+
 /// Asserts that the roles contain exactly the permissions that a process has used: role.yaml those for its
 /// Lease, cluster-role.yaml all others.
 pub fn assert_minimal(cluster: &TestCluster, who: &str) {

@@ -27,6 +27,8 @@ pub enum Operation {
     Token,
     /// GET of `/v2/`, to check that a registry responds.
     Ping,
+    /// List of repositories.
+    Catalog,
 }
 
 impl Operation {
@@ -42,6 +44,7 @@ impl Operation {
             Self::Tags => "tags",
             Self::Token => "token",
             Self::Ping => "ping",
+            Self::Catalog => "catalog",
         }
     }
 
@@ -68,6 +71,7 @@ impl fmt::Display for Operation {
             Self::Tags => "list of tags",
             Self::Token => "token request",
             Self::Ping => "GET /v2/",
+            Self::Catalog => "list of repositories",
         })
     }
 }

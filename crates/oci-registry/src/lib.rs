@@ -57,6 +57,7 @@ pub use oci_names::{Credentials, Digest, InvalidName, Reference, check_repositor
 pub use proxy::{InvalidProxy, ProxyRules};
 pub use same_registry::SameRegistryError;
 pub use session::Timeouts;
+pub use tags::Catalog;
 pub use transport::{Transport, TransportError, is_conclusive};
 pub use types::{DeleteOutcome, Endpoint, Manifest};
 pub use untag::{UntagError, UntagOutcome, UntagProgress, UntagRequest, check_deletion, untag};

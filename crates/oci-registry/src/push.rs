@@ -35,23 +35,41 @@ impl RegistryClient {
         reference: &Reference,
         artifact: &Artifact,
     ) -> Result<Digest, OciError> {
+        let manifest = Blob {
+            bytes: artifact.manifest().clone(),
+            digest: artifact.digest().clone(),
+            media_type: MANIFEST_MEDIA_TYPE,
+        };
+        self.push_manifest(endpoint, repository, reference, &manifest, &artifact.blobs().collect::<Vec<_>>())
+            .await
+    }
+
+    /// Like [`Self::push`], for any manifest or index with the `blobs` that it refers to.
+    pub async fn push_manifest(
+        &self,
+        endpoint: &Endpoint,
+        repository: &str,
+        reference: &Reference,
+        manifest: &Blob,
+        blobs: &[&Blob],
+    ) -> Result<Digest, OciError> {
         let call = Call::new(Operation::PushManifest, Access::Push, (endpoint, repository), SMALL_BODY);
         let url = call.manifest_url(reference)?;
-        for blob in artifact.blobs() {
+        for blob in blobs {
             // A retry starts the upload from the beginning: the registry may have dropped the session.
             self.with_retry(|| self.push_blob(endpoint, repository, blob)).await?;
         }
         let message = Message::new(Method::PUT, url)
-            .header(header::CONTENT_TYPE, MANIFEST_MEDIA_TYPE)
-            .body(artifact.manifest());
+            .header(header::CONTENT_TYPE, manifest.media_type)
+            .body(&manifest.bytes);
         let response = self.call(&call, &message).await?;
         if !response.status().is_success() {
             return Err(call.status_error(&response));
         }
-        if stated_digest(response.headers()).as_ref() != Some(artifact.digest()) {
-            self.verify_push(&call, reference, artifact.digest()).await?;
+        if stated_digest(response.headers()).as_ref() != Some(&manifest.digest) {
+            self.verify_push(&call, reference, &manifest.digest).await?;
         }
-        Ok(artifact.digest().clone())
+        Ok(manifest.digest.clone())
     }
 
     /// Checks a pushed manifest. A proxy can return 2xx, but only a registry knows the digest.

@@ -1,4 +1,6 @@
-//! Lists tags, page by page.
+//! Lists tags and repositories, page by page.
+
+use std::collections::BTreeSet;
 
 use http::{HeaderMap, Method, header};
 use url::Url;
@@ -6,44 +8,77 @@ use url::Url;
 use super::auth::Access;
 use super::call::{Call, Message};
 use super::client::RegistryClient;
-use super::error::{OciError, Operation};
+use super::error::{OciError, OciErrorKind, Operation};
 use super::types::Endpoint;
 
 const TAGS_PAGE: usize = 1000;
 const MAX_TAG_PAGES: usize = 100;
 const TAGS_BODY: usize = 1024 * 1024;
+/// The size of all pages together: 100,000 of the longest tags fit.
+const LIST_BYTES: usize = 16 * 1024 * 1024;
+
+/// The repositories of a registry.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Catalog {
+    /// Their names, sorted.
+    pub repositories: Vec<String>,
+    /// Why the list is incomplete, if a page after the first has failed.
+    pub error: Option<OciError>,
+}
 
 impl RegistryClient {
     /// Returns all tags of a repository, sorted. Empty if the repository does not exist.
     pub async fn tags(&self, endpoint: &Endpoint, repository: &str) -> Result<Vec<String>, OciError> {
         let call = Call::new(Operation::Tags, Access::Pull, (endpoint, repository), TAGS_BODY);
-        let mut tags = Vec::new();
-        let mut next = Some(call.url(&format!("tags/list?n={TAGS_PAGE}"))?);
+        let mut tags = BTreeSet::new();
+        self.list(&call, call.url("tags/list")?, &mut tags).await?;
+        Ok(tags.into_iter().collect())
+    }
+
+    /// Returns up to 100,000 repositories. Fails if the registry has no catalog.
+    pub async fn catalog(&self, endpoint: &Endpoint) -> Result<Catalog, OciError> {
+        let call = Call::new(Operation::Catalog, Access::Pull, (endpoint, ""), TAGS_BODY);
+        let mut names = BTreeSet::new();
+        match self.list(&call, call.api_url("_catalog")?, &mut names).await {
+            Err(error) if names.is_empty() => Err(error),
+            listed => Ok(Catalog { repositories: names.into_iter().collect(), error: listed.err() }),
+        }
+    }
+
+    /// Adds the names on all pages of the list at `base` to `names`.
+    async fn list(&self, call: &Call<'_>, base: Url, names: &mut BTreeSet<String>) -> Result<(), OciError> {
+        let is_tags = call.operation == Operation::Tags;
+        let mut url = base.clone();
+        url.query_pairs_mut().append_pair("n", &TAGS_PAGE.to_string());
+        let mut bytes = 0;
         for _ in 0..MAX_TAG_PAGES {
-            let Some(url) = next.take() else { break };
-            let response = self.call(&call, &Message::new(Method::GET, url.clone())).await?;
+            let response = self.call(call, &Message::new(Method::GET, url.clone())).await?;
             match response.status().as_u16() {
-                404 => break,
+                404 if is_tags => return Ok(()),
                 200..=299 => {}
                 _ => return Err(call.status_error(&response)),
             }
-            let page = tag_page(response.body())
-                .ok_or_else(|| call.protocol_error("the response is not a list of tags"))?;
-            next = next_page(&call, &url, response.headers(), &page)?;
-            tags.extend(page);
+            let page = name_page(response.body())
+                .ok_or_else(|| call.protocol_error(format!("the response is not a {}", call.operation)))?;
+            let next = next_page(call, (&base, &url), response.headers(), &page);
+            names.extend(page);
+            let Some(next) = next? else { return Ok(()) };
+            (url, bytes) = (next, bytes + response.body().len());
+            if bytes > LIST_BYTES {
+                return Err(call.error(OciErrorKind::TooLarge { limit: LIST_BYTES }));
+            }
         }
-        if next.is_some() {
-            return Err(call.protocol_error(format!("the list has more than {MAX_TAG_PAGES} pages: delete old tags, or check the paging of the registry")));
-        }
-        tags.sort_unstable();
-        tags.dedup();
-        Ok(tags)
+        let advice = if is_tags { "delete old tags, or check" } else { "check" };
+        Err(call.protocol_error(format!(
+            "the list has more than {MAX_TAG_PAGES} pages: {advice} the paging of the registry"
+        )))
     }
 }
 
-fn tag_page(body: &[u8]) -> Option<Vec<String>> {
+fn name_page(body: &[u8]) -> Option<Vec<String>> {
     #[derive(serde::Deserialize)]
     struct Page {
+        #[serde(alias = "repositories")]
         tags: Option<Vec<String>>,
     }
     serde_json::from_slice::<Page>(body).ok().map(|page| page.tags.unwrap_or_default())
@@ -52,7 +87,7 @@ fn tag_page(body: &[u8]) -> Option<Vec<String>> {
 /// Returns the next page: the one in `Link`, or the one after the last tag if this page is full.
 fn next_page(
     call: &Call<'_>,
-    url: &Url,
+    (base, url): (&Url, &Url),
     headers: &HeaderMap,
     page: &[String],
 ) -> Result<Option<Url>, OciError> {
@@ -71,7 +106,7 @@ fn next_page(
     let Some(last) = page.last().filter(|_| page.len() >= TAGS_PAGE) else {
         return Ok(None);
     };
-    let mut next = call.url("tags/list")?;
+    let mut next = base.clone();
     next.query_pairs_mut().append_pair("n", &TAGS_PAGE.to_string()).append_pair("last", last);
     if next == *url { Err(call.protocol_error("the next page is the same page")) } else { Ok(Some(next)) }
 }
@@ -82,8 +117,8 @@ mod tests {
 
     #[test]
     fn a_null_list_of_tags_is_empty() {
-        assert_eq!(tag_page(br#"{"name":"a","tags":null}"#), Some(vec![]));
-        assert_eq!(tag_page(br#"{"name":"a","tags":["x"]}"#), Some(vec!["x".to_owned()]));
-        assert_eq!(tag_page(b"[]"), None);
+        assert_eq!(name_page(br#"{"name":"a","tags":null}"#), Some(vec![]));
+        assert_eq!(name_page(br#"{"name":"a","tags":["x"]}"#), Some(vec!["x".to_owned()]));
+        assert_eq!(name_page(b"[]"), None);
     }
 }

@@ -1,7 +1,11 @@
 //! [`Component`].
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
+
+use crate::discovery::DiscoveryStatus;
+use crate::schema;
 
 /// A software component in a registry. Its versions are ComponentVersions.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -10,17 +14,25 @@ use serde::{Deserialize, Serialize};
     version = "v1alpha1",
     kind = "Component",
     namespaced,
+    status = "ComponentStatus",
     derive = "PartialEq",
     shortname = "comp",
     category = "solar",
     doc = "A software component in a registry. Its versions are ComponentVersions.",
     printcolumn(name = "Registry", type_ = "string", json_path = ".spec.registry"),
     printcolumn(name = "Repository", type_ = "string", json_path = ".spec.repository"),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
+    printcolumn(
+        name = "Discovery",
+        type_ = "string",
+        priority = 1,
+        json_path = ".status.conditions[?(@.type==\"Discovered\")].message"
+    )
 )]
 #[serde(rename_all = "camelCase")]
 pub struct ComponentSpec {
     /// Scheme of the registry, such as `oci` or `https`. This controller does not use it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub scheme: String,
     /// Host of the registry, with an optional port and path.
     #[schemars(length(min = 1, max = 300))]
@@ -28,4 +40,21 @@ pub struct ComponentSpec {
     /// Repository in that registry.
     #[schemars(length(min = 1, max = 1024))]
     pub repository: String,
+    /// Range of versions, such as `6.x`. With it, `repository` is a Helm chart, and discovery creates a ComponentVersion for
+    /// each tag in the range.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub semver: Option<String>,
+}
+
+/// The observed state of a Component whose versions the controller creates.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct ComponentStatus {
+    /// The condition `Discovered`.
+    #[serde(default)]
+    #[schemars(schema_with = "schema::conditions")]
+    pub conditions: Vec<Condition>,
+    /// The result of discovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discovery: Option<DiscoveryStatus>,
 }

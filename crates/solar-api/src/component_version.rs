@@ -61,7 +61,7 @@ pub struct ComponentVersionSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub component_name: Option<String>,
-    /// Digest of the component descriptor's manifest.
+    /// Digest of the component descriptor's manifest. For a plain chart, the digest in the entrypoint's `tag`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256))]
     pub digest: Option<String>,
@@ -148,7 +148,7 @@ pub struct ComponentVersionStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The conditions `Ready` and `Available`.
+    /// The conditions `Ready`, `Available` and `TagMoved`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

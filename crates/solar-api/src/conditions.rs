@@ -412,6 +412,32 @@ pub mod available {
     pub const REGISTRY_NOT_CONFIGURED: &str = "RegistryNotConfigured";
 }
 
+/// `Discovered` of a Registry or a Component.
+pub mod discovered {
+    /// The condition's type.
+    pub const TYPE: &str = "Discovered";
+    /// The last scan has read the registry. It may have skipped versions.
+    pub const SCANNED: &str = "Scanned";
+    /// No scan is configured, and no webhook has arrived yet.
+    pub const AWAITING_WEBHOOK: &str = "AwaitingWebhook";
+    /// The registry could not be read to the end.
+    pub const SCAN_FAILED: &str = "ScanFailed";
+    /// The registry has more matching versions than one scan reads.
+    pub const TOO_MANY_VERSIONS: &str = "TooManyVersions";
+    /// A field that discovery needs is invalid or missing.
+    pub const INVALID_SPEC: &str = "InvalidSpec";
+    /// No Registry in the namespace serves the Component's repository.
+    pub const REGISTRY_NOT_CONFIGURED: &str = "RegistryNotConfigured";
+}
+
+/// `TagMoved` of a discovered ComponentVersion. It is only present while it is True.
+pub mod tag_moved {
+    /// The condition's type.
+    pub const TYPE: &str = "TagMoved";
+    /// The tag has another digest now, and the version keeps its own.
+    pub const DIGEST_KEPT: &str = "DigestKept";
+}
+
 /// Conditions of a PackageRevision. Types and reasons are those of Porch.
 pub mod package_revision {
     /// Whether the package can be used.

@@ -9,6 +9,7 @@
 
 mod component;
 mod component_version;
+mod discovery;
 mod package_revision;
 mod package_revision_resources;
 mod profile;
@@ -32,11 +33,12 @@ mod yaml;
 pub mod conditions;
 pub mod names;
 
-pub use component::{Component, ComponentSpec};
+pub use component::{Component, ComponentSpec, ComponentStatus};
 pub use component_version::{
     ComponentVersion, ComponentVersionSpec, ComponentVersionStatus, Entrypoint, EntrypointType, HelmResource,
     ResourceAccess,
 };
+pub use discovery::{DiscoveryFilter, DiscoveryStatus, SkippedVersion};
 pub use package_revision::{
     GitLock, GitPackage, Lifecycle, PackageCondition, PackageInit, PackageLocator, PackageMetadata,
     PackageRevision, PackageRevisionSpec, PackageRevisionStatus, PackageSource, PackageUpgrade,

@@ -25,7 +25,7 @@ pub const RELEASE_REF_FINALIZER: &str = "solar.opendefense.cloud/release-ref";
 
 /// The value `"true"` suspends a Target: it can only be deleted.
 pub const SUSPEND_ANNOTATION: &str = "solar.opendefense.cloud/suspend";
-/// A new value on a Target requests a reconcile.
+/// A new value on a Target requests a reconcile. On a Registry or a Component, it requests a scan.
 pub const RECONCILE_ANNOTATION: &str = "solar.opendefense.cloud/reconcile";
 /// A new value on a RenderTask or Target requests another attempt after a final failure.
 pub const RENDER_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/render-request";
@@ -41,6 +41,14 @@ pub const LAST_BOOTSTRAP_ANNOTATION: &str = "solar.opendefense.cloud/last-bootst
 pub const REPLACED_AT_ANNOTATION: &str = "solar.opendefense.cloud/replaced-at";
 /// On a Release: a copy of the cursor in `status.rollout`, for backups without status. The controller sets it.
 pub const ROLLOUT_ANNOTATION: &str = "solar.opendefense.cloud/rollout";
+/// On a Registry: the last webhooks that replicas on standby have received. The controller sets it.
+pub const WEBHOOK_HINTS_ANNOTATION: &str = "solar.opendefense.cloud/webhook-hints";
+/// On a discovered ComponentVersion: the name of its Component, cut to 63 characters.
+pub const COMPONENT_LABEL: &str = "solar.opendefense.cloud/component";
+/// On a discovered ComponentVersion: 63 digits of its digest. SolAr's scans leave it empty.
+pub const DIGEST_LABEL: &str = "solar.opendefense.cloud/digest";
+/// On a discovered ComponentVersion: the digest of the values template before it was rendered.
+pub const VALUES_TEMPLATE_ANNOTATION: &str = "solar.opendefense.cloud/values-template-digest";
 /// On a Target in `dev`: gives it a simulated cluster, which is `running`, `failing` or `silent`.
 pub const SIMULATE_LABEL: &str = "solar.opendefense.cloud/simulate";
 

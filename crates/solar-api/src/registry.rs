@@ -5,6 +5,7 @@ use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::discovery::{DiscoveryFilter, DiscoveryStatus};
 use crate::schema;
 use crate::shared::LocalReference;
 
@@ -67,7 +68,7 @@ pub struct RegistrySpec {
     /// Whether the registry uses plain HTTP.
     #[serde(default, rename = "plainHTTP")]
     pub plain_http: bool,
-    /// Secret in this namespace with the credentials to push and delete charts, and to check descriptors.
+    /// Secret in this namespace with the credentials to push and delete charts, and to read components.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub solar_secret_ref: Option<LocalReference>,
     /// Name of the pull secret on the target clusters. If it is absent or empty, charts are pulled anonymously.
@@ -91,15 +92,21 @@ pub struct RegistrySpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
     pub target_service_account_name: Option<String>,
-    /// The type of registry, if it sends webhooks. Accepted for compatibility; has no effect.
+    /// The type of registry, if it sends webhooks: `zot`, `distribution` or `harbor`. Events are recognized by their content.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub flavor: Option<String>,
-    /// Path that receives the webhooks of this registry. Accepted for compatibility; has no effect.
+    /// Path below `/webhook/NAMESPACE/` that receives the webhooks of this registry. Needs `webhookSecretRef`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub webhook_path: Option<String>,
-    /// Interval between scans by discovery, as a Go duration such as `30m`. Accepted for compatibility; has no effect.
+    /// Secret in this namespace with the `token` that webhooks must send. Without it, the webhook is off.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub webhook_secret_ref: Option<LocalReference>,
+    /// Selects the OCM components that discovery reads. By default it reads all.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discovery: Option<DiscoveryFilter>,
+    /// Interval between scans for OCM components, as a Go duration such as `30m`. Needs the flag `--discovery`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64), regex(pattern = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$"))]
     #[x_kube(
@@ -133,8 +140,11 @@ pub struct RegistryStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The condition `Ready`.
+    /// The conditions `Ready` and `Discovered`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
+    /// The result of discovery.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub discovery: Option<DiscoveryStatus>,
 }

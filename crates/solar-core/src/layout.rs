@@ -54,6 +54,12 @@ pub fn arrange(layout: RepositoryLayout, chart_path: &str) -> String {
     }
 }
 
+/// Returns the path for the charts that the controller keeps for a Component in `namespace`. No Target can push to it:
+/// the first segment is no name of a namespace, and the last has neither of their prefixes.
+pub fn component_repository(namespace: &str, component: &str) -> String {
+    under(&format!("solar.components/{namespace}/"), &format!("chart-{component}"))
+}
+
 /// Returns the chart path of a repository below any path and in any layout. A repository that no Target would push to
 /// is returned unchanged.
 pub fn chart_path(repository: &str) -> Cow<'_, str> {

@@ -25,6 +25,8 @@
 //! | [`condition`], [`summary`], [`binding`], [`event`], [`quota`], [`escape`] | conditions, events and foreign text |
 //! | [`credential`], [`last_secrets`] | registry credentials in Secrets |
 //! | [`moment`], [`backoff`], [`schedule`] | time, retries and periodic checks |
+//! | [`discovery`] | scans of registries for versions of components and charts |
+//! | [`journal`] | the Targets that have changed lately |
 //! | [`lease`] | leader election |
 //! | [`packed`], [`interner`] | compact storage for the cache |
 
@@ -38,6 +40,7 @@ pub mod condition;
 pub mod content;
 pub mod coordinates;
 pub mod credential;
+pub mod discovery;
 pub mod duration;
 pub mod escape;
 pub mod event;

@@ -25,6 +25,8 @@ pub const REGISTRY_CHECK: Backoff = seconds(5, 300);
 /// The checks of a Registry that pushes cause. The delay grows as long as they come to the same result, because the
 /// registry may refuse only some repositories.
 pub const REGISTRY_RECHECK: Backoff = seconds(10, 3_600);
+/// A scan of a registry that has failed, or has skipped a version that may work later. A shorter interval wins.
+pub const SCAN: Backoff = seconds(30, 3_600);
 /// Writing the condition `Accepted` of a binding.
 pub const ACCEPTANCE: Backoff = seconds(1, 300);
 /// Looking again for something that a Target is missing.

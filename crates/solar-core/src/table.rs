@@ -56,7 +56,7 @@ pub enum IndexKey {
     Artifact(ObjectName),
     /// Objects that this Target owns, by the Target's name.
     Owner(ObjectName),
-    /// RenderArtifacts with this chart path: namespace of the object, and chart path.
+    /// RenderArtifacts with this chart path, or Components with this address: namespace of the object, and path or address.
     Repository(Box<(Arc<str>, Arc<str>)>),
     /// RenderArtifacts with this tag: the hash of the object's namespace, the chart path and the tag.
     Tag(u64),

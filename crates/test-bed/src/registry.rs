@@ -43,6 +43,13 @@ impl RegistryBuilder {
         self
     }
 
+    /// Sends notifications to `url`, with this header `Authorization`.
+    pub fn notify(mut self, url: &str, authorization: &str) -> Self {
+        let endpoint = json!({ "name": "test", "url": url, "headers": { "Authorization": [authorization] }, "backoff": "200ms" });
+        self.config["notifications"] = json!({ "endpoints": [endpoint] });
+        self
+    }
+
     /// Requires a password. `users` are lines of an htpasswd file with bcrypt hashes.
     pub fn htpasswd(mut self, users: &str) -> Self {
         let path = self.folder.join("users");

@@ -31,6 +31,10 @@ controller:
   # Where they are mounted, as in a container
   extraVolumeMounts: []
 
+discovery:
+  # Create ComponentVersions for the components and charts in registries. Adds the permissions, and a Service for webhooks
+  enabled: false
+
 packages:
   # Also run the controller for PackageRevisions of kpt packages, and install their CRDs unless the cluster has Porch
   enabled: false
@@ -110,7 +114,7 @@ metrics:
       grafana_dashboard: "1"
 
 networkPolicy:
-  # Only allow connections to the ports for health and metrics. Outgoing connections stay allowed
+  # Only allow connections to the ports for health, metrics and webhooks. Outgoing connections stay allowed
   enabled: false
   # Who may read the metrics, as in `from` of a NetworkPolicy; by default everybody
   metricsFrom: []

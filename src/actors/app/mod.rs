@@ -69,6 +69,8 @@ pub struct App {
     pub(super) last_secrets: std::sync::Mutex<LastSecrets>,
     /// The results of comparisons with earlier hostnames of Registries.
     pub(super) former_hosts: std::sync::Mutex<FormerHosts>,
+    /// What the actors of discovery share.
+    pub(super) discovery: super::discovery::Shared,
     /// The actors of all objects.
     pub actors: Actors<Self>,
     /// The table of the render pool.
@@ -190,6 +192,7 @@ impl App {
             secret_reads: SecretReads::default(),
             last_secrets: std::sync::Mutex::default(),
             former_hosts: std::sync::Mutex::default(),
+            discovery: super::discovery::Shared::default(),
             jobs: std::sync::Mutex::default(),
             observed: Observed::default(),
             leadership,

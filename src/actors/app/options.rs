@@ -14,6 +14,8 @@ use solar_core::target::TargetOptions;
 pub struct Options {
     /// The kinds of actors that run; `None` means all except those for packages, whose CRDs are optional.
     pub controllers: Option<BTreeSet<ActorKind>>,
+    /// Whether the actors of discovery run.
+    pub discovery: bool,
     /// Maximum number of concurrent reconciles; 0 means no limit.
     pub max_concurrent_reconciles: usize,
     /// Maximum number of concurrent render jobs; 0 means no limit.
@@ -52,6 +54,7 @@ impl Options {
     /// Returns whether actors of `kind` run.
     pub fn runs(&self, kind: ActorKind) -> bool {
         match &self.controllers {
+            _ if solar_core::discovery::ACTORS.contains(&kind) => self.discovery,
             Some(chosen) => chosen.contains(&kind),
             None => kind != PACKAGE_REVISION && kind != PACKAGE,
         }
@@ -62,6 +65,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             controllers: None,
+            discovery: false,
             max_concurrent_reconciles: 50,
             max_concurrent_renders: 20,
             render_timeout: Duration::from_secs(300),

@@ -174,12 +174,15 @@ impl Stack {
         marks.push(("definitions", Instant::now()));
         let servers = serve(&spawner, &server, api_listener, &store, registry_listener);
         let kubeconfig = folder.write_kubeconfig(&server.kubeconfig(&api_url))?;
-        let [.., debug_pages] = endpoints.addresses();
+        let [.., webhooks, debug_pages] = endpoints.addresses();
         let scheme = if args.controller.is_debug_remote() { "https" } else { "http" };
         let debug_url = (debug_pages != "off").then(|| format!("{scheme}://{debug_pages}"));
         args.say(|| {
             say(&format!("Data folder: {}", folder.path().display()));
             say(&format!("Kubernetes API on {api_url}, OCI registry on http://{registry_address}"));
+            if webhooks != "off" {
+                say(&format!("Webhooks of registries on http://{webhooks}/webhook/NAMESPACE/PATH"));
+            }
             if let Some(url) = &debug_url {
                 say(&format!("Debug pages on {url}/debug"));
             }
@@ -196,6 +199,8 @@ impl Stack {
             if folder.wants_examples() {
                 let pushed = examples::push_descriptor(&store.client("examples"), &registry_address).await;
                 pushed.map_err(|error| format!("cannot push the example descriptor: {error}"))?;
+                let pushed = examples::push_component(&store.client("examples"), &registry_address).await;
+                pushed.map_err(|error| format!("cannot push the example component: {error}"))?;
             }
             apply_examples(args, &folder, &server, &registry_address).await?
         };
@@ -226,6 +231,9 @@ async fn apply_examples(
 ) -> Result<(Vec<ObjectName>, Vec<ObjectName>), Failure> {
     let mut objects = examples::examples(registry)?;
     objects.extend(examples::descriptor_examples(registry)?);
+    objects.extend(examples::discovery_examples(registry)?);
+    // The first bootstrap chart of each Target then has all its Releases.
+    objects.sort_by_key(|example| example.resource.kind == "Target");
     objects.extend(examples::package_examples()?);
     if folder.wants_examples() {
         let applied = examples::apply(&server.client("default"), &objects).await?;

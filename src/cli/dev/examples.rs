@@ -20,7 +20,10 @@ const DESCRIPTORS: (&str, &str) =
 /// A kpt package.
 const PACKAGES: (&str, &str) =
     ("examples/05-packages.yaml", include_str!("../../../examples/05-packages.yaml"));
-/// The repository of that descriptor.
+/// A Registry with the component that [`push_component`] pushes, and a Release of it.
+const DISCOVERY: (&str, &str) =
+    ("examples/07-discovery.yaml", include_str!("../../../examples/07-discovery.yaml"));
+/// The repository of the descriptor in [`DESCRIPTORS`].
 const DESCRIPTOR_REPOSITORY: &str = "demo/component-descriptors/example.com/described";
 /// The registry's address in the files.
 const WRITTEN_ADDRESS: &str = "127.0.0.1:5000";
@@ -48,6 +51,11 @@ pub fn descriptor_examples(registry_address: &str) -> Result<Vec<Example>, Strin
     read(&[DESCRIPTORS], registry_address)
 }
 
+/// Returns the objects that discover and release the component of [`push_component`].
+pub(super) fn discovery_examples(registry_address: &str) -> Result<Vec<Example>, String> {
+    read(&[DISCOVERY], registry_address)
+}
+
 /// Returns the PackageRevision, whose definition is optional.
 pub fn package_examples() -> Result<Vec<Example>, String> {
     read(&[PACKAGES], WRITTEN_ADDRESS)
@@ -64,10 +72,21 @@ fn descriptor() -> Artifact {
 /// # Errors
 /// If the registry refuses it.
 pub async fn push_descriptor(registry: &RegistryClient, registry_address: &str) -> Result<(), OciError> {
+    registry.push(&endpoint(registry_address), DESCRIPTOR_REPOSITORY, "1.0.0", &descriptor()).await.map(drop)
+}
+
+/// Pushes an OCM component to the registry.
+pub(super) async fn push_component(
+    registry: &RegistryClient,
+    registry_address: &str,
+) -> Result<(), OciError> {
+    super::component::push_example(registry, &endpoint(registry_address)).await.map(drop)
+}
+
+fn endpoint(registry_address: &str) -> Endpoint {
     let login =
         Credentials::Basic { username: REGISTRY_USER.to_owned(), password: REGISTRY_PASSWORD.to_owned() };
-    let endpoint = Endpoint::anonymous(registry_address, true).with_credentials(login);
-    registry.push(&endpoint, DESCRIPTOR_REPOSITORY, "1.0.0", &descriptor()).await.map(drop)
+    Endpoint::anonymous(registry_address, true).with_credentials(login)
 }
 
 fn read(files: &[(&'static str, &str)], registry_address: &str) -> Result<Vec<Example>, String> {

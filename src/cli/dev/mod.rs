@@ -3,6 +3,7 @@
 pub mod cluster;
 pub mod clusters;
 mod command;
+pub mod component;
 mod examples;
 mod folder;
 mod private;

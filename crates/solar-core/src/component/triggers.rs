@@ -3,6 +3,7 @@
 use crate::cache::Cache;
 use crate::component::CachedComponent;
 use crate::component_version::COMPONENT_VERSION;
+use crate::discovery::COMPONENT_DISCOVERY;
 use crate::protection::COMPONENT_PROTECTION;
 use crate::table::IndexKey;
 use crate::triggers::{Affected, Triggers, add, has_changed};
@@ -11,6 +12,9 @@ impl Triggers for CachedComponent {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         let Some(name) = old.or(new).map(|component| component.meta.name.clone()) else { return };
         add(to, COMPONENT_PROTECTION, &name);
+        if old.into_iter().chain(new).any(|it| it.semver.is_some() || it.discovered.status.is_some()) {
+            add(to, COMPONENT_DISCOVERY, &name);
+        }
         if has_changed(old.map(|c| &c.meta), new.map(|c| &c.meta)) {
             for version in cache.component_versions.by(&IndexKey::Component(name)) {
                 add(to, COMPONENT_VERSION, &version.meta.name);

@@ -6,6 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use crate::actor::ActorKind;
+use crate::discovery::Origin;
 use crate::hash::PayloadHash;
 use crate::hostname::{self, Hostname};
 use crate::identity;
@@ -38,6 +39,8 @@ pub struct CachedComponentVersion {
     pub descriptor: DescriptorLocation,
     /// Value of the availability recheck annotation.
     pub recheck: Option<Box<str>>,
+    /// Who has written it.
+    pub origin: Origin,
     /// Status as stored.
     pub status: Packed<api::ComponentVersionStatus>,
 }
@@ -53,6 +56,8 @@ pub struct DescriptorLocation {
     pub component_name: Option<Box<str>>,
     /// Digest of the manifest.
     pub digest: Option<Box<str>>,
+    /// The repository of the entrypoint on the host, if it has that digest: a plain chart is its own descriptor.
+    pub chart: Option<Box<str>>,
 }
 
 impl From<&api::ComponentVersionSpec> for DescriptorLocation {
@@ -63,11 +68,16 @@ impl From<&api::ComponentVersionSpec> for DescriptorLocation {
         fn path(text: Option<&str>) -> Option<&str> {
             filled(text).map(|text| text.trim_matches('/')).filter(|text| !text.is_empty())
         }
+        let digest = filled(spec.digest.as_deref());
+        let chart = spec.resources.get(&spec.entrypoint.resource_name);
+        let chart = chart.filter(|chart| digest.is_some() && chart.tag.strip_prefix('@') == digest);
+        let (host, chart) = chart.map(|chart| crate::host::split_repository(&chart.repository)).unzip();
         Self {
-            registry: filled(spec.registry.as_deref()).map(Hostname::parse),
+            chart: chart.map(Into::into),
+            registry: host.as_deref().or(filled(spec.registry.as_deref())).map(Hostname::parse),
             namespace: path(spec.namespace.as_deref()).map(Into::into),
             component_name: path(spec.component_name.as_deref()).map(Into::into),
-            digest: filled(spec.digest.as_deref()).map(Into::into),
+            digest: digest.map(Into::into),
         }
     }
 }
@@ -92,6 +102,7 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             entrypoint: spec.entrypoint.clone(),
             descriptor: DescriptorLocation::from(spec),
             recheck: annotation(&version.metadata, api::names::AVAILABILITY_RECHECK_ANNOTATION),
+            origin: Origin::of(&version.metadata),
             status: version.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,
         }

@@ -1,10 +1,15 @@
 //! The cached part of a Registry.
 
+use std::cmp::Reverse;
+use std::sync::Arc;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use crate::actor::ActorKind;
+use crate::cache::Cache;
 use crate::coordinates::Coordinates;
+use crate::discovery;
 use crate::hostname::{self, Hostname};
 use crate::interner::Interner;
 use crate::layout;
@@ -33,6 +38,23 @@ pub struct CachedRegistry {
     pub pull: Option<PullAccess>,
     /// Conditions as stored.
     pub conditions: Packed<Vec<Condition>>,
+    /// What discovery reads.
+    pub discovery: discovery::Settings,
+    /// The annotations and the status for discovery.
+    pub discovered: discovery::State,
+}
+
+/// Returns the Registry in `namespace` for `repository` on `host`. The longest path wins, and the first name among equals.
+pub fn serving<'a>(
+    cache: &'a Cache,
+    namespace: &Arc<str>,
+    host: &str,
+    repository: &str,
+) -> Option<&'a Arc<CachedRegistry>> {
+    let on_host = cache.registries.by(&IndexKey::host(namespace, host));
+    on_host
+        .filter(|it| hostname::is_within(repository, &it.hostname.path))
+        .min_by_key(|it| Reverse(it.hostname.path.len()))
 }
 
 impl CachedRegistry {
@@ -82,6 +104,11 @@ impl From<&api::Registry> for CachedRegistry {
                 .as_ref()
                 .map(|status| Packed::of(&status.conditions))
                 .unwrap_or_default(),
+            discovery: discovery::Settings::of(spec),
+            discovered: discovery::State::of(
+                &registry.metadata,
+                registry.status.as_ref().and_then(|it| it.discovery.as_ref()),
+            ),
             meta,
         }
     }

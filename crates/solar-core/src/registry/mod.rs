@@ -4,5 +4,5 @@ mod cached;
 mod check;
 mod triggers;
 
-pub use cached::{CachedRegistry, REGISTRY};
+pub use cached::{CachedRegistry, REGISTRY, serving};
 pub use check::*;

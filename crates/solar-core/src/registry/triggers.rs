@@ -3,6 +3,7 @@
 use crate::actor::ActorKind;
 use crate::cache::Cache;
 use crate::component_version::triggers::versions_on_host;
+use crate::discovery::{COMPONENT_DISCOVERY, REGISTRY_DISCOVERY, Settings};
 use crate::protection::REGISTRY_PROTECTION;
 use crate::registry::{CachedRegistry, REGISTRY};
 use crate::registry_binding::REGISTRY_BINDING;
@@ -22,6 +23,13 @@ impl Triggers for CachedRegistry {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         let Some(name) = old.or(new).map(|registry| registry.meta.name.clone()) else { return };
         add(to, REGISTRY_PROTECTION, &name);
+        if old
+            .into_iter()
+            .chain(new)
+            .any(|it| it.discovery != Settings::default() || it.discovered.status.is_some())
+        {
+            add(to, REGISTRY_DISCOVERY, &name);
+        }
         if !has_changed(old.map(|r| &r.meta), new.map(|r| &r.meta)) {
             return;
         }
@@ -30,6 +38,9 @@ impl Triggers for CachedRegistry {
             let namespace = &registry.meta.name.namespace;
             versions_on_host(cache, namespace, &registry.hostname.host, to);
             let key = IndexKey::host(namespace, &registry.hostname.host);
+            for component in cache.components.by(&key).filter(|component| component.semver.is_some()) {
+                add(to, COMPONENT_DISCOVERY, &component.meta.name);
+            }
             for task in cache.render_tasks.by(&key) {
                 add(to, RENDER_TASK, &task.meta.name);
             }

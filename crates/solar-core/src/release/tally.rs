@@ -64,8 +64,10 @@ pub struct Verdicts {
     received: BTreeMap<ObjectName, Verdict>,
     entries: BTreeMap<ObjectName, Entry>,
     counts: TargetCounts,
+    /// The number of entries with a report.
     reports: i32,
-    verdicts: i32,
+    /// The number of entries with a verdict.
+    judged: i32,
     /// The `input` for which the entries were made, and whether reports were hidden then.
     basis: (Option<u64>, bool),
     bookmark: Bookmark,
@@ -79,7 +81,7 @@ impl Verdicts {
 
     /// Returns whether there is no verdict.
     pub fn is_empty(&self) -> bool {
-        self.verdicts == 0 && self.received.is_empty()
+        self.judged == 0 && self.received.is_empty()
     }
 
     fn add(&mut self, entry: Entry, sign: i32) {
@@ -90,7 +92,7 @@ impl Verdicts {
             Progress::Unknown => &mut self.counts.unknown,
         } += sign;
         self.reports += sign * i32::from(entry.has_report);
-        self.verdicts += sign * i32::from(entry.verdict.is_some());
+        self.judged += sign * i32::from(entry.verdict.is_some());
     }
 
     /// Counts `target` again. Drops its verdict if it no longer counts.
@@ -146,7 +148,7 @@ pub fn tally(cache: &Cache, release: &CachedRelease, verdicts: &mut Verdicts) ->
     let has_reports = verdicts.reports > 0;
     Tally {
         counts: has_reports.then_some(verdicts.counts),
-        is_complete: has_reports && verdicts.verdicts == verdicts.reports,
+        is_complete: has_reports && verdicts.judged == verdicts.reports,
     }
 }
 

@@ -268,11 +268,12 @@ fn cache(host: Option<&str>) -> Cache {
         cache.insert(CachedRegistry::from(&registry("edge", "a-descriptors", host)));
     }
     let spec = solar_api::ComponentSpec {
+        semver: None,
         scheme: "oci".into(),
         registry: "https://Component.example:443/".into(),
         repository: "some/where/component-descriptors/acme.org/from-component".into(),
     };
-    let component = solar_api::Component { metadata: meta("edge", "web"), spec };
+    let component = solar_api::Component { status: None, metadata: meta("edge", "web"), spec };
     cache.insert(CachedComponent::from(&component));
     cache
 }
@@ -308,11 +309,16 @@ fn the_descriptor_name_is_taken_from_the_repository_of_the_component() {
     let of = |repository: &str| {
         let mut cache = cache(Some("descriptors.example"));
         let spec = solar_api::ComponentSpec {
+            semver: None,
             scheme: "oci".into(),
             registry: "descriptors.example".into(),
             repository: repository.into(),
         };
-        cache.insert(CachedComponent::from(&solar_api::Component { metadata: meta("edge", "web"), spec }));
+        cache.insert(CachedComponent::from(&solar_api::Component {
+            status: None,
+            metadata: meta("edge", "web"),
+            spec,
+        }));
         subject(&cache, &version(|version| version.spec.component_name = None)).map(|found| found.repository)
     };
     for (repository, expected) in [

@@ -482,7 +482,8 @@ fn a_registry_affects_versions_with_descriptors_on_its_old_and_new_host() {
     for (namespace, component, host) in
         [("edge", "web", "old.example"), ("edge", "db", "third.example"), ("team", "web", "old.example")]
     {
-        let component = api::Component { metadata: meta(namespace, component), spec: spec(host) };
+        let component =
+            api::Component { status: None, metadata: meta(namespace, component), spec: spec(host) };
         cache.insert(CachedComponent::from(&component));
     }
     for (namespace, name, component, registry) in [
@@ -514,7 +515,8 @@ fn a_registry_affects_versions_with_descriptors_on_its_old_and_new_host() {
 #[test]
 fn a_component_affects_its_protection_and_its_versions() {
     let spec = api::ComponentSpec { registry: "r.io".into(), repository: "web".into(), ..Default::default() };
-    let component = CachedComponent::from(&api::Component { metadata: meta("edge", "web"), spec });
+    let component =
+        CachedComponent::from(&api::Component { status: None, metadata: meta("edge", "web"), spec });
     let wanted = ["ComponentProtection edge/web", "ComponentVersion edge/web-1"];
     assert_eq!(affected(&cache(), None, Some(&component)), wanted);
     assert_eq!(affected(&cache(), Some(&component), None), wanted);

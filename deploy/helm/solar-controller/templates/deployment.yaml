@@ -73,6 +73,9 @@ spec:
             {{- if and .Values.packages.enabled (not (or (contains "--controllers" $own) (contains "SOLAR_CONTROLLERS" $own))) }}
             - --controllers=All
             {{- end }}
+            {{- if .Values.discovery.enabled }}
+            - --discovery
+            {{- end }}
             {{- if .Values.metrics.secure.enabled }}
             - --metrics-secure
             - --metrics-cert-file=/etc/solar-controller/metrics-tls/tls.crt
@@ -90,6 +93,10 @@ spec:
               containerPort: 8080
             - name: health
               containerPort: 8081
+            {{- if .Values.discovery.enabled }}
+            - name: webhook
+              containerPort: 8083
+            {{- end }}
           livenessProbe:
             httpGet:
               path: /healthz

@@ -11,6 +11,9 @@ spec:
   ingress:
     - ports:
         - port: health
+        {{- if .Values.discovery.enabled }}
+        - port: webhook
+        {{- end }}
     - ports:
         - port: metrics
       {{- with .Values.networkPolicy.metricsFrom }}

@@ -15,6 +15,7 @@ use jiff::Timestamp;
 
 use crate::moment::Moment;
 
+pub(crate) use subject::{DESCRIPTORS, split};
 pub use subject::{Subject, subject};
 pub use table::{Finding, Judged, judge};
 pub use turns::{Lane, Turn, Turns};

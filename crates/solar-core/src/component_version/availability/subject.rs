@@ -1,21 +1,22 @@
 //! Finds the address of a component descriptor.
 
-use std::cmp::Reverse;
 use std::str::FromStr as _;
 
 use oci_names::Digest;
 
 use crate::cache::Cache;
+use crate::component::CachedComponent;
 use crate::component_version::CachedComponentVersion;
 use crate::hash::PayloadHash;
-use crate::hostname::is_within;
+use crate::hostname::Hostname;
 use crate::object::ObjectName;
+use crate::registry::serving;
 use crate::table::IndexKey;
 
 use super::table::Finding;
 
 /// The path segment that precedes the names of component descriptors.
-const DESCRIPTORS: &str = "component-descriptors";
+pub(crate) const DESCRIPTORS: &str = "component-descriptors";
 
 /// The manifest of a component descriptor, and the Registry with the credentials for its host.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -74,10 +75,31 @@ pub fn subject(cache: &Cache, version: &CachedComponentVersion) -> Result<Subjec
             "no Registry in namespace {namespace} has the hostname {named}: create one"
         ))
     };
-    let on_host: Vec<_> = cache.registries.by(&IndexKey::host(namespace, &named.host)).collect();
-    if on_host.is_empty() {
+    if cache.registries.count(&IndexKey::host(namespace, &named.host)) == 0 {
         return Err(no_registry());
     }
+    let repository = match &descriptor.chart {
+        Some(chart) => chart.to_string(),
+        None => descriptor_repository(version, component.map(AsRef::as_ref), named)?,
+    };
+    let registry = serving(cache, namespace, &named.host, &repository).ok_or_else(no_registry)?;
+    let mark = format!("{named} {repository} {digest} {} {}", registry.meta.uid, registry.meta.generation);
+    Ok(Subject {
+        host: named.host.clone(),
+        repository: repository.into(),
+        digest: digest.into(),
+        registry: registry.meta.name.clone(),
+        mark: PayloadHash::of_bytes(mark.as_bytes()),
+    })
+}
+
+/// Returns the repository of the descriptor on the host of `named`.
+fn descriptor_repository(
+    version: &CachedComponentVersion,
+    component: Option<&CachedComponent>,
+    named: &Hostname,
+) -> Result<String, Finding> {
+    let descriptor = &version.descriptor;
     let name = match (descriptor.component_name.as_deref(), component) {
         (Some(name), _) => name,
         (None, None) => {
@@ -103,23 +125,11 @@ pub fn subject(cache: &Cache, version: &CachedComponentVersion) -> Result<Subjec
         Some(namespace) => format!("{namespace}/{DESCRIPTORS}/{name}"),
         None => format!("{DESCRIPTORS}/{name}"),
     };
-    let repository = named.repository(&repository);
-    // The longest path wins, and the first Registry among equals.
-    let serving = on_host.into_iter().filter(|registry| is_within(&repository, &registry.hostname.path));
-    let registry =
-        serving.min_by_key(|registry| Reverse(registry.hostname.path.len())).ok_or_else(no_registry)?;
-    let mark = format!("{named} {repository} {digest} {} {}", registry.meta.uid, registry.meta.generation);
-    Ok(Subject {
-        host: named.host.clone(),
-        repository: repository.into(),
-        digest: digest.into(),
-        registry: registry.meta.name.clone(),
-        mark: PayloadHash::of_bytes(mark.as_bytes()),
-    })
+    Ok(named.repository(&repository))
 }
 
 /// Splits the repository of a component's descriptors into its prefix, if it has one, and the name of the component.
-fn split(repository: &str) -> Option<(Option<&str>, &str)> {
+pub(crate) fn split(repository: &str) -> Option<(Option<&str>, &str)> {
     let repository = repository.trim_matches('/');
     let (prefix, name) = match repository.strip_prefix(DESCRIPTORS).and_then(|rest| rest.strip_prefix('/')) {
         Some(name) => (None, name),

@@ -24,6 +24,10 @@ spec:
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
+    - jsonPath: .status.conditions[?(@.type=="Discovered")].message
+      name: Discovery
+      priority: 1
+      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -47,10 +51,123 @@ spec:
                   Scheme of the registry, such as `oci` or `https`. This controller does not use
                   it.
                 type: string
+              semver:
+                description: |-
+                  Range of versions, such as `6.x`. With it, `repository` is a Helm chart, and discovery creates a ComponentVersion for
+                  each tag in the range.
+                maxLength: 256
+                minLength: 1
+                nullable: true
+                type: string
             required:
             - registry
             - repository
-            - scheme
+            type: object
+          status:
+            description: The observed state of a Component whose versions the controller creates.
+            nullable: true
+            properties:
+              conditions:
+                default: []
+                description: The condition `Discovered`.
+                items:
+                  properties:
+                    lastTransitionTime:
+                      description: When the status last changed.
+                      format: date-time
+                      type: string
+                    message:
+                      description: A human-readable message.
+                      type: string
+                    observedGeneration:
+                      description: The metadata.generation that the condition was set for.
+                      format: int64
+                      type: integer
+                    reason:
+                      description: Reason for the status, as one CamelCase word.
+                      type: string
+                    status:
+                      description: True, False or Unknown.
+                      type: string
+                    type:
+                      description: Type of the condition, in CamelCase.
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                  x-kubernetes-map-type: atomic
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              discovery:
+                description: The result of discovery.
+                nullable: true
+                properties:
+                  lastScanTime:
+                    description: >-
+                      When the last scan ended. For an unchanged result, it is only renewed after an
+                      hour and two intervals.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  moved:
+                    default: 0
+                    description: Number of these tags that have moved to another digest.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  repositories:
+                    default: 0
+                    description: Number of repositories that were read.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  skipped:
+                    default: 0
+                    description: Number of tags and repositories that were skipped.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                  skippedVersions:
+                    description: The first 20 that were skipped.
+                    items:
+                      description: A version that has no ComponentVersion.
+                      properties:
+                        message:
+                          default: ""
+                          description: Why it was skipped, for people.
+                          type: string
+                        reason:
+                          default: ""
+                          description: Why it was skipped, as one word.
+                          type: string
+                        repository:
+                          default: ""
+                          description: Its repository.
+                          type: string
+                        tag:
+                          default: ""
+                          description: Its tag; empty if the tags of the repository cannot be listed.
+                          type: string
+                      type: object
+                    maxItems: 20
+                    type: array
+                  versions:
+                    default: 0
+                    description: Number of tags that have a ComponentVersion.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    type: integer
+                type: object
             type: object
         required:
         - spec
@@ -58,3 +175,5 @@ spec:
         type: object
     served: true
     storage: true
+    subresources:
+      status: {}

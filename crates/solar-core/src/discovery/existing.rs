@@ -1,0 +1,137 @@
+//! The objects that a repository already has. They are found by their address, whatever their names are.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use solar_api::conditions::tag_moved;
+use solar_api::names::{COMPONENT_LABEL, DIGEST_LABEL};
+
+use super::scope::{Scope, Source};
+use crate::cache::Cache;
+use crate::component::CachedComponent;
+use crate::component_version::CachedComponentVersion;
+use crate::component_version::availability::{split, subject};
+use crate::condition;
+use crate::table::IndexKey;
+
+/// Who has written a ComponentVersion.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Origin {
+    /// A user.
+    User,
+    /// A discovery, ours or SolAr's, with these first digits of the digest.
+    Discovery(Box<str>),
+}
+
+impl Origin {
+    /// Returns what the labels say.
+    pub fn of(meta: &ObjectMeta) -> Self {
+        let labels = meta.labels.as_ref().filter(|labels| labels.contains_key(COMPONENT_LABEL));
+        labels
+            .and_then(|labels| labels.get(DIGEST_LABEL))
+            .map_or(Self::User, |it| Self::Discovery(it.as_str().into()))
+    }
+}
+
+/// Returns the key of the Components for a repository. SolAr leaves `component-descriptors` out of it, and users do not.
+pub fn location_key(namespace: &Arc<str>, host: &str, repository: &str) -> IndexKey {
+    let short = match split(repository) {
+        Some((Some(prefix), name)) => format!("{prefix}/{name}"),
+        Some((None, name)) => name.to_owned(),
+        None => repository.to_owned(),
+    };
+    IndexKey::repository(namespace, &format!("{host}/{short}"))
+}
+
+/// Returns the Components for `repository`, by name.
+pub fn components_at<'a>(cache: &'a Cache, scope: &Scope, repository: &str) -> Vec<&'a Arc<CachedComponent>> {
+    if let Source::Chart { component, .. } = &scope.source {
+        return cache.components.get(component).into_iter().collect();
+    }
+    let key = location_key(&scope.registry.meta.name.namespace, &scope.registry.hostname.host, repository);
+    cache.components.by(&key).filter(|component| component.semver.is_none()).collect()
+}
+
+/// Returns the ComponentVersions for `repository` whose version is `wanted`, by version.
+pub fn versions_at(
+    cache: &Cache,
+    scope: &Scope,
+    repository: &str,
+    wanted: impl Fn(&String) -> bool,
+) -> BTreeMap<String, Arc<CachedComponentVersion>> {
+    let components = components_at(cache, scope, repository).into_iter();
+    let versions =
+        components.flat_map(|it| cache.component_versions.by(&IndexKey::Component(it.meta.name.clone())));
+    let is_here = |version: &CachedComponentVersion| {
+        subject(cache, version)
+            .ok()
+            .is_none_or(|it| it.host == scope.registry.hostname.host && *it.repository == *repository)
+    };
+    let versions = versions.map(|version| (scope.version(&version.tag), version.clone()));
+    versions.filter(|(tag, version)| wanted(tag) && is_here(version)).collect()
+}
+
+/// Returns the versions that may have been deleted, and are not known to be missing: their tag is gone, or has moved.
+pub fn deleted(
+    cache: &Cache,
+    scope: &Scope,
+    repository: &str,
+    tags: &[String],
+) -> Vec<Arc<CachedComponentVersion>> {
+    let listed: BTreeSet<_> = tags.iter().map(|tag| scope.version(tag)).collect();
+    let is_doubtful = |(tag, version): &(String, Arc<CachedComponentVersion>)| {
+        let conditions = version.status.get().conditions;
+        let reason =
+            condition::find(&conditions, solar_api::conditions::available::TYPE).map(|it| &*it.reason);
+        version.descriptor.digest.is_some()
+            && !reason.is_some_and(|reason| {
+                reason.starts_with(solar_api::conditions::available::DESCRIPTOR_MISSING)
+            })
+            && (!listed.contains(tag) || condition::is_true(&conditions, tag_moved::TYPE))
+    };
+    versions_at(cache, scope, repository, |_| true)
+        .into_iter()
+        .filter(is_doubtful)
+        .map(|(_, version)| version)
+        .collect()
+}
+
+/// What the digest of a tag means for its discovered ComponentVersion.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// The version has this digest.
+    Same,
+    /// SolAr has written the version, which lacks the fields for the availability check.
+    Complete,
+    /// The version was made from another digest, and keeps it.
+    Moved,
+}
+
+/// Decides from `spec.digest`, the digits in the label, and the digest that the tag has now.
+pub fn change(stored: Option<&str>, label: &str, now: &str) -> Change {
+    let digits = now.split_once(':').map_or(now, |(_, digits)| digits);
+    match stored {
+        Some(stored) if stored == now => Change::Same,
+        None if digits.starts_with(label) => Change::Complete,
+        _ => Change::Moved,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_version_is_only_completed_with_the_digest_that_it_was_made_from() {
+        for (stored, label, expected) in [
+            (Some("sha256:abc"), "ab", Change::Same),
+            (Some("sha256:def"), "ab", Change::Moved),
+            (None, "", Change::Complete),
+            (None, "ab", Change::Complete),
+            (None, "de", Change::Moved),
+        ] {
+            assert_eq!(change(stored, label, "sha256:abc"), expected, "{stored:?} {label}");
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! Discovery: creates a ComponentVersion for each version in a registry.
+//!
+//! The actor of a Registry finds OCM components, and the actor of a Component finds the tags of a plain Helm chart. Both
+//! run the same [`Scan`], one [`Job`] at a time, so that a webhook need not wait for a whole scan.
+//!
+//! | file | contains |
+//! | --- | --- |
+//! | `scope` | what one actor discovers, from the specs |
+//! | `range` | versions in tags, and ranges of them |
+//! | `scan` | the order of the jobs, and their results |
+//! | `status` | the status from these results |
+//! | `existing` | the objects that a repository already has, and what a tag means for them |
+//! | `names` | the names of new objects |
+//! | `hints` | webhooks |
+
+mod existing;
+mod hints;
+pub mod names;
+mod range;
+mod scan;
+mod scope;
+mod status;
+
+pub use existing::{Change, Origin, change, components_at, deleted, location_key, versions_at};
+pub use hints::{Hint, Hints, forwarded, parse_event, receivers};
+pub use range::Range;
+pub use scan::{Done, Job, Outcome, Scan, Skip, SkipReason};
+pub use scope::{Location, Owner, Scope, Settings, Source, State};
+pub use status::{PROBLEM_EVENT, status};
+
+use crate::actor::ActorKind;
+
+/// The actors that discover the OCM components of a Registry.
+pub const REGISTRY_DISCOVERY: ActorKind = ActorKind("RegistryDiscovery");
+/// The actors that discover the chart versions of a Component.
+pub const COMPONENT_DISCOVERY: ActorKind = ActorKind("ComponentDiscovery");
+/// The actors that `--discovery` starts.
+pub const ACTORS: [ActorKind; 2] = [REGISTRY_DISCOVERY, COMPONENT_DISCOVERY];

@@ -1,0 +1,312 @@
+//! What one actor discovers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
+use oci_names::{check_repository, check_tag};
+use solar_api as api;
+use solar_api::conditions::discovered::{INVALID_SPEC, REGISTRY_NOT_CONFIGURED, TYPE};
+use solar_api::names::{RECONCILE_ANNOTATION, WEBHOOK_HINTS_ANNOTATION};
+
+use super::range::{self, Range};
+use crate::cache::Cache;
+use crate::component::CachedComponent;
+use crate::component_version::availability::{DESCRIPTORS, split};
+use crate::condition::Wanted;
+use crate::hostname::is_within;
+use crate::object::{Meta, ObjectName, annotation};
+use crate::registry::{CachedRegistry, serving};
+
+/// How often the tags of a chart are listed if its Registry has no `scanInterval`.
+const CHART_INTERVAL: Duration = Duration::from_mins(10);
+const SHORTEST_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The fields of a Registry for discovery.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Settings {
+    interval: Option<Duration>,
+    filter: api::DiscoveryFilter,
+    /// The path of the webhook, without slashes at the ends.
+    pub webhook_path: Option<Box<str>>,
+    /// The name of the Secret with the webhook's token.
+    pub webhook_secret: Option<Box<str>>,
+}
+
+impl Settings {
+    /// Returns the settings in `spec`.
+    pub fn of(spec: &api::RegistrySpec) -> Self {
+        // The schema has checked it. jiff reads neither `1.5h30m` nor units out of order, so the parts are added.
+        let interval = spec.scan_interval.as_deref().map(|text| {
+            let is_number = |it: char| it.is_ascii_digit() || it == '.';
+            let units = text.split(is_number).filter(|unit| !unit.is_empty());
+            let parts = text.split(|it| !is_number(it)).filter(|it| !it.is_empty()).zip(units);
+            let parts = parts.map(|(number, unit)| crate::duration::parse(&format!("{number}{unit}")));
+            parts
+                .fold(Duration::ZERO, |sum, part| sum.saturating_add(part.unwrap_or_default().unsigned_abs()))
+        });
+        Self {
+            interval: interval
+                .map(|interval| interval.clamp(SHORTEST_INTERVAL, Duration::from_hours(24 * 365))),
+            filter: spec.discovery.clone().unwrap_or_default(),
+            webhook_path: spec
+                .webhook_path
+                .as_deref()
+                .map(|it| it.trim_matches('/'))
+                .filter(|it| !it.is_empty())
+                .map(Into::into),
+            webhook_secret: spec.webhook_secret_ref.as_ref().map(|secret| secret.name.as_str().into()),
+        }
+    }
+}
+
+/// What a Registry or a Component stores for discovery, outside its spec.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct State {
+    /// The annotation that requests a scan.
+    pub request: Option<Box<str>>,
+    /// The annotation with the webhooks from replicas on standby.
+    pub hints: Option<Box<str>>,
+    /// `status.discovery`.
+    pub status: Option<Box<api::DiscoveryStatus>>,
+}
+
+impl State {
+    /// Returns the state of an object.
+    pub fn of(meta: &ObjectMeta, status: Option<&api::DiscoveryStatus>) -> Self {
+        Self {
+            request: annotation(meta, RECONCILE_ANNOTATION),
+            hints: annotation(meta, WEBHOOK_HINTS_ANNOTATION),
+            status: status.cloned().map(Box::new),
+        }
+    }
+}
+
+/// The Registry or Component whose actor scans.
+#[derive(Clone, Debug)]
+pub struct Owner {
+    /// Its metadata.
+    pub meta: Meta,
+    /// Its conditions.
+    pub conditions: Vec<Condition>,
+    /// Its annotations and status.
+    pub state: State,
+    /// What it discovers, or the condition that says why it cannot. `None` if it asks for nothing.
+    pub scope: Option<Result<Scope, Wanted>>,
+}
+
+impl Owner {
+    /// Returns the Registry `name`.
+    pub fn registry(cache: &Cache, name: &ObjectName) -> Option<Self> {
+        let registry = cache.registries.get(name)?;
+        let (meta, state) = (registry.meta.clone(), registry.discovered.clone());
+        Some(Self { meta, state, conditions: registry.conditions.get(), scope: Scope::of_registry(registry) })
+    }
+
+    /// Returns the Component `name`.
+    pub fn component(cache: &Cache, name: &ObjectName) -> Option<Self> {
+        let component = cache.components.get(name)?;
+        let (meta, state) = (component.meta.clone(), component.discovered.clone());
+        Some(Self {
+            meta,
+            state,
+            conditions: component.conditions.get(),
+            scope: Scope::of_component(cache, component),
+        })
+    }
+}
+
+/// What the repositories of a scope contain.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Source {
+    /// The descriptors of OCM components.
+    Descriptors,
+    /// The plain Helm chart of a Component.
+    Chart {
+        /// The Component.
+        component: ObjectName,
+        /// The chart's repository on the host.
+        repository: String,
+    },
+}
+
+/// The prefix and the name of an OCM component.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Location<'a> {
+    /// The path before `component-descriptors`.
+    pub prefix: Option<&'a str>,
+    /// The name of the component.
+    pub name: &'a str,
+}
+
+impl<'a> Location<'a> {
+    /// Returns `None` if `repository` has no descriptors.
+    pub fn of(repository: &'a str) -> Option<Self> {
+        split(repository).map(|(prefix, name)| Self { prefix, name })
+    }
+
+    /// Returns `spec.repository` of its Component, as SolAr writes it.
+    pub fn component_repository(self) -> String {
+        self.prefix.map_or_else(|| self.name.to_owned(), |prefix| format!("{prefix}/{}", self.name))
+    }
+}
+
+/// What one actor discovers.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Scope {
+    /// The Registry that is read.
+    pub registry: Arc<CachedRegistry>,
+    /// What its repositories contain.
+    pub source: Source,
+    /// The time between scans; `None` if only webhooks cause them.
+    pub interval: Option<Duration>,
+    range: Option<Range>,
+    /// Changes with the specs.
+    pub(super) mark: String,
+}
+
+fn invalid(field: &str, why: impl std::fmt::Display) -> Wanted {
+    Wanted::no(TYPE, INVALID_SPEC, format!("{field}: {why}"))
+}
+
+impl Scope {
+    pub(super) fn of_registry(registry: &Arc<CachedRegistry>) -> Option<Result<Self, Wanted>> {
+        let Settings { interval, filter, webhook_path, webhook_secret } = &registry.discovery;
+        let build = || {
+            if interval.is_none() && (webhook_path.is_none() || webhook_secret.is_none()) {
+                return Err(invalid(
+                    "Nothing starts a scan",
+                    "set spec.scanInterval, or spec.webhookPath with spec.webhookSecretRef",
+                ));
+            }
+            let range = filter
+                .semver
+                .as_deref()
+                .map(Range::parse)
+                .transpose()
+                .map_err(|why| invalid("spec.discovery.semver", why))?;
+            filter
+                .components
+                .iter()
+                .try_for_each(|name| check_repository(name))
+                .map_err(|why| invalid("spec.discovery.components", why))?;
+            let mark = format!("{} {}", registry.meta.uid, registry.meta.generation);
+            Ok(Self {
+                registry: registry.clone(),
+                source: Source::Descriptors,
+                interval: *interval,
+                range,
+                mark,
+            })
+        };
+        (registry.discovery != Settings::default()).then(build)
+    }
+
+    pub(super) fn of_component(cache: &Cache, component: &CachedComponent) -> Option<Result<Self, Wanted>> {
+        let Meta { name, uid, generation, .. } = &component.meta;
+        let build = |range| {
+            let range = Range::parse(range).map_err(|why| invalid("spec.semver", why))?;
+            component.registry.validate().map_err(|why| invalid("spec.registry", why))?;
+            let (host, repository) = (&component.registry.host, component.repository_on_host());
+            check_repository(&repository).map_err(|why| invalid("spec.repository", why))?;
+            let registry = serving(cache, &name.namespace, host, &repository).ok_or_else(|| {
+                let message = format!("No Registry in namespace {} serves {host}/{repository}: create one with the hostname {host}", name.namespace);
+                Wanted::no(TYPE, REGISTRY_NOT_CONFIGURED, message)
+            })?;
+            Ok(Self {
+                mark: format!("{uid} {generation} {} {}", registry.meta.uid, registry.meta.generation),
+                interval: Some(registry.discovery.interval.unwrap_or(CHART_INTERVAL)),
+                registry: registry.clone(),
+                source: Source::Chart { component: name.clone(), repository },
+                range: Some(range),
+            })
+        };
+        component.semver.as_deref().map(build)
+    }
+
+    /// Returns the repositories that the specs name, or `None` if the catalog has to list them.
+    pub(super) fn named(&self) -> Option<Vec<String>> {
+        let Source::Chart { repository, .. } = &self.source else {
+            let names = &self.registry.discovery.filter.components;
+            let whole = |name: &String| {
+                if split(name).is_some() { name.clone() } else { format!("{DESCRIPTORS}/{name}") }
+            };
+            return (!names.is_empty())
+                .then(|| names.iter().map(|name| self.registry.hostname.repository(&whole(name))).collect());
+        };
+        Some(vec![repository.clone()])
+    }
+
+    /// Returns whether `repository` is scanned. The name may come from a catalog or a webhook.
+    pub fn has(&self, repository: &str) -> bool {
+        let api::DiscoveryFilter { include, exclude, .. } = &self.registry.discovery.filter;
+        let is_selected = |Location { name, .. }| {
+            let is_in = |patterns: &[String]| patterns.iter().any(|pattern| matches(pattern, name));
+            (include.is_empty() || is_in(include)) && !is_in(exclude)
+        };
+        check_repository(repository).is_ok()
+            && is_within(repository, &self.registry.hostname.path)
+            && self.named().is_none_or(|named| named.iter().any(|it| it == repository))
+            && (self.source != Source::Descriptors || Location::of(repository).is_some_and(is_selected))
+    }
+
+    /// Returns the version that `tag` stands for. A tag cannot contain `+`, and OCM and Helm replace it differently.
+    pub fn version(&self, tag: &str) -> String {
+        match self.source {
+            Source::Descriptors => tag
+                .rsplit_once(".build-")
+                .map_or_else(|| tag.to_owned(), |(version, build)| format!("{version}+{build}")),
+            Source::Chart { .. } => tag.replace('_', "+"),
+        }
+    }
+
+    /// Returns the tags that are versions in the range, the highest first.
+    pub(super) fn select(&self, tags: Vec<String>) -> Vec<String> {
+        let versions = tags
+            .into_iter()
+            .filter(|tag| check_tag(tag).is_ok())
+            .filter_map(|tag| Some((range::version(&self.version(&tag))?, tag)));
+        let mut versions: Vec<_> =
+            versions.filter(|(it, _)| self.range.as_ref().is_none_or(|range| range.contains(it))).collect();
+        versions.sort_unstable();
+        versions.into_iter().rev().map(|(_, tag)| tag).collect()
+    }
+}
+
+/// Returns whether `name` matches `pattern`, in which `*` stands for any text.
+fn matches(pattern: &str, name: &str) -> bool {
+    let Some((start, rest)) = pattern.split_once('*') else { return pattern == name };
+    let (middle, end) = rest.rsplit_once('*').unwrap_or(("", rest));
+    let inner = name.strip_prefix(start).and_then(|name| name.strip_suffix(end));
+    inner
+        .and_then(|inner| middle.split('*').try_fold(inner, |left, part| Some(left.split_once(part)?.1)))
+        .is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_star_stands_for_any_text() {
+        for (pattern, expected) in [
+            ("*", true),
+            ("a.org/*", true),
+            ("*/b/*", true),
+            ("a*b*c", true),
+            ("a.org", false),
+            ("*b", false),
+            ("a*c*c", false),
+        ] {
+            assert_eq!(matches(pattern, "a.org/b/c"), expected, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn the_interval_is_any_go_duration_from_a_second_on() {
+        for (text, seconds) in [("30m", 1_800), ("1.5h30m", 7_200), ("1s1h", 3_601), ("5µs", 1)] {
+            let spec = api::RegistrySpec { scan_interval: Some(text.to_owned()), ..Default::default() };
+            assert_eq!(Settings::of(&spec).interval, Some(Duration::from_secs(seconds)), "{text}");
+        }
+    }
+}

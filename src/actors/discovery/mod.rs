@@ -1,0 +1,192 @@
+//! The actors of discovery: one for each Registry with OCM components, and one for each Component with a range of chart
+//! versions. Each runs the jobs of its [`Scan`] in the background, and writes the result to its object's status.
+
+mod job;
+mod objects;
+mod ocm;
+mod source;
+
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::marker::PhantomData;
+use std::sync::{Mutex, PoisonError};
+
+use object_actors::{Action, Context, ReconcileReason, Reconciler};
+use serde_json::json;
+use solar_api::conditions::discovered::TYPE;
+use solar_api::{Component, Registry};
+use solar_core::actor::{ActorKey, ActorKind};
+use solar_core::cache::Cache;
+use solar_core::condition;
+use solar_core::discovery::{self, Done, Hint, Hints, Owner, Scan, Scope, Skip, SkipReason, State};
+use solar_core::event::NewEvent;
+use solar_core::moment::Moment;
+use solar_core::object::ObjectName;
+use tokio::sync::Semaphore;
+
+use super::app::App;
+use super::error::ReconcileError;
+use super::explain::Explain;
+use crate::adapters::kubernetes::{Expect, Namespaced, Regarding, kind_name};
+
+/// What all actors of discovery share.
+#[derive(Debug)]
+pub struct Shared {
+    /// The hints that wait for each actor.
+    hints: Mutex<BTreeMap<ActorKey, Hints>>,
+    /// Limits the writes to the API server, so that scans leave room for pushes.
+    writes: Semaphore,
+    /// Limits the charts that are in memory.
+    copies: Semaphore,
+}
+
+impl Default for Shared {
+    fn default() -> Self {
+        Self { hints: Mutex::default(), writes: Semaphore::new(4), copies: Semaphore::new(2) }
+    }
+}
+
+impl Shared {
+    fn hints(&self) -> std::sync::MutexGuard<'_, BTreeMap<ActorKey, Hints>> {
+        self.hints.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// Passes the hints for the Registry `name` to the actors that scan their places.
+pub fn deliver(app: &App, name: &ObjectName, hints: impl IntoIterator<Item = Hint>) {
+    for hint in hints {
+        let receivers = discovery::receivers(&app.cache.read(), name, &hint);
+        for key in receivers {
+            app.discovery.hints().entry(key.clone()).or_default().add(hint.clone());
+            app.actors.wake_for(&key, ReconcileReason::Message, Some("webhook".into()));
+        }
+    }
+}
+
+/// A kind whose objects ask for scans.
+pub trait Scanned: Namespaced {
+    /// The actors that scan.
+    const ACTOR: ActorKind;
+    /// Returns the object `name` from the cache.
+    const OWNER: fn(&Cache, &ObjectName) -> Option<Owner>;
+}
+
+impl Scanned for Registry {
+    const ACTOR: ActorKind = discovery::REGISTRY_DISCOVERY;
+    const OWNER: fn(&Cache, &ObjectName) -> Option<Owner> = Owner::registry;
+}
+
+impl Scanned for Component {
+    const ACTOR: ActorKind = discovery::COMPONENT_DISCOVERY;
+    const OWNER: fn(&Cache, &ObjectName) -> Option<Owner> = Owner::component;
+}
+
+/// The actors that scan for the objects of the kind `K`.
+pub struct DiscoveryKind<K>(PhantomData<fn() -> K>);
+
+/// What an actor keeps between reconciles.
+#[derive(Debug, Default)]
+pub struct Memory {
+    scan: Scan,
+    /// The annotations that it has acted on.
+    seen: Option<State>,
+    /// The version of the object that its last status has replaced.
+    replaced: Box<str>,
+}
+
+impl<K: Scanned> Reconciler for DiscoveryKind<K> {
+    const KIND: &'static str = K::ACTOR.0;
+    type App = App;
+    type Message = Infallible;
+    type Memory = Memory;
+    type BackgroundResult = Done;
+    type Error = ReconcileError;
+
+    async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
+        let app = ctx.app.clone();
+        let owner = {
+            let (cache, name) = (app.cache.read(), &ctx.key.object);
+            K::OWNER(&cache, name)
+                .filter(|it| !it.meta.terminating && cache.unreadable.get(kind_name::<K>(), name).is_none())
+        };
+        let due = if let Some(Owner { scope: Some(Ok(scope)), state, .. }) = &owner {
+            advance(ctx, scope, state)
+        } else {
+            ctx.memory().scan = Scan::default();
+            app.discovery.hints().remove(&ctx.key);
+            None
+        };
+        // A status that cannot be written is tried again, and does not stop the scans.
+        if let Some(owner) = &owner {
+            report(ctx, owner).await?;
+        }
+        Ok(due.map(|due| due.duration_since(app.now())).into())
+    }
+
+    fn may_forget(app: &App, key: &ActorKey, _: &mut Memory) -> bool {
+        K::OWNER(&app.cache.read(), &key.object).is_none_or(|owner| owner.scope.is_none())
+    }
+}
+
+/// Takes the result of the last job and the new hints, and starts the next job. Returns when to look again.
+fn advance<K: Scanned>(ctx: &mut Context<DiscoveryKind<K>>, scope: &Scope, state: &State) -> Option<Moment> {
+    let (app, found, jitter) = (ctx.app.clone(), ctx.found.take(), ctx.rng.f64());
+    let seen = ctx.memory().seen.replace(state.clone());
+    let is_requested = seen.as_ref().is_some_and(|seen| seen.request != state.request);
+    let forwarded = Hints::between(seen.and_then(|seen| seen.hints).as_deref(), state.hints.as_deref());
+    deliver(&app, &ctx.key.object, forwarded);
+    let next = {
+        let scan = &mut ctx.memory().scan;
+        scan.follow(scope);
+        if is_requested {
+            scan.hint(scope, Hints([Hint::Everything].into()));
+        }
+        if ctx.is_background_running {
+            return None;
+        }
+        let died = || Done::Failed(Skip::new(SkipReason::Unavailable, "the job has ended without a result"));
+        scan.end(scope, found.unwrap_or_else(died), app.now());
+        if scan.takes_hints() {
+            scan.hint(scope, app.discovery.hints().remove(&ctx.key).unwrap_or_default());
+        }
+        scan.next(scope, app.now(), jitter)
+    };
+    // Checks of Registries and of tags use the host as their resource, and must not wait for scans.
+    let resource = format!("scans of {}", scope.registry.hostname.host);
+    next.map(|job| ctx.run_in_background(&resource, job::run(app, scope.clone(), job))).err().flatten()
+}
+
+async fn report<K: Scanned>(ctx: &Context<DiscoveryKind<K>>, owner: &Owner) -> Result<(), ReconcileError> {
+    let (app, meta) = (&ctx.app, &owner.meta);
+    let wanted = {
+        let memory = ctx.memory();
+        // The watch wakes this actor when it shows the last write.
+        discovery::status(owner, &memory.scan, app.clock.wall())
+            .filter(|_| memory.replaced != meta.resource_version)
+    };
+    let Some((conditions, result)) = wanted else { return Ok(()) };
+    let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
+    let stored = json!({ "conditions": owner.conditions, "discovery": owner.state.status });
+    let wanted = json!({ "conditions": conditions, "discovery": result });
+    app.api.write_status::<K, _>(&meta.name, expect, &stored, &wanted).await?;
+    ctx.memory().replaced = meta.resource_version.clone();
+    let before = condition::find(&owner.conditions, TYPE).map(|it| &it.reason);
+    if let Some(problem) =
+        condition::find(&conditions, TYPE).filter(|it| it.status != "True" && before != Some(&it.reason))
+    {
+        let note = condition::fit_text(&problem.message, condition::MAX_NOTE);
+        let event = NewEvent { warning: true, reason: discovery::PROBLEM_EVENT, note };
+        app.events.emit(Regarding::new(kind_name::<K>(), meta), event);
+    }
+    Ok(())
+}
+
+impl<K: Scanned> Explain for DiscoveryKind<K> {
+    fn next_steps(_: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
+        let scope = K::OWNER(cache, name)?.scope.and_then(Result::ok);
+        let step = |scope: Scope| {
+            format!("Scan {} when its interval is over, or a webhook arrives.", scope.registry.hostname)
+        };
+        Some(scope.map(step).into_iter().collect())
+    }
+}

@@ -1,0 +1,256 @@
+//! The writes of discovery. It creates objects and adds to them, but never deletes one or changes what it installs.
+
+use std::collections::BTreeMap;
+
+use component_model::ChartMetadata;
+use oci_registry::{Digest, Endpoint};
+use serde_json::json;
+use solar_api::conditions::tag_moved::{DIGEST_KEPT, TYPE};
+use solar_api::names::{
+    AVAILABILITY_RECHECK_ANNOTATION, COMPONENT_LABEL, COMPONENT_VERSION_FINALIZER, DIGEST_LABEL,
+    VALUES_TEMPLATE_ANNOTATION,
+};
+use solar_api::{
+    Component, ComponentSpec, ComponentVersion, ComponentVersionSpec, Entrypoint, EntrypointType,
+    HelmResource, LocalReference, ResourceAccess,
+};
+use solar_core::component::CachedComponent;
+use solar_core::component_version::CachedComponentVersion;
+use solar_core::condition::{self, Wanted, fit_text};
+use solar_core::discovery::{self, Change, Location, Outcome, Scope, Skip, names};
+use solar_core::object::ObjectName;
+
+use super::source::{Repository, unavailable};
+use crate::actors::app::App;
+use crate::actors::error::ReconcileError;
+use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, Problem};
+
+/// The content of a new ComponentVersion.
+pub(super) struct Found {
+    /// The name of the component, for the name of the object.
+    pub name: String,
+    pub resources: BTreeMap<String, ResourceAccess>,
+    /// The entrypoint.
+    pub chart: String,
+    /// The host and the repository of the descriptor, if there is one.
+    pub descriptor: Option<(String, String)>,
+    pub template_digest: Option<Digest>,
+}
+
+impl Found {
+    /// Returns a version that consists of one chart.
+    pub fn of_chart(
+        name: &str,
+        at: &Endpoint,
+        repository: &str,
+        digest: &Digest,
+        chart: ChartMetadata,
+    ) -> Self {
+        let access = ResourceAccess {
+            repository: format!("{}/{repository}", at.host),
+            insecure: at.plain_http,
+            tag: format!("@{digest}"),
+            helm: Some(helm(chart)),
+        };
+        let chart = "chart".to_owned();
+        Self {
+            name: name.to_owned(),
+            resources: [(chart.clone(), access)].into(),
+            chart,
+            descriptor: None,
+            template_digest: None,
+        }
+    }
+}
+
+pub(super) fn helm(ChartMetadata { name, version, description, app_version }: ChartMetadata) -> HelmResource {
+    let optional = |text: String, limit| (!text.is_empty()).then(|| fit_text(&text, limit));
+    HelmResource {
+        name,
+        version,
+        description: optional(description, 4_096),
+        app_version: optional(app_version, 256),
+        values_template: None,
+    }
+}
+
+pub(super) fn count(result: &'static str) {
+    metrics::counter!("solar_discovery_versions_total", "result" => result).increment(1);
+}
+
+async fn write<T>(app: &App, request: impl Future<Output = Result<T, ApiError>>) -> Result<T, Skip> {
+    let _permit = app.discovery.writes.acquire().await;
+    request.await.map_err(|error| unavailable(ReconcileError::Api(error).redacted()))
+}
+
+/// Creates `object` with the first of `names` that is free, unless the object with one of them `is_same`. Returns the name.
+async fn create<K: Namespaced>(
+    app: &App,
+    mut object: K,
+    names: [ObjectName; 2],
+    is_same: impl Fn(&K) -> bool,
+) -> Result<(String, bool), Skip> {
+    for name in &names {
+        (object.meta_mut().namespace, object.meta_mut().name) =
+            (Some(name.namespace.to_string()), Some(name.name.to_string()));
+        let existing = write(app, async {
+            match app.api.create(&object).await {
+                Err(ApiError { problem: Problem::AlreadyExists, .. }) => {
+                    app.api.get::<K>(name).await.map(Some)
+                }
+                created => created.map(|_| None),
+            }
+        });
+        match existing.await? {
+            None => return Ok((name.name.to_string(), true)),
+            Some(Some(existing)) if !is_same(&existing) => {}
+            Some(Some(existing)) if existing.meta().deletion_timestamp.is_none() => {
+                return Ok((name.name.to_string(), false));
+            }
+            Some(_) => return Err(unavailable(format!("{name} is being deleted"))),
+        }
+    }
+    Err(unavailable(format!("other objects have the names {} and {}: rename one", names[0], names[1])))
+}
+
+/// Returns the name of the Component for the descriptors in `source`, and creates it if necessary.
+pub(super) async fn component(scope: &Scope, source: &Repository<'_>) -> Result<String, Skip> {
+    let (app, own, host) = (source.app, &scope.registry.meta.name, &source.endpoint.host);
+    let existing =
+        discovery::components_at(&app.cache.read(), scope, source.name).first().map(|it| it.meta.clone());
+    match existing {
+        Some(meta) if meta.terminating => {
+            return Err(unavailable(format!("Component {} is being deleted", meta.name)));
+        }
+        Some(meta) => return Ok(meta.name.name.to_string()),
+        None => {}
+    }
+    let location = Location::of(source.name).unwrap_or(Location { prefix: None, name: source.name });
+    let spec = ComponentSpec {
+        scheme: source.endpoint.scheme().to_owned(),
+        registry: host.clone(),
+        repository: location.component_repository(),
+        ..ComponentSpec::default()
+    };
+    let is_same = |existing: &Component| {
+        let existing = CachedComponent::from(existing);
+        let key = |host, repository| discovery::location_key(&own.namespace, host, repository);
+        existing.semver.is_none()
+            && key(&existing.registry.host, &existing.repository_on_host()) == key(host, source.name)
+    };
+    let names =
+        names::component(location.name, &format!("{host}/{}", source.name)).map(|name| own.sibling(name));
+    create(app, Component::new("", spec), names, is_same).await.map(|(name, _)| name)
+}
+
+/// Returns the value of a label for `text`.
+fn label(text: &str) -> &str {
+    text[..text.len().min(63)].trim_end_matches(['-', '.'])
+}
+
+fn digest_label(digest: &Digest) -> &str {
+    label(&digest.as_str()[digest.algorithm().len() + 1..])
+}
+
+/// Creates the ComponentVersion for `version` of `component`, whose tag has `digest`.
+pub(super) async fn create_version(
+    app: &App,
+    component: &ObjectName,
+    version: &str,
+    digest: &Digest,
+    found: Found,
+) -> Result<(), Skip> {
+    let location = found.descriptor.as_ref().and_then(|(_, repository)| Location::of(repository));
+    let spec = ComponentVersionSpec {
+        component_ref: LocalReference { name: component.name.to_string() },
+        tag: version.to_owned(),
+        resources: found.resources,
+        entrypoint: Entrypoint { resource_name: found.chart, type_: EntrypointType::Helm },
+        registry: found.descriptor.as_ref().map(|(host, _)| host.clone()),
+        namespace: location.and_then(|it| it.prefix).map(Into::into),
+        component_name: location.map(|it| it.name.to_owned()),
+        digest: Some(digest.to_string()),
+    };
+    let mut object = ComponentVersion::new("", spec.clone());
+    let labels = [(COMPONENT_LABEL, label(&component.name)), (DIGEST_LABEL, digest_label(digest))];
+    object.metadata.labels =
+        Some(labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
+    object.metadata.annotations =
+        found.template_digest.map(|it| [(VALUES_TEMPLATE_ANNOTATION.to_owned(), it.to_string())].into());
+    // Saves its actor a write.
+    object.metadata.finalizers = app
+        .options
+        .runs(solar_core::component_version::COMPONENT_VERSION)
+        .then(|| vec![COMPONENT_VERSION_FINALIZER.to_owned()]);
+    let names = names::version(&found.name, version, &component.name).map(|name| component.sibling(name));
+    let address = |spec: &ComponentVersionSpec| {
+        let chart =
+            spec.resources.get(&spec.entrypoint.resource_name).filter(|_| spec.component_name.is_none());
+        (
+            spec.registry.clone(),
+            spec.namespace.clone(),
+            spec.component_name.clone(),
+            chart.map(|it| it.repository.clone()),
+        )
+    };
+    let is_same = |ComponentVersion { spec: existing, .. }: &ComponentVersion| {
+        (&existing.component_ref, &existing.tag) == (&spec.component_ref, &spec.tag)
+            && (existing.digest.is_none() || address(existing) == address(&spec))
+    };
+    if create(app, object, names, is_same).await?.1 {
+        count("created");
+    }
+    Ok(())
+}
+
+/// Brings a discovered `version` in line with the `digest` that its tag has now.
+pub(super) async fn update(
+    source: &Repository<'_>,
+    version: &CachedComponentVersion,
+    label: &str,
+    digest: &Digest,
+) -> Result<Outcome, Skip> {
+    let (app, meta) = (source.app, &version.meta);
+    let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
+    let stored = version.status.get();
+    let mut status = stored.clone();
+    let outcome = match discovery::change(version.descriptor.digest.as_deref(), label, digest.as_str()) {
+        Change::Complete => {
+            let Some(Location { prefix, name }) = Location::of(source.name) else {
+                return Ok(Outcome::Known);
+            };
+            let spec = json!({ "digest": digest.as_str(), "registry": source.endpoint.host, "namespace": prefix, "componentName": name });
+            // Only these fields are written, so a newer status need not cause a conflict.
+            let expect = Expect { resource_version: None, ..expect };
+            write(app, app.api.merge::<ComponentVersion>(&meta.name, expect, json!({ "spec": spec })))
+                .await?;
+            count("completed");
+            return Ok(Outcome::Known);
+        }
+        Change::Same => {
+            status.conditions.retain(|condition| condition.type_ != TYPE);
+            Outcome::Known
+        }
+        Change::Moved => {
+            let message = format!(
+                "The tag has the digest {digest} now, and this version keeps its own. Push the new content as a new version"
+            );
+            condition::set(
+                &mut status.conditions,
+                &Wanted::yes(TYPE, DIGEST_KEPT, message),
+                meta.generation,
+                app.clock.wall(),
+            );
+            Outcome::Moved
+        }
+    };
+    write(app, app.api.write_status::<ComponentVersion, _>(&meta.name, expect, &stored, &status)).await?;
+    Ok(outcome)
+}
+
+/// Makes the actor of `version` check at once whether it is still available.
+pub(super) async fn request_check(app: &App, version: &CachedComponentVersion) -> Result<(), Skip> {
+    let change = json!({ "metadata": { "annotations": { AVAILABILITY_RECHECK_ANNOTATION: app.clock.wall_exact().to_string() } } });
+    let expect = Expect { uid: &version.meta.uid, resource_version: None };
+    write(app, app.api.merge::<ComponentVersion>(&version.meta.name, expect, change)).await.map(drop)
+}

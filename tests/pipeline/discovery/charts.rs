@@ -1,0 +1,55 @@
+//! Plain Helm charts.
+
+use std::time::Duration;
+
+use oci_registry::Reference;
+use serde_json::json;
+use solar_core::discovery::Hint;
+
+use super::{hint, names, reason, start, version};
+use crate::scene::{object, pass};
+use crate::support::{REGISTRY, on_paused_time};
+
+#[test]
+fn each_tag_in_the_range_gets_a_version_whose_chart_is_checked() {
+    on_paused_time(|| async {
+        let (sim, user) = start().await;
+        let digest = user.chart("1.1.0+b", "").await;
+        user.chart("1.2.0-rc.1", "").await;
+        user.chart("2.0.0", "").await;
+        let spec = json!({ "registry": "other.example", "repository": "charts/web", "semver": "1.x" });
+        sim.server.install(object("Component", "fleet", "shop", spec)).unwrap();
+        pass(Duration::from_secs(1)).await;
+        assert_eq!(reason(&sim, "Component", "shop", "Discovered"), "RegistryNotConfigured");
+        sim.patch("components", "fleet", "shop", json!({ "spec": { "registry": REGISTRY } })).await;
+        pass(Duration::from_secs(1)).await;
+        assert_eq!(names(&sim), ["shop-1-0-0", "shop-1-1-0-b"]);
+        let spec = version(&sim, "shop-1-1-0-b")["spec"].take();
+        assert_eq!(
+            (&spec["tag"], &spec["resources"]["chart"]["tag"]),
+            (&json!("1.1.0+b"), &json!(format!("@{digest}")))
+        );
+        assert_eq!(reason(&sim, "ComponentVersion", "shop-1-1-0-b", "Available"), "DescriptorAvailable");
+        assert_eq!(
+            sim.condition("Component", "fleet", "shop", "Discovered").unwrap().2,
+            "Versions: 2 found, 0 skipped"
+        );
+
+        user.chart("1.3.0", "").await;
+        hint(&sim, Hint::Pushed("charts/web".into(), "1.3.0".into())).await;
+        assert_eq!(names(&sim).len(), 3);
+        user.client
+            .delete(&user.endpoint, "charts/web", &Reference::Digest(digest.parse().unwrap()))
+            .await
+            .unwrap();
+        hint(&sim, Hint::Deleted("charts/web".into())).await;
+        assert_eq!(reason(&sim, "ComponentVersion", "shop-1-1-0-b", "Available"), "DescriptorMissingPending");
+        user.chart("1.4.0", "").await;
+        user.chart("1.0.0", "moved").await;
+        pass(Duration::from_mins(11)).await;
+        assert_eq!(
+            (names(&sim).len(), reason(&sim, "ComponentVersion", "shop-1-0-0", "TagMoved")),
+            (4, "DigestKept".into())
+        );
+    });
+}
