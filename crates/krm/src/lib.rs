@@ -36,6 +36,7 @@
 //! # Ok::<(), krm::package::PathError>(())
 //! ```
 
+mod cancellation;
 mod error;
 mod functions;
 mod glob;
@@ -57,7 +58,7 @@ pub use functions::names as built_in_functions;
 pub use init::{PackageInfo, init};
 pub use kptfile::{Function, FunctionConfig, Kptfile, Selector};
 pub use package::Package;
-pub use pipeline::{CATALOG, Event, Options, Rendering, evaluate, render};
+pub use pipeline::{CATALOG, Event, Options, Rendering, evaluate, render, render_until};
 pub use resource::holds_resources;
 pub use resource_list::run_function;
 pub use results::{Field, File, FunctionResult, ResourceRef, ResultItem, Severity};

@@ -1,6 +1,6 @@
 //! Reads and writes ResourceLists, the input and output of functions.
 
-use crate::functions::{self, ResourceList};
+use crate::functions::{self, Context, ResourceList};
 use crate::results::ResultItem;
 use crate::runner::{FunctionError, FunctionOutput};
 use crate::yaml::{self, Document, Node, ParseError};
@@ -12,7 +12,7 @@ pub fn run_function(name: &str, resource_list: &str) -> Result<FunctionOutput, F
     let function = functions::find(name).ok_or(FunctionError::Unknown)?;
     let mut list = ResourceList::parse(resource_list)
         .map_err(|error| FunctionError::failed(format!("the input is not a ResourceList: {error}")))?;
-    let outcome = function.run(&mut list);
+    let outcome = function.run(&mut list, Context::default());
     let resource_list = list.print();
     match outcome {
         Ok(log) => Ok(FunctionOutput { resource_list, log }),

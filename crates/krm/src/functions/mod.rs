@@ -26,6 +26,7 @@ mod walk;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use crate::cancellation::Cancellation;
 use crate::resource::{annotation, index, path, string_map, text};
 use crate::results::{File, ResourceRef, ResultItem, Severity};
 use crate::yaml::Node;
@@ -43,6 +44,12 @@ pub(crate) struct ResourceList {
     pub keeps_files: bool,
 }
 
+/// What a function needs to know besides its input.
+#[derive(Debug, Clone, Copy, Default)]
+pub(crate) struct Context<'c> {
+    pub cancellation: Cancellation<'c>,
+}
+
 /// The log of a function. `Err` means that it failed.
 pub(crate) type Outcome = Result<String, String>;
 
@@ -56,26 +63,31 @@ pub(crate) struct BuiltIn {
     sorts: bool,
     /// Whether it writes its configuration into each resource.
     copies: bool,
-    run: fn(&mut ResourceList) -> Outcome,
+    run: fn(&mut ResourceList, Context<'_>) -> Outcome,
 }
 
-const fn built_in(name: &'static str, run: fn(&mut ResourceList) -> Outcome) -> BuiltIn {
+const fn built_in(name: &'static str, run: fn(&mut ResourceList, Context<'_>) -> Outcome) -> BuiltIn {
     BuiltIn { name, run, rebuilds: false, sorts: false, copies: false }
 }
 
 static BUILT_IN: &[BuiltIn] = &[
-    BuiltIn { sorts: true, ..built_in("apply-replacements", apply_replacements::run) },
-    built_in("apply-setters", apply_setters::run),
-    built_in("create-setters", create_setters::run),
-    BuiltIn { copies: true, ..built_in("ensure-name-substring", ensure_name_substring::run) },
-    built_in("no-op", |_| Ok(String::new())),
-    built_in("search-replace", search_replace::run),
-    BuiltIn { copies: true, ..built_in("set-annotations", set_annotations::run) },
-    BuiltIn { sorts: true, rebuilds: true, copies: true, ..built_in("set-image", set_image::run) },
-    BuiltIn { sorts: true, copies: true, ..built_in("set-labels", set_labels::run) },
-    BuiltIn { sorts: true, copies: true, ..built_in("set-namespace", set_namespace::run) },
+    BuiltIn { sorts: true, ..built_in("apply-replacements", |list, _| apply_replacements::run(list)) },
+    built_in("apply-setters", |list, _| apply_setters::run(list)),
+    built_in("create-setters", |list, _| create_setters::run(list)),
+    BuiltIn { copies: true, ..built_in("ensure-name-substring", |list, _| ensure_name_substring::run(list)) },
+    built_in("no-op", |_, _| Ok(String::new())),
+    built_in("search-replace", |list, _| search_replace::run(list)),
+    BuiltIn { copies: true, ..built_in("set-annotations", |list, _| set_annotations::run(list)) },
+    BuiltIn {
+        sorts: true,
+        rebuilds: true,
+        copies: true,
+        ..built_in("set-image", |list, _| set_image::run(list))
+    },
+    BuiltIn { sorts: true, copies: true, ..built_in("set-labels", |list, _| set_labels::run(list)) },
+    BuiltIn { sorts: true, copies: true, ..built_in("set-namespace", |list, _| set_namespace::run(list)) },
     BuiltIn { sorts: true, rebuilds: true, ..built_in("starlark", starlark::run) },
-    BuiltIn { rebuilds: true, ..built_in("upsert-resource", upsert_resource::run) },
+    BuiltIn { rebuilds: true, ..built_in("upsert-resource", |list, _| upsert_resource::run(list)) },
 ];
 
 /// Finds a function by its name.
@@ -98,11 +110,11 @@ pub(crate) fn suggestion(name: &str) -> String {
 
 impl BuiltIn {
     /// Runs the function.
-    pub fn run(&self, list: &mut ResourceList) -> Outcome {
+    pub fn run(&self, list: &mut ResourceList, context: Context<'_>) -> Outcome {
         if self.copies {
             limits::check_copies(list)?;
         }
-        let outcome = (self.run)(list);
+        let outcome = (self.run)(list, context);
         if self.sorts {
             list.items.sort_by_cached_key(|item| {
                 let part = |keys: &[&str]| item.at(keys).and_then(Node::as_str).unwrap_or_default();

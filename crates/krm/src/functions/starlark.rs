@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{Outcome, ResourceList, failed, group_version, value};
+use super::{Context, Outcome, ResourceList, failed, group_version, value};
 use crate::resource::text;
 use crate::results::{ResultItem, Severity};
 use crate::starlark;
@@ -32,7 +32,7 @@ fn read_program(config: Option<&Node>) -> Result<(String, String), String> {
     Ok((name.to_owned(), source.to_owned()))
 }
 
-fn evaluate(list: &mut ResourceList, log: &mut String) -> Result<(), String> {
+fn evaluate(list: &mut ResourceList, context: Context<'_>, log: &mut String) -> Result<(), String> {
     let (name, program) = read_program(list.config.as_ref())?;
     let mut resource_list = Map::new();
     resource_list.insert("apiVersion".into(), json!("config.kubernetes.io/v1"));
@@ -41,7 +41,8 @@ fn evaluate(list: &mut ResourceList, log: &mut String) -> Result<(), String> {
     if let Some(config) = &list.config {
         resource_list.insert("functionConfig".into(), value::read(config)?);
     }
-    let resource_list = starlark::run(&name, &program, &Value::Object(resource_list), log)?;
+    let resource_list =
+        starlark::run(&name, &program, &Value::Object(resource_list), context.cancellation, log)?;
     list.items = match resource_list.get("items") {
         None | Some(Value::Null) => Vec::new(),
         Some(Value::Array(items)) if items.iter().all(Value::is_object) => {
@@ -52,9 +53,9 @@ fn evaluate(list: &mut ResourceList, log: &mut String) -> Result<(), String> {
     Ok(())
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
+pub(super) fn run(list: &mut ResourceList, context: Context<'_>) -> Outcome {
     let mut log = String::new();
-    match evaluate(list, &mut log) {
+    match evaluate(list, context, &mut log) {
         Ok(()) => Ok(log),
         Err(message) => {
             list.results = vec![ResultItem::new(Severity::Error, message)];

@@ -12,6 +12,7 @@ use renderer::{Renderer, read_kptfile};
 use save::save;
 
 use crate::Package;
+use crate::cancellation::Cancellation;
 use crate::error::RenderError;
 use crate::kptfile::{Function, Kptfile, Status, write_status};
 use crate::package::KPTFILE;
@@ -98,6 +99,21 @@ impl Rendering {
 /// Blocks the thread until all functions have finished, including those of `options.runner`. Async code must call it on
 /// a thread for blocking work.
 pub fn render(package: Package, options: Options<'_>) -> Rendering {
+    render_until(package, options, &|| false)
+}
+
+/// Like [`render`], but ends early once `is_cancelled` returns `true`.
+///
+/// `is_cancelled` is called between functions and regularly during Starlark programs. It must be fast, and must keep
+/// returning `true` once it has. A call of `options.runner` is not interrupted.
+///
+/// A cancelled rendering has an error, and its package is unchanged, including the status in the Kptfile.
+pub fn render_until(
+    package: Package,
+    options: Options<'_>,
+    is_cancelled: &(dyn Fn() -> bool + Sync),
+) -> Rendering {
+    let cancellation = Cancellation(is_cancelled);
     let root = match read_kptfile(&package, "") {
         Ok(root) => root,
         // A status needs a valid Kptfile.
@@ -108,10 +124,13 @@ pub fn render(package: Package, options: Options<'_>) -> Rendering {
     };
     let save_on_failure = root.save_on_failure;
     let attribution = options.attribution;
-    let mut renderer = Renderer::new(&package, options, save_on_failure);
+    let mut renderer = Renderer::new(&package, options, save_on_failure, cancellation);
     let outcome =
         if root.breadth_first { renderer.breadth_first(root) } else { renderer.depth_first("", root) };
     let Renderer { steps, packages, input_files, .. } = renderer;
+    if let Err(error) = cancellation.check() {
+        return Rendering { package, steps, error: Some(error.into()), packages, saved: false };
+    }
     let (resources, mut error) = match outcome {
         Ok(resources) => (Some(resources), None),
         Err(failure) => (failure.partial.filter(|_| save_on_failure), Some(failure.error)),
@@ -138,7 +157,7 @@ pub fn render(package: Package, options: Options<'_>) -> Rendering {
 ///
 /// The file with the configuration of the function is not changed.
 pub fn evaluate(package: Package, function: &Function, options: Options<'_>) -> Rendering {
-    let mut renderer = Renderer::new(&package, options, false);
+    let mut renderer = Renderer::new(&package, options, false, Cancellation::default());
     let outcome = renderer.evaluate(function);
     let Renderer { steps, packages, input_files, .. } = renderer;
     let mut package = package;

@@ -7,8 +7,9 @@ use super::selection::{SELECTION_ID, merge, select};
 use super::step::{Call, Program, StepError, check_resource, failure_reason};
 use super::{Event, Options};
 use crate::Package;
+use crate::cancellation::Cancellation;
 use crate::error::RenderError;
-use crate::functions;
+use crate::functions::{self, Context};
 use crate::kptfile::{Function, FunctionConfig, Kptfile};
 use crate::package::{KPTFILE, clean_path, join};
 use crate::resource::{self, OLD_PATH, PACKAGE, PATH, annotation, clear_annotation, path, set_annotation};
@@ -57,6 +58,7 @@ pub(super) struct Renderer<'r, 'o> {
     folders: BTreeSet<&'r str>,
     options: Options<'o>,
     save_on_failure: bool,
+    cancellation: Cancellation<'r>,
     pub steps: Vec<FunctionResult>,
     pub packages: usize,
     /// The files that contained resources.
@@ -64,12 +66,18 @@ pub(super) struct Renderer<'r, 'o> {
 }
 
 impl<'r, 'o> Renderer<'r, 'o> {
-    pub fn new(package: &'r Package, options: Options<'o>, save_on_failure: bool) -> Self {
+    pub fn new(
+        package: &'r Package,
+        options: Options<'o>,
+        save_on_failure: bool,
+        cancellation: Cancellation<'r>,
+    ) -> Self {
         Self {
             folders: package.package_folders(),
             package,
             options,
             save_on_failure,
+            cancellation,
             steps: Vec::new(),
             packages: 0,
             input_files: BTreeSet::new(),
@@ -121,6 +129,7 @@ impl<'r, 'o> Renderer<'r, 'o> {
     }
 
     fn read(&mut self, folder: &str) -> Result<Vec<Document>, String> {
+        self.cancellation.check()?;
         self.packages += 1;
         let resources = resource::read(self.package, folder, &self.folders)?;
         self.input_files.extend(resources.iter().map(|document| join(folder, path(&document.root))));
@@ -328,6 +337,7 @@ impl<'r, 'o> Renderer<'r, 'o> {
         config: Option<Node>,
         input: Vec<Document>,
     ) -> Result<Vec<Document>, RenderError> {
+        self.cancellation.check()?;
         let function = place.function;
         let mut result = place.result(self.options.image_prefix);
         let selected = (!function.selects_all()).then_some(input.len());
@@ -336,7 +346,7 @@ impl<'r, 'o> Renderer<'r, 'o> {
             _ if !function.exec.is_empty() => {
                 return Err(self.refuse(place, "programs (`exec`) are not run, only images".into()));
             }
-            (Some(function), _) => Program::BuiltIn(function),
+            (Some(function), _) => Program::BuiltIn(function, Context { cancellation: self.cancellation }),
             (None, Some(runner)) => Program::External(runner),
             (None, None) => {
                 let suggestion = functions::suggestion(image_name(&function.image));

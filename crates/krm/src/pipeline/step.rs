@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use super::image::image_name;
 use super::renderer::Place;
-use crate::functions::{self, BuiltIn, ResourceList};
+use crate::functions::{self, BuiltIn, Context, ResourceList};
 use crate::package::clean_path;
 use crate::resource::{
     ID, INDEX, OLD_ID, OLD_INDEX, OLD_PATH, PACKAGE, PATH, annotation, clear_annotation, index, path,
@@ -21,7 +21,7 @@ const MIGRATION_ID: &str = "internal.config.kubernetes.io/annotations-migration-
 /// The implementation of a function.
 #[derive(Clone, Copy)]
 pub(super) enum Program<'p> {
-    BuiltIn(&'static BuiltIn),
+    BuiltIn(&'static BuiltIn, Context<'p>),
     External(&'p dyn FunctionRunner),
 }
 
@@ -167,7 +167,7 @@ impl Call<'_> {
 
     fn call(self, input: Vec<Document>, result: &mut FunctionResult) -> Result<Returned, StepError> {
         match self.program {
-            Program::BuiltIn(function) => {
+            Program::BuiltIn(function, context) => {
                 let is_stable = input.iter().all(|document| {
                     document.head_comment.is_empty()
                         && document.foot_comment.is_empty()
@@ -182,7 +182,7 @@ impl Call<'_> {
                     keeps_files: self.keeps_files,
                     ..ResourceList::default()
                 };
-                let outcome = function.run(&mut list);
+                let outcome = function.run(&mut list, context);
                 let is_ok = outcome.is_ok();
                 let (Ok(log) | Err(log)) = outcome;
                 log.trim().clone_into(&mut result.stderr);

@@ -14,7 +14,7 @@ fn refuse<T>(dicts: usize, message: &str) -> Result<T, String> {
 }
 
 /// Converts JSON to a value. `dicts` is the number of surrounding dictionaries.
-pub(super) fn to_value(heap: &mut Heap, data: &Json, dicts: usize) -> Result<Value, String> {
+pub(super) fn to_value(heap: &mut Heap<'_>, data: &Json, dicts: usize) -> Result<Value, String> {
     match data {
         Json::Null => Ok(Value::None),
         Json::Bool(value) => Ok(Value::Bool(*value)),
@@ -42,7 +42,7 @@ pub(super) fn to_value(heap: &mut Heap, data: &Json, dicts: usize) -> Result<Val
 ///
 /// `dicts` is `None` for the module `json`, which also accepts sets and ranges.
 pub(super) fn from_value(
-    heap: &mut Heap,
+    heap: &mut Heap<'_>,
     value: &Value,
     depth: usize,
     dicts: Option<usize>,
@@ -87,7 +87,7 @@ pub(super) fn from_value(
     })
 }
 
-fn list(heap: &mut Heap, value: &Value, depth: usize, dicts: Option<usize>) -> Result<Json, String> {
+fn list(heap: &mut Heap<'_>, value: &Value, depth: usize, dicts: Option<usize>) -> Result<Json, String> {
     let items = heap.items(value)?;
     let items = items.iter().map(|item| from_value(heap, item, depth + 1, dicts));
     Ok(Json::Array(items.collect::<Result<_, _>>()?))

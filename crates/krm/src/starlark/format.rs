@@ -5,7 +5,7 @@ use std::rc::Rc;
 use super::value::{Heap, Key, Value, float};
 
 /// Formats a template with `%s` and other conversions.
-pub(super) fn format(heap: &mut Heap, template: &str, arguments: &Value) -> Result<String, String> {
+pub(super) fn format(heap: &mut Heap<'_>, template: &str, arguments: &Value) -> Result<String, String> {
     let mut values = match arguments {
         Value::Tuple(items, _) => items.to_vec(),
         other => vec![other.clone()],
@@ -42,7 +42,7 @@ pub(super) fn format(heap: &mut Heap, template: &str, arguments: &Value) -> Resu
     Ok(out)
 }
 
-fn convert(heap: &mut Heap, conversion: char, value: &Value) -> Result<String, String> {
+fn convert(heap: &mut Heap<'_>, conversion: char, value: &Value) -> Result<String, String> {
     let name = value.type_name();
     #[expect(clippy::cast_possible_truncation, reason = "the fraction is cut off on purpose")]
     let integer = || match value {
@@ -80,7 +80,7 @@ fn convert(heap: &mut Heap, conversion: char, value: &Value) -> Result<String, S
 
 /// Formats a template with `{}`, `{0}` and `{name}`.
 pub(super) fn format_braces(
-    heap: &mut Heap,
+    heap: &mut Heap<'_>,
     template: &str,
     arguments: &[Value],
     named: &[(Rc<str>, Value)],

@@ -95,7 +95,7 @@ pub(super) fn load(module: &str, name: &str) -> Result<Value, String> {
 }
 
 /// Returns `object.name`.
-pub(super) fn field(run: &mut Run, object: &Value, name: &Rc<str>) -> Result<Value, String> {
+pub(super) fn field(run: &mut Run<'_>, object: &Value, name: &Rc<str>) -> Result<Value, String> {
     match object {
         Value::Module("ctx") => match &**name {
             "resource_list" => return Ok(run.resource_list.clone()),
@@ -184,7 +184,7 @@ pub(super) fn int_or(value: Option<Value>, function: &str, default: i64) -> Resu
 }
 
 /// Calls a built-in function.
-pub(super) fn call(run: &mut Run, name: &str, arguments: Arguments) -> Result<Value, String> {
+pub(super) fn call(run: &mut Run<'_>, name: &str, arguments: Arguments) -> Result<Value, String> {
     if let Some((module, function)) = name.split_once('.') {
         return call_module(&mut run.heap, module, function, arguments);
     }
@@ -347,7 +347,7 @@ pub(super) fn call(run: &mut Run, name: &str, arguments: Arguments) -> Result<Va
 }
 
 /// Adds entries to a dictionary, from another dictionary or from pairs.
-pub(super) fn update(heap: &mut Heap, dict: usize, values: &Value, function: &str) -> Result<(), String> {
+pub(super) fn update(heap: &mut Heap<'_>, dict: usize, values: &Value, function: &str) -> Result<(), String> {
     if let Value::Dict(other) = values {
         let entries = heap.dicts[*other].entries.clone();
         return entries.into_iter().try_for_each(|(key, value)| heap.insert(dict, key, value));
@@ -366,7 +366,7 @@ pub(super) fn update(heap: &mut Heap, dict: usize, values: &Value, function: &st
     Ok(())
 }
 
-fn number(heap: &mut Heap, name: &str, arguments: Arguments) -> Result<Value, String> {
+fn number(heap: &mut Heap<'_>, name: &str, arguments: Arguments) -> Result<Value, String> {
     let [value, base] = arguments.get(name, ["x", "base"], 0)?;
     let value = value.unwrap_or(Value::Int(0));
     let base = int_or(base, name, 10)?;
@@ -399,7 +399,11 @@ fn number(heap: &mut Heap, name: &str, arguments: Arguments) -> Result<Value, St
 }
 
 /// Returns each item with its sort key.
-fn with_keys(run: &mut Run, items: Vec<Value>, key: Option<Value>) -> Result<Vec<(Value, Value)>, String> {
+fn with_keys(
+    run: &mut Run<'_>,
+    items: Vec<Value>,
+    key: Option<Value>,
+) -> Result<Vec<(Value, Value)>, String> {
     let mut keyed = Vec::with_capacity(items.len());
     for item in items {
         let key = match &key {
@@ -411,7 +415,7 @@ fn with_keys(run: &mut Run, items: Vec<Value>, key: Option<Value>) -> Result<Vec
     Ok(keyed)
 }
 
-fn extreme(run: &mut Run, name: &str, mut arguments: Arguments) -> Result<Value, String> {
+fn extreme(run: &mut Run<'_>, name: &str, mut arguments: Arguments) -> Result<Value, String> {
     let key = arguments.named.pop().map(|(_, key)| key);
     let items = match &*arguments.positional {
         [] => return Err(format!("{name} requires at least one positional argument")),
@@ -435,7 +439,7 @@ fn extreme(run: &mut Run, name: &str, mut arguments: Arguments) -> Result<Value,
     best.map(|(_, item)| item).ok_or_else(|| format!("{name}: argument is an empty sequence"))
 }
 
-fn sort(run: &mut Run, arguments: Arguments) -> Result<Value, String> {
+fn sort(run: &mut Run<'_>, arguments: Arguments) -> Result<Value, String> {
     let [values, key, reverse] = arguments.get("sorted", ["iterable", "key", "reverse"], 1)?;
     let items = run.heap.items(&values.unwrap_or(Value::None))?;
     let mut keyed = with_keys(run, items, key)?;
@@ -462,7 +466,12 @@ fn sort(run: &mut Run, arguments: Arguments) -> Result<Value, String> {
     }
 }
 
-fn call_module(heap: &mut Heap, module: &str, function: &str, arguments: Arguments) -> Result<Value, String> {
+fn call_module(
+    heap: &mut Heap<'_>,
+    module: &str,
+    function: &str,
+    arguments: Arguments,
+) -> Result<Value, String> {
     match module {
         "krmfn" => {
             let [resource, first, second] = arguments.get(function, ["resource", "first", "second"], 2)?;
@@ -558,7 +567,7 @@ fn math(function: &str, arguments: Arguments) -> Result<Value, String> {
 /// Returns a compiled regular expression, from the cache if possible.
 ///
 /// The number is the cost of searching one character, in steps.
-fn make_pattern(heap: &mut Heap, pattern: &Rc<str>) -> Result<(Regex, usize), String> {
+fn make_pattern(heap: &mut Heap<'_>, pattern: &Rc<str>) -> Result<(Regex, usize), String> {
     if let Some(known) = heap.patterns.get(pattern) {
         return Ok(known.clone());
     }
@@ -575,14 +584,14 @@ fn make_pattern(heap: &mut Heap, pattern: &Rc<str>) -> Result<(Regex, usize), St
 }
 
 /// The functions of the module `re`.
-fn expressions(heap: &mut Heap, function: &str, arguments: Arguments) -> Result<Value, String> {
+fn expressions(heap: &mut Heap<'_>, function: &str, arguments: Arguments) -> Result<Value, String> {
     let names = if function == "sub" { ["pattern", "repl", "text"] } else { ["pattern", "text", "limit"] };
     let [pattern, first, second] = arguments.get(function, names, if function == "sub" { 3 } else { 2 })?;
     let pattern = string_or(pattern, function, "")?;
     let (pattern, cost) = make_pattern(heap, &pattern)?;
     let first = string_or(first, function, "")?;
     heap.step(first.len().saturating_mul(cost))?;
-    let texts = |heap: &mut Heap, texts: Vec<&str>| {
+    let texts = |heap: &mut Heap<'_>, texts: Vec<&str>| {
         texts.into_iter().map(|text| heap.string(text)).collect::<Result<Vec<_>, _>>()
     };
     match function {

@@ -77,7 +77,12 @@ pub(super) fn has(object: &Value, name: &str) -> bool {
     names(object).contains(&name)
 }
 
-pub(super) fn call(run: &mut Run, object: &Value, name: &str, arguments: Arguments) -> Result<Value, String> {
+pub(super) fn call(
+    run: &mut Run<'_>,
+    object: &Value,
+    name: &str,
+    arguments: Arguments,
+) -> Result<Value, String> {
     match object {
         Value::String(text) => call_text(&mut run.heap, text, name, arguments),
         Value::List(at) => call_list(&mut run.heap, *at, name, arguments),
@@ -93,7 +98,7 @@ pub(super) fn call(run: &mut Run, object: &Value, name: &str, arguments: Argumen
     }
 }
 
-fn call_list(heap: &mut Heap, at: usize, name: &str, arguments: Arguments) -> Result<Value, String> {
+fn call_list(heap: &mut Heap<'_>, at: usize, name: &str, arguments: Arguments) -> Result<Value, String> {
     let list = Value::List(at);
     let iterations = heap.lists[at].iterations;
     match name {
@@ -153,13 +158,13 @@ fn call_list(heap: &mut Heap, at: usize, name: &str, arguments: Arguments) -> Re
 }
 
 /// Removes an entry of a dictionary or set. Later entries move.
-fn remove(heap: &mut Heap, at: usize, key: &Value) -> Result<Option<(Value, Value)>, String> {
+fn remove(heap: &mut Heap<'_>, at: usize, key: &Value) -> Result<Option<(Value, Value)>, String> {
     heap.step(heap.dicts[at].entries.len() / 8)?;
     let key = heap.key(key)?;
     Ok(heap.dicts[at].remove(&key))
 }
 
-fn call_dict(heap: &mut Heap, at: usize, name: &str, arguments: Arguments) -> Result<Value, String> {
+fn call_dict(heap: &mut Heap<'_>, at: usize, name: &str, arguments: Arguments) -> Result<Value, String> {
     let iterations = heap.dicts[at].iterations;
     match name {
         "keys" => {
@@ -212,7 +217,7 @@ fn call_dict(heap: &mut Heap, at: usize, name: &str, arguments: Arguments) -> Re
     }
 }
 
-fn call_set(heap: &mut Heap, at: usize, name: &str, arguments: Arguments) -> Result<Value, String> {
+fn call_set(heap: &mut Heap<'_>, at: usize, name: &str, arguments: Arguments) -> Result<Value, String> {
     let set = Value::Set(at);
     let iterations = heap.dicts[at].iterations;
     match name {
@@ -282,7 +287,7 @@ fn title(text: &str) -> String {
     out
 }
 
-fn call_text(heap: &mut Heap, text: &Rc<str>, name: &str, arguments: Arguments) -> Result<Value, String> {
+fn call_text(heap: &mut Heap<'_>, text: &Rc<str>, name: &str, arguments: Arguments) -> Result<Value, String> {
     heap.step(text.len() / 64)?;
     match name {
         "format" => {
@@ -397,7 +402,7 @@ fn call_text(heap: &mut Heap, text: &Rc<str>, name: &str, arguments: Arguments) 
     }
 }
 
-fn join(heap: &mut Heap, separator: &str, values: &Value) -> Result<Value, String> {
+fn join(heap: &mut Heap<'_>, separator: &str, values: &Value) -> Result<Value, String> {
     let mut out = String::new();
     for (at, value) in heap.items(values)?.iter().enumerate() {
         let Value::String(text) = value else {
@@ -412,7 +417,7 @@ fn join(heap: &mut Heap, separator: &str, values: &Value) -> Result<Value, Strin
     Ok(Value::String(out.into()))
 }
 
-fn split(heap: &mut Heap, text: &str, name: &str, arguments: Arguments) -> Result<Value, String> {
+fn split(heap: &mut Heap<'_>, text: &str, name: &str, arguments: Arguments) -> Result<Value, String> {
     let [separator, most] = arguments.get(name, ["sep", "maxsplit"], 0)?;
     let most = usize::try_from(int_or(most, name, -1)?).map_or(usize::MAX, |most| most.saturating_add(1));
     let from_end = name == "rsplit";

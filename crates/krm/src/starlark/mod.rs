@@ -19,6 +19,8 @@ use serde_json::Value as Json;
 use run::Run;
 use value::Heap;
 
+use crate::cancellation::Cancellation;
+
 /// The maximum number of steps, which are statements, expressions and units of costly operations.
 const MAX_STEPS: u64 = 50_000_000;
 /// The maximum number of bytes that a program may allocate in total.
@@ -27,14 +29,20 @@ const MAX_BYTES: usize = 256 << 20;
 /// Runs a program with `resource_list` as `ctx.resource_list`, and returns the final value of that.
 ///
 /// `name` appears in syntax errors. The text that the program prints is added to `log`.
-pub(crate) fn run(name: &str, program: &str, resource_list: &Json, log: &mut String) -> Result<Json, String> {
-    let mut run = Run::new(Heap { steps: MAX_STEPS, bytes: MAX_BYTES, ..Heap::default() });
+pub(crate) fn run(
+    name: &str,
+    program: &str,
+    resource_list: &Json,
+    cancellation: Cancellation<'_>,
+    log: &mut String,
+) -> Result<Json, String> {
+    let mut run = Run::new(Heap { steps: MAX_STEPS, bytes: MAX_BYTES, cancellation, ..Heap::default() });
     let result = run_in(&mut run, name, program, resource_list);
     log.push_str(&run.log);
     result
 }
 
-fn run_in(run: &mut Run, name: &str, program: &str, resource_list: &Json) -> Result<Json, String> {
+fn run_in(run: &mut Run<'_>, name: &str, program: &str, resource_list: &Json) -> Result<Json, String> {
     let program = parse::parse(program)
         .and_then(|program| {
             let is_built_in = |name: &str| name == "ctx" || functions::is_built_in(name);

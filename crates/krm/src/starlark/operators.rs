@@ -17,7 +17,7 @@ fn as_float(value: &Value) -> Option<f64> {
 }
 
 /// Applies a unary operator.
-pub(super) fn unary(heap: &Heap, operator: &str, operand: &Value) -> Result<Value, String> {
+pub(super) fn unary(heap: &Heap<'_>, operator: &str, operand: &Value) -> Result<Value, String> {
     match (operator, operand) {
         ("not", _) => Ok(Value::Bool(!heap.is_true(operand))),
         ("-", Value::Int(value)) => value.checked_neg().map(Value::Int).ok_or_else(|| TOO_LARGE.into()),
@@ -30,7 +30,7 @@ pub(super) fn unary(heap: &Heap, operator: &str, operand: &Value) -> Result<Valu
 
 /// Applies a binary operator, except `and` and `or`.
 pub(super) fn binary(
-    heap: &mut Heap,
+    heap: &mut Heap<'_>,
     operator: &'static str,
     left: &Value,
     right: &Value,
@@ -131,7 +131,7 @@ fn floats(operator: &str, a: f64, b: f64) -> Option<Result<Value, String>> {
     })))
 }
 
-fn repeat(heap: &mut Heap, sequence: &Value, count: i64) -> Result<Value, String> {
+fn repeat(heap: &mut Heap<'_>, sequence: &Value, count: i64) -> Result<Value, String> {
     let count = usize::try_from(count).unwrap_or(0);
     let length = heap.length(sequence).unwrap_or(0);
     let unit = if matches!(sequence, Value::String(_)) { 1 } else { size_of::<Value>() };
@@ -147,9 +147,9 @@ fn repeat(heap: &mut Heap, sequence: &Value, count: i64) -> Result<Value, String
     }
 }
 
-fn sets(heap: &mut Heap, operator: &str, a: usize, b: usize) -> Result<Value, String> {
+fn sets(heap: &mut Heap<'_>, operator: &str, a: usize, b: usize) -> Result<Value, String> {
     // Returns the intersection or the difference of two sets.
-    let compare = |heap: &mut Heap, set: usize, other: usize, shared: bool| {
+    let compare = |heap: &mut Heap<'_>, set: usize, other: usize, shared: bool| {
         let mut found = Vec::new();
         for item in heap.items(&Value::Set(set))? {
             let key = heap.key(&item)?;
@@ -170,7 +170,7 @@ fn sets(heap: &mut Heap, operator: &str, a: usize, b: usize) -> Result<Value, St
 
 /// Compares values of the same type. NaN has no order.
 pub(super) fn compare(
-    heap: &mut Heap,
+    heap: &mut Heap<'_>,
     left: &Value,
     right: &Value,
     operator: &str,
@@ -199,7 +199,7 @@ pub(super) fn compare(
     }
 }
 
-fn contains(heap: &mut Heap, container: &Value, value: &Value) -> Result<bool, String> {
+fn contains(heap: &mut Heap<'_>, container: &Value, value: &Value) -> Result<bool, String> {
     match (container, value) {
         (Value::String(text), Value::String(part)) => {
             heap.step(text.len() / 64)?;
@@ -245,7 +245,7 @@ pub(super) fn position(value: &Value, index: &Value, length: usize) -> Result<us
 }
 
 /// Returns `value[index]`.
-pub(super) fn index(heap: &mut Heap, value: &Value, index: &Value) -> Result<Value, String> {
+pub(super) fn index(heap: &mut Heap<'_>, value: &Value, index: &Value) -> Result<Value, String> {
     if let Value::Dict(at) = value {
         let key = heap.key(index)?;
         if let Some(found) = heap.dicts[*at].get(&key) {
@@ -271,7 +271,7 @@ pub(super) fn index(heap: &mut Heap, value: &Value, index: &Value) -> Result<Val
 }
 
 /// Returns `value[start:end:step]`.
-pub(super) fn slice(heap: &mut Heap, value: &Value, parts: &[Option<Value>; 3]) -> Result<Value, String> {
+pub(super) fn slice(heap: &mut Heap<'_>, value: &Value, parts: &[Option<Value>; 3]) -> Result<Value, String> {
     let length = match value {
         Value::String(_) | Value::Tuple(..) | Value::List(_) | Value::Range(_) => heap.length(value),
         _ => None,

@@ -34,8 +34,8 @@ struct Frame {
 }
 
 /// A running program.
-pub(super) struct Run {
-    pub heap: Heap,
+pub(super) struct Run<'c> {
+    pub heap: Heap<'c>,
     pub globals: HashMap<Rc<str>, Value>,
     /// The value of `ctx.resource_list`.
     pub resource_list: Value,
@@ -52,8 +52,8 @@ pub(super) struct Arguments {
     pub named: Vec<(Rc<str>, Value)>,
 }
 
-impl Run {
-    pub fn new(heap: Heap) -> Self {
+impl<'c> Run<'c> {
+    pub fn new(heap: Heap<'c>) -> Self {
         Self {
             heap,
             globals: HashMap::new(),

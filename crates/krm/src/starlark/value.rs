@@ -7,7 +7,10 @@ use std::rc::Rc;
 use regex::Regex;
 
 use super::parse::Definition;
+use crate::cancellation::Cancellation;
 
+/// The number of steps between two checks for cancellation.
+const CHECK_INTERVAL: u64 = 1 << 14;
 /// The maximum nesting depth.
 const MAX_DEPTH: u8 = 200;
 
@@ -157,7 +160,7 @@ pub(super) struct Closure {
 
 /// Stores all mutable values until the program ends.
 #[derive(Debug, Default)]
-pub(super) struct Heap {
+pub(super) struct Heap<'c> {
     pub lists: Vec<List>,
     pub dicts: Vec<Dict>,
     pub functions: Vec<Closure>,
@@ -167,6 +170,7 @@ pub(super) struct Heap {
     pub steps: u64,
     /// The remaining bytes.
     pub bytes: usize,
+    pub cancellation: Cancellation<'c>,
 }
 
 impl Value {
@@ -196,11 +200,16 @@ pub(super) fn range_length([start, end, step]: [i64; 3]) -> i64 {
     if distance <= 0 { 0 } else { (distance - 1) / step.saturating_abs() + 1 }
 }
 
-impl Heap {
-    /// Counts steps. Fails if the limit is exceeded.
+impl Heap<'_> {
+    /// Counts steps. Fails if the limit is exceeded or the rendering was cancelled.
     pub fn step(&mut self, count: usize) -> Result<(), String> {
-        self.steps = self.steps.checked_sub(count as u64).ok_or("the program runs too many steps")?;
-        Ok(())
+        let before = self.steps;
+        self.steps = before.checked_sub(count as u64).ok_or("the program runs too many steps")?;
+        if before / CHECK_INTERVAL == self.steps / CHECK_INTERVAL {
+            Ok(())
+        } else {
+            self.cancellation.check()
+        }
     }
 
     /// Counts memory before it is allocated. Fails if the limit is exceeded.
