@@ -1,9 +1,12 @@
 //! Sends functions to a function runner.
 
 use std::fmt;
+use std::future::poll_fn;
 use std::path::{Path, PathBuf};
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::task::Poll;
 use std::time::Duration;
 
 use http::uri::PathAndQuery;
@@ -198,6 +201,21 @@ impl FunctionRunner for FunctionRunnerClient {
     /// Blocks the thread, which must not be one that runs async code.
     fn run(&self, request: FunctionRequest<'_>) -> Result<FunctionOutput, FunctionError> {
         self.runtime.block_on(self.evaluate(request))
+    }
+
+    /// Blocks the thread like [`run`](Self::run). Cancelling resets the stream, so the runner stops the function too.
+    fn run_until(
+        &self,
+        request: FunctionRequest<'_>,
+        mut cancelled: Pin<Box<dyn Future<Output = ()> + Send>>,
+    ) -> Result<FunctionOutput, FunctionError> {
+        let mut evaluation = pin!(self.evaluate(request));
+        self.runtime.block_on(poll_fn(|context| match cancelled.as_mut().poll(context) {
+            Poll::Ready(()) => {
+                Poll::Ready(Err(FunctionError::Unavailable("the render was cancelled".into())))
+            }
+            Poll::Pending => evaluation.as_mut().poll(context),
+        }))
     }
 }
 

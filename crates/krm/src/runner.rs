@@ -1,5 +1,7 @@
 //! The interface to functions that are not built in.
 
+use std::pin::Pin;
+
 /// The input of a function.
 #[derive(Debug, Clone, Copy)]
 pub struct FunctionRequest<'r> {
@@ -49,4 +51,16 @@ impl FunctionError {
 pub trait FunctionRunner: Send + Sync {
     /// Runs a function.
     fn run(&self, request: FunctionRequest<'_>) -> Result<FunctionOutput, FunctionError>;
+
+    /// Runs a function, but returns [`FunctionError::Unavailable`] as soon as `cancelled` completes.
+    ///
+    /// The default implementation ignores `cancelled` and waits for the function.
+    fn run_until(
+        &self,
+        request: FunctionRequest<'_>,
+        cancelled: Pin<Box<dyn Future<Output = ()> + Send>>,
+    ) -> Result<FunctionOutput, FunctionError> {
+        drop(cancelled);
+        self.run(request)
+    }
 }

@@ -104,6 +104,33 @@ async fn a_function_that_hangs_is_given_up_at_the_deadline() {
     assert!(client.evaluate(request("echo")).await.is_ok());
 }
 
+/// Runs a function that hangs, and cancels it when the server has received `total` calls.
+async fn cancel_after(total: usize, server: &Server, client: &Arc<FunctionRunnerClient>) {
+    let (mut calls, client) = (server.calls.clone(), Arc::clone(client));
+    let cancelled = Box::pin(async move {
+        calls.wait_for(|calls| calls.total == total).await.unwrap();
+    });
+    let outcome = tokio::task::spawn_blocking(move || client.run_until(request("hang"), cancelled)).await;
+    assert_eq!(outcome.unwrap(), Err(FunctionError::Unavailable("the render was cancelled".into())));
+    server.calls.clone().wait_for(|calls| calls.running == 0).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_cancelled_function_is_stopped_and_the_runner_stays_healthy() {
+    let server = Server::start(Health::Serving).await;
+    let client = Arc::new(client_for(&server.address, Duration::from_secs(10)));
+    assert!(client.evaluate(request("echo")).await.is_ok());
+    cancel_after(3, &server, &client).await;
+    assert!(client.evaluate(request("echo")).await.is_ok());
+    assert_eq!(server.calls.borrow().total, 4, "one health check and three functions");
+}
+
+#[tokio::test]
+async fn cancelling_also_stops_the_health_check() {
+    let server = Server::start(Health::Hanging).await;
+    cancel_after(1, &server, &Arc::new(client_for(&server.address, DEFAULT_DEADLINE))).await;
+}
+
 #[tokio::test]
 async fn messages_of_up_to_6_mib_pass_both_ways() {
     let server = Server::start(Health::Serving).await;

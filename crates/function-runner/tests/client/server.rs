@@ -16,6 +16,7 @@ use hyper_util::rt::{TokioExecutor, TokioIo};
 use prost::Message;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
+use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_rustls::TlsAcceptor;
 
@@ -54,7 +55,40 @@ pub struct Server {
     pub address: String,
     /// The requests for functions, with the header that names the deadline.
     pub requests: Arc<Mutex<Vec<(Evaluate, String)>>>,
+    /// The number of calls, including health checks.
+    pub calls: watch::Receiver<Calls>,
     _connections: JoinSet<()>,
+}
+
+/// How many calls have arrived.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Calls {
+    pub total: usize,
+    /// Calls that were neither answered nor reset.
+    pub running: usize,
+}
+
+/// Counts a call as running until it is dropped.
+struct Running(watch::Sender<Calls>);
+
+impl Running {
+    fn start(calls: watch::Sender<Calls>) -> Self {
+        calls.send_modify(|calls| *calls = Calls { total: calls.total + 1, running: calls.running + 1 });
+        Self(calls)
+    }
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        self.0.send_modify(|calls| calls.running -= 1);
+    }
+}
+
+/// Where a server records its calls.
+#[derive(Clone)]
+struct Log {
+    requests: Arc<Mutex<Vec<(Evaluate, String)>>>,
+    calls: watch::Sender<Calls>,
 }
 
 impl Server {
@@ -66,12 +100,13 @@ impl Server {
         let listener = TcpListener::bind(address).await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let requests = Arc::new(Mutex::new(Vec::new()));
-        let seen = Arc::clone(&requests);
+        let (sender, calls) = watch::channel(Calls::default());
+        let seen = Log { requests: Arc::clone(&requests), calls: sender };
         let mut connections = JoinSet::new();
         connections.spawn(async move {
             let mut open = JoinSet::new();
             while let Ok((stream, _)) = listener.accept().await {
-                let (seen, tls) = (Arc::clone(&seen), tls.clone());
+                let (seen, tls) = (seen.clone(), tls.clone());
                 open.spawn(async move {
                     match tls {
                         None => serve(stream, health, seen).await,
@@ -84,22 +119,22 @@ impl Server {
                 });
             }
         });
-        Self { address, requests, _connections: connections }
+        Self { address, requests, calls, _connections: connections }
     }
 }
 
-type Requests = Arc<Mutex<Vec<(Evaluate, String)>>>;
 type Answer = Response<UnsyncBoxBody<Bytes, std::io::Error>>;
 
-async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, health: Health, seen: Requests) {
-    let service = service_fn(move |request| answer(request, health, Arc::clone(&seen)));
+async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static, health: Health, seen: Log) {
+    let service = service_fn(move |request| answer(request, health, seen.clone()));
     let _ = http2::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(stream), service).await;
 }
 
-async fn answer(request: Request<Incoming>, health: Health, seen: Requests) -> Result<Answer, Infallible> {
+async fn answer(request: Request<Incoming>, health: Health, seen: Log) -> Result<Answer, Infallible> {
     let timeout = request.headers()["grpc-timeout"].to_str().unwrap().to_owned();
     let path = request.uri().path().to_owned();
     let body = request.into_body().collect().await.unwrap().to_bytes();
+    let _running = Running::start(seen.calls);
     Ok(match path.as_str() {
         "/grpc.health.v1.Health/Check" => match health {
             Health::Serving => message(vec![0x08, 1]),
@@ -110,7 +145,7 @@ async fn answer(request: Request<Incoming>, health: Health, seen: Requests) -> R
         "/evaluator.FunctionEvaluator/EvaluateFunction" => {
             // One byte for the compression and four for the length.
             let request = Evaluate::decode(&body[5..]).unwrap();
-            seen.lock().unwrap().push((request.clone(), timeout));
+            seen.requests.lock().unwrap().push((request.clone(), timeout));
             evaluate(request).await
         }
         _ => status(12, "unknown service"),
