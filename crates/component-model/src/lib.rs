@@ -30,13 +30,18 @@ fn invalid<T>(why: impl Into<String>) -> Result<T, Invalid> {
 
 /// The deepest nesting of a document.
 const MAX_DEPTH: usize = 64;
+/// The most keys and values of a document. Each can take a kilobyte of memory.
+const MAX_NODES: usize = 50_000;
 
 /// Parses JSON or YAML. `what` names the document in errors.
 fn document(what: &str, bytes: &[u8]) -> Result<serde_json::Value, Invalid> {
     let Ok(text) = str::from_utf8(bytes) else { return invalid(format!("{what} is not UTF-8 text")) };
     let text = text.trim_start_matches('\u{feff}');
+    if text.bytes().filter(|byte| b",[{".contains(byte)).count() > MAX_NODES {
+        return invalid(format!("{what} has more than {MAX_NODES} values"));
+    }
     let options = serde_saphyr::options! {
-        budget: serde_saphyr::budget! { max_depth: MAX_DEPTH },
+        budget: serde_saphyr::budget! { max_depth: MAX_DEPTH, max_nodes: MAX_NODES },
         duplicate_keys: serde_saphyr::options::DuplicateKeyPolicy::LastWins,
         strict_booleans: true,
         with_snippet: false,

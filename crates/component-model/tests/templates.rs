@@ -44,6 +44,11 @@ fn references_are_parsed_and_files_may_be_empty_or_come_from_windows() {
     assert_eq!(rendered(r#"{{ (parseRef "r.example:1/a/b:c").Repository }}"#).unwrap(), "a/b");
     assert_eq!(rendered("\u{feff}a:\r\n  {{- 1 }}\r\n").unwrap(), "a:1\r\n");
     assert_eq!(rendered("").unwrap(), "");
+    assert_eq!(rendered("a: {").unwrap(), "a: {");
+    assert_eq!(
+        rendered(&format!("{{{{if 0}}}}{}{{{{else}}}}a{{{{end}}}}", "{{else if 0}}".repeat(200))).unwrap(),
+        "a"
+    );
 }
 
 #[test]
@@ -69,6 +74,8 @@ fn a_template_is_stopped_with_its_cause() {
         (r#"{{ range 99999 }}{{ regexMatch "a" "" }}{{ end }}"#.to_owned(), "too many steps"),
         (r#"{{ range 99 }}{{ repeat 99999 "a" }}{{ end }}"#.to_owned(), "larger than 1 MiB"),
         (format!("{{{{ {}1{} }}}}", "(".repeat(50_000), ")".repeat(50_000)), "nest"),
+        (format!("{{{{if 0}}}}{}{{{{end}}}}", "{{else if 0}}".repeat(19_000)), "more than 200"),
+        (r#"{{ regexReplaceAll ".*[^A-Z]|[A-Z]" (repeat 16000 "A") "" }}"#.to_owned(), "too many steps"),
         ("a".repeat(300_000), "larger than 256 KiB"),
     ] {
         let error = rendered(&template).map(|_| ()).unwrap_err().0;

@@ -13,6 +13,8 @@ use crate::ImageReference;
 
 /// The largest compiled pattern and the longest text for it. Matching takes up to their product.
 const MAX_PATTERN: usize = 1 << 14;
+/// The matches of one replacement, times the length of its text.
+const MAX_SEARCHED: usize = 1 << 18;
 
 type Function = fn(&[Value]) -> Result<Value>;
 
@@ -127,7 +129,12 @@ fn pattern(pattern: &str, subject: &str) -> Result<Regex> {
 fn regex_replace(args: &[Value]) -> Result<Value> {
     let [written, subject, new] = texts(args)?;
     fits(subject.len() + 1, new.len())?;
-    Ok(string(pattern(written, subject)?.replace_all(subject, new)))
+    let pattern = pattern(written, subject)?;
+    // The search for each match may read the whole text.
+    if pattern.find_iter(subject).nth(MAX_SEARCHED / (subject.len() + 1)).is_some() {
+        return Err(exceeded());
+    }
+    Ok(string(pattern.replace_all(subject, new)))
 }
 
 /// Go escapes these characters for HTML.

@@ -49,6 +49,11 @@ impl Hints {
         self.0.insert(if self.0.len() < MAX_WAITING { hint } else { Hint::Everything });
     }
 
+    /// Returns the hints in the annotation.
+    pub fn listed(annotation: Option<&str>) -> Vec<Hint> {
+        entries(annotation).into_iter().map(|(_, hint)| hint).collect()
+    }
+
     /// Returns the hints that the annotation has gained from `old` to `new`.
     pub fn between(old: Option<&str>, new: Option<&str>) -> Vec<Hint> {
         let (old, new) = (entries(old), entries(new));

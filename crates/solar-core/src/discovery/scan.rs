@@ -67,7 +67,7 @@ pub enum Outcome {
     Moved,
     /// It has none.
     Skipped(Box<Skip>),
-    /// It is not read yet, or was deleted meanwhile.
+    /// It is not read yet, or its ComponentVersion has outlived it.
     Unread,
 }
 
@@ -147,6 +147,8 @@ pub struct Scan {
     due: Option<Moment>,
     paused_until: Option<Moment>,
     outages: u32,
+    /// Where a scan has stopped. The next one reads this repository last, so that it cannot block the others.
+    stopped_at: String,
     /// The full scans since the last one without a problem that may pass.
     attempts: u32,
     /// The number of tags in all repositories.
@@ -225,7 +227,8 @@ impl Scan {
     }
 
     fn begin(&mut self, scope: &Scope) {
-        self.has_deletions = std::mem::take(&mut self.is_requested);
+        self.has_deletions =
+            std::mem::take(&mut self.is_requested) || self.has_deletions && self.failure.is_some();
         (self.due, self.failure, self.is_cut, self.outages) = (None, None, false, 0);
         self.attempts = self.attempts.saturating_add(1);
         // Without an interval, a retry only reads the repositories that webhooks have named.
@@ -241,8 +244,14 @@ impl Scan {
         self.is_cut |= names.len() > MAX_VERSIONS;
         self.repositories.retain(|name, _| !is_complete || names.contains(name));
         self.tags = self.repositories.values().map(|it| it.tags.len()).sum();
-        let job = |repository| Job::Tags { repository, named: None, has_deletions: self.has_deletions };
-        self.queue = names.into_iter().take(MAX_VERSIONS).map(job).collect();
+        let job = |repository: String| {
+            // The job that has failed may have been for a deletion.
+            let has_failed = self.repositories.get(&repository).is_some_and(|it| it.failure.is_some());
+            Job::Tags { repository, named: None, has_deletions: self.has_deletions || has_failed }
+        };
+        let (last, first): (Vec<_>, Vec<_>) =
+            names.into_iter().take(MAX_VERSIONS).partition(|it| *it <= self.stopped_at);
+        self.queue = first.into_iter().chain(last).map(job).collect();
         self.results = Results::Changed;
     }
 
@@ -250,7 +259,7 @@ impl Scan {
     pub fn end(&mut self, scope: &Scope, done: Done, now: Moment) {
         let Some(job) = self.running.take() else { return };
         self.results = Results::Changed;
-        self.count_outage(&done, now);
+        self.count_outage(&job, &done, now);
         match (job, done) {
             (Job::Catalog, Done::Listed(names, failure)) => {
                 self.list(scope, names, failure.is_none());
@@ -281,7 +290,7 @@ impl Scan {
     }
 
     /// Pauses for as long as the registry asks, and gives up the scan if it stays unreachable.
-    fn count_outage(&mut self, done: &Done, now: Moment) {
+    fn count_outage(&mut self, job: &Job, done: &Done, now: Moment) {
         let skips: Vec<_> = match done {
             Done::Listed(_, skip) => vec![skip.as_ref()],
             Done::Read(outcomes) => outcomes.iter().map(Outcome::skip).collect(),
@@ -296,6 +305,9 @@ impl Scan {
         {
             self.failure = Some(format!("The scan has stopped: {}", skip.message));
             self.queue.clear();
+            if let Job::Tags { repository, .. } | Job::Versions { repository, .. } = job {
+                self.stopped_at.clone_from(repository);
+            }
         }
     }
 
@@ -308,7 +320,9 @@ impl Scan {
     ) {
         let mut earlier = self.repositories.remove(&name).unwrap_or_default().tags;
         self.tags -= earlier.len();
-        let mut tags = scope.select(tags);
+        // A registry may send its event before it lists the tag.
+        let tags: BTreeSet<_> = tags.into_iter().chain(named.iter().flatten().cloned()).collect();
+        let mut tags = scope.select(tags.into_iter().collect());
         self.is_cut |= tags.len() > MAX_VERSIONS - self.tags;
         tags.truncate(MAX_VERSIONS - self.tags);
         self.tags += tags.len();
