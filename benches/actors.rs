@@ -223,6 +223,7 @@ fn actors() -> Figures {
             registry: RegistryStore::default().client("bench"),
             clock: Clock::machine(),
             cpu: Cpu::Threads,
+            git: None,
             functions: None,
             spawner: Spawner::default(),
         };

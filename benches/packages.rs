@@ -63,6 +63,7 @@ fn main() {
             registry: RegistryStore::default().client("bench"),
             clock: Clock::machine(),
             cpu: Cpu::Threads,
+            git: None,
             functions: None,
             spawner: Spawner::default(),
         };

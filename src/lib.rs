@@ -22,6 +22,7 @@
 //! | … of a [protected object](actors::protection::ProtectionKind) | 1 for each Registry, Release, ComponentVersion and Component | no messages | - |
 //! | … of a [ComponentVersion](actors::component_version::ComponentVersionKind) | 1 for each object | `component_version`: CheckStarted, CheckQueued, Checked | CheckManifest to the registry actor |
 //! | … of [discovery](actors::discovery::DiscoveryKind) | 1 for each Registry and Component that asks for scans | no messages; hints from webhooks | hints to Components |
+//! | … of the [charts of a package](actors::discovery::package::PackageChartsKind) | 1 for each Component that names a package | no messages | - |
 //! | … of a [PackageRevision](actors::package_revision::PackageRevisionKind) | 1 for each object | `package_revision`: Admission, JobEnded, NotPublished | Submit and Withdraw to the render pool |
 //! | … of a [package](actors::package::PackageKind) | 1 for all revisions of a package | no messages | NotPublished to PackageRevisions |
 //! | [`RegistryActor`](actors::registry_actor::RegistryActor), which looks for component descriptors | 1 | `registry_actor`: CheckManifest, StopChecking | answers to ComponentVersions; CriticalPartDied to the root |

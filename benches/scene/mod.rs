@@ -43,6 +43,7 @@ pub fn ports(server: &Server) -> Ports {
         registry: store.client("bench"),
         clock: Clock::machine(),
         cpu: Cpu::Threads,
+        git: None,
         functions: None,
         spawner: Spawner::default(),
     }

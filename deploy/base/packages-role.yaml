@@ -1,4 +1,4 @@
-# For `--controllers PackageRevision` only; a test compares it with the requests that the controller sends.
+# For the controllers PackageRevision and Component only; a test compares it with the requests that the controller sends.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -13,4 +13,11 @@ rules:
     verbs: [get, list, watch, create, patch]
   - apiGroups: [porch.kpt.dev]
     resources: [packagerevisions/status, packagerevisionresources/status]
+    verbs: [patch]
+  # For Components that name a package.
+  - apiGroups: [solar.opendefense.cloud]
+    resources: [componentversions]
+    verbs: [create, delete]
+  - apiGroups: [solar.opendefense.cloud]
+    resources: [components/status]
     verbs: [patch]

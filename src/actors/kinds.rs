@@ -34,6 +34,7 @@ use super::app::{App, Options};
 use super::binding::BindingKind;
 use super::component_version::ComponentVersionKind;
 use super::discovery::DiscoveryKind;
+use super::discovery::package::PackageChartsKind;
 use super::explain::Explain;
 use super::package::PackageKind;
 use super::package_revision::PackageRevisionKind;
@@ -101,6 +102,10 @@ pub const CONTROLLERS: &[Controller] = &[
     Controller(
         "PackageRevision",
         "PackageRevisions of kpt packages. Only runs if it is named, because it needs the CRDs in crds/packages/",
+    ),
+    Controller(
+        "Component",
+        "Components that name a package: pushes the charts. Only runs if it is named, like PackageRevision",
     ),
     ALL,
 ];
@@ -190,6 +195,16 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
             ]),
         ObjectKind::of::<api::Component, CachedComponent>()
             .with::<DiscoveryKind<api::Component>>(DISCOVERY)
+            .with::<PackageChartsKind>(&[
+                "Component",
+                "ComponentVersion",
+                "PackageRevision",
+                "PackageRevisionResources",
+                "Registry",
+                "Release",
+                "RenderArtifact",
+                "RenderBinding",
+            ])
             .with::<ProtectionKind<api::Component>>(&["Component", "ComponentVersion"]),
         ObjectKind::of::<api::ComponentVersion, CachedComponentVersion>()
             .with::<ComponentVersionKind>(&["Component", "ComponentVersion", "ReferenceGrant", "Registry"])

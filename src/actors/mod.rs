@@ -18,6 +18,7 @@ pub mod kinds;
 pub mod observed;
 pub mod package;
 mod package_content;
+pub mod package_git;
 mod package_job;
 pub mod package_revision;
 pub mod pending_writes;

@@ -19,6 +19,7 @@ use solar_core::pending::PendingWrite;
 use solar_core::render_task::Origin;
 use solar_core::render_task::{Fault, JobOutcome};
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::app::App;
 use super::error::package_job_failed;
@@ -37,6 +38,8 @@ pub struct PackageJob {
     revision: Arc<CachedPackageRevision>,
     started: Started,
     content_key: String,
+    /// Ends the functions when their result is no longer wanted.
+    unwanted: CancellationToken,
     /// The content as this job last read or wrote it.
     content: Mutex<Option<PendingWrite<CachedPackageContent>>>,
     /// The render request that Porch's API server made because of the result.
@@ -52,8 +55,16 @@ impl PackageJob {
             started: Started::new(&revision.object, request),
             content_key: format!("{PACKAGE_REVISION:?} {}", revision.meta.uid),
             revision,
+            unwanted: CancellationToken::new(),
             content: Mutex::default(),
             porch_request: OnceLock::new(),
+        }
+    }
+
+    /// Ends the functions at once if their result must not be written to `now`.
+    pub fn cancel_if_stale(&self, now: &PackageRevision) {
+        if self.started.is_stale(now) {
+            self.unwanted.cancel();
         }
     }
 
@@ -236,17 +247,20 @@ impl PackageJob {
             Err(error) => return Ok(refused(error.to_string())),
         };
         let name = self.revision.object.spec.package_name.clone();
-        let runner = self.app.functions.clone();
+        // The job may also be aborted, or run out of time.
+        let unwanted = self.unwanted.child_token();
+        let _cancels = unwanted.clone().drop_guard();
+        let runner = self.app.functions.clone().map(|runner| Cancellable(runner, unwanted.clone()));
         let render = move || {
             let options = krm::Options {
                 name: &name,
                 image_prefix: krm::CATALOG,
-                runner: runner.as_deref(),
+                runner: runner.as_ref().map(|runner| runner as _),
                 attribution: true,
                 keep_kptfiles: true,
                 observer: &mut |_| {},
             };
-            let rendering = krm::render(package, options);
+            let rendering = krm::render_until(package, options, &|| unwanted.is_cancelled());
             drop(slot_guard);
             rendering
         };
@@ -254,6 +268,9 @@ impl PackageJob {
         let rendering = self.app.cpu.run(render).await;
         metrics::histogram!("solar_render_duration_seconds", "kind" => PACKAGE_REVISION.0)
             .record(began.elapsed());
+        if self.unwanted.is_cancelled() {
+            return Err(JobOutcome::Stale);
+        }
         let rendering = match rendering {
             Ok(rendering) => rendering,
             Err(error) => return Ok(refused(format!("rendering failed: {error}"))),
@@ -271,6 +288,15 @@ impl PackageJob {
 /// Returns whether both are the same object with the same files. Its labels and annotations may differ.
 fn has_same_files(one: &PackageRevisionResources, other: &PackageRevisionResources) -> bool {
     one.metadata.uid == other.metadata.uid && one.spec == other.spec
+}
+
+/// A function runner whose calls end with the token.
+struct Cancellable(Arc<dyn krm::FunctionRunner>, CancellationToken);
+
+impl krm::FunctionRunner for Cancellable {
+    fn run(&self, request: krm::FunctionRequest<'_>) -> Result<krm::FunctionOutput, krm::FunctionError> {
+        self.0.run_until(request, Box::pin(self.1.clone().cancelled_owned()))
+    }
 }
 
 /// The result of the functions.

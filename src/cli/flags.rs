@@ -35,7 +35,7 @@ impl ValueEnum for Controller {
 /// How the controller works.
 #[derive(Clone, Debug, Args)]
 pub struct ControllerArgs {
-    /// Controllers to run, separated by commas; all but PackageRevision by default, and all in `dev`. Use it to take over from another manager kind by kind
+    /// Controllers to run, separated by commas; all but PackageRevision and Component by default, and all in `dev`. Use it to take over from another manager kind by kind
     #[arg(long, value_delimiter = ',', ignore_case = true, value_name = "KIND")]
     pub controllers: Vec<Controller>,
     /// Namespaces to watch, separated by commas; all by default. Each namespace needs one connection per kind
@@ -107,6 +107,13 @@ pub struct ControllerArgs {
     /// PEM file with a certificate authority to trust for registries, in addition to those of the system
     #[arg(long, value_name = "FILE")]
     pub registry_ca_file: Option<PathBuf>,
+    /// Hosts of the git repositories that packages may be cloned from, separated by commas: HOST, HOST:PORT or *.DOMAIN. It
+    /// also covers redirects. None by default
+    #[arg(long, value_delimiter = ',', value_name = "HOST")]
+    pub git_allowed_hosts: Vec<String>,
+    /// PEM file with a certificate authority to trust for git servers, in addition to those of the system
+    #[arg(long, value_name = "FILE")]
+    pub git_ca_file: Option<PathBuf>,
     /// Functions of packages that are not built in.
     #[command(flatten)]
     pub function_runner: FunctionRunnerArgs,
@@ -253,6 +260,25 @@ impl ControllerArgs {
     pub fn namespaces(&self) -> Option<Vec<Arc<str>>> {
         let names: BTreeSet<&str> = self.watch_namespace.iter().map(String::as_str).collect();
         (!names.is_empty()).then(|| names.into_iter().map(Arc::from).collect())
+    }
+
+    /// Returns the git client, unless no host is allowed.
+    ///
+    /// # Errors
+    /// Says why a host or the CA file cannot be used.
+    pub fn git(&self) -> Result<Option<git_folder::Client>, String> {
+        let hosts: Vec<_> = self.git_allowed_hosts.iter().filter(|host| !host.is_empty()).cloned().collect();
+        // The API server stores no more than this.
+        let limits =
+            git_folder::Limits { size: 3 << 20, download: 32 << 20, ..git_folder::Limits::default() };
+        let options = git_folder::Options {
+            hosts: git_folder::Hosts::Only(hosts.clone()),
+            allows_http: false,
+            ca_file: self.git_ca_file.clone(),
+            limits,
+        };
+        let client = (!hosts.is_empty()).then(|| git_folder::Client::new(options)).transpose();
+        client.map_err(|error| format!("--git-allowed-hosts, --git-ca-file: {error}"))
     }
 
     /// Converts the flags to options.

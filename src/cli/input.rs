@@ -1,8 +1,10 @@
-//! Reads a text file that the user names.
+//! Reads the manifests that the user names.
 
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
+
+use serde_json::Value;
 
 /// The largest file, in bytes.
 const MAX_FILE: u64 = 64 << 20;
@@ -28,4 +30,30 @@ pub(super) fn text(path: &Path) -> Result<String, String> {
         [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
     };
     text.ok_or_else(|| "it is not Unicode text: save it as UTF-8".to_owned())
+}
+
+/// Removes the fields without a value from a manifest, as an API server does. In values and userdata, null has a meaning.
+pub(super) fn drop_nulls(manifest: &mut Value) {
+    match manifest {
+        Value::Object(fields) => {
+            fields.retain(|_, value| !value.is_null());
+            let typed = fields.iter_mut().filter(|(key, _)| !["values", "userdata"].contains(&key.as_str()));
+            typed.for_each(|(_, value)| drop_nulls(value));
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    #[test]
+    fn a_field_without_a_value_is_absent_except_in_values() {
+        let mut manifest =
+            json!({ "a": null, "list": [{ "b": null, "values": { "c": null }, "userdata": null }] });
+        super::drop_nulls(&mut manifest);
+        assert_eq!(manifest, json!({ "list": [{ "values": { "c": null } }] }));
+    }
 }

@@ -14,6 +14,7 @@ pub mod flags;
 pub mod function_runner;
 mod input;
 pub mod package;
+mod package_get;
 pub mod package_sync;
 pub mod plan;
 pub mod reference;

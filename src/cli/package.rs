@@ -18,6 +18,7 @@ use tokio::runtime::{self, Runtime};
 use tokio::time::Instant;
 
 use crate::cli::function_runner::FunctionRunnerArgs;
+use crate::cli::package_get::GetArgs;
 use crate::cli::package_sync::{self, PullArgs, PushArgs};
 use crate::cli::say;
 use crate::runtime::signals::Signals;
@@ -29,6 +30,8 @@ pub enum PackageCommand {
     Render(RenderArgs),
     /// Merge a new upstream version into a package with local changes
     Upgrade(UpgradeArgs),
+    /// Download a package from a git repository
+    Get(GetArgs),
     /// Create a package, or add the files that it lacks
     Init {
         /// The folder of the package
@@ -99,6 +102,7 @@ pub fn run(command: PackageCommand) -> Result<(), String> {
     match command {
         PackageCommand::Render(args) => render(&args),
         PackageCommand::Upgrade(args) => upgrade(&args),
+        PackageCommand::Get(args) => super::package_get::get(&args),
         PackageCommand::Init { package } => init(&package),
         PackageCommand::Function { name } => function(&name),
         PackageCommand::Pull(args) => package_sync::pull(&args),
@@ -135,7 +139,9 @@ fn render(args: &RenderArgs) -> Result<(), String> {
     }
     warn(&folder.package, &rendering);
     if args.check {
-        let changes = Changes::between(&folder.package, &rendering.package);
+        let mut changes = Changes::between(&folder.package, &rendering.package);
+        let [before, after] = [&folder.package, &rendering.package].map(without_results);
+        changes.written.retain(|(path, _)| *path != KPTFILE || before.is_none() || before != after);
         changes.paths().for_each(|path| say(&format!("would change {path}")));
         if rendering.error.is_none() && changes.paths().next().is_some() {
             return Err("the package is not rendered: run this command without --check".into());
@@ -158,6 +164,13 @@ fn render(args: &RenderArgs) -> Result<(), String> {
     let (functions, packages) = (rendering.succeeded(), rendering.packages);
     tell(&format!("Successfully executed {functions} function(s) in {packages} package(s)."));
     Ok(())
+}
+
+/// Returns the Kptfile without the results of its functions. They count changes, so they differ in a second rendering.
+fn without_results(package: &Package) -> Option<String> {
+    let mut documents = krm::yaml::parse(package.text(KPTFILE)?).ok()?;
+    documents.first_mut()?.root.get_mut("status")?.remove("renderStatus");
+    Some(krm::yaml::print(&documents))
 }
 
 /// Prints warnings about results that are probably not wanted, although kpt accepts them.
@@ -401,7 +414,7 @@ fn write_results(path: &Path, results: &str) -> Result<(), String> {
 }
 
 /// Checks that the output folder is empty or absent, and not inside the package.
-fn check_output(output: &Path, package: &Path) -> Result<(), String> {
+pub(super) fn check_output(output: &Path, package: &Path) -> Result<(), String> {
     let shown = output.display();
     match fs::read_dir(output).map(|mut entries| entries.next().is_none()) {
         Ok(true) => {}

@@ -77,6 +77,7 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
     let mut ports = Ports::of_process(Api::new(client.clone()), &options, ca_file, spawner.clone())
         .map_err(|error| format!("--registry-ca-file: {error}"))?;
     ports.functions = args.controller.function_runner.port()?;
+    ports.git = args.controller.git()?;
     let clock = ports.clock;
     let elected = options.standby.then(|| {
         let identity = format!("{}_{:016x}", instance(), rng::seeded(options.seed, "identity").u64(..));

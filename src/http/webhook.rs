@@ -94,7 +94,7 @@ impl Webhooks {
         if allowed.is_empty() {
             return Err((
                 StatusCode::UNAUTHORIZED,
-                "the header Authorization lacks the key `token` of the Secret in webhookSecretRef",
+                "the token in the header Authorization is wrong, or the Secret in webhookSecretRef or its key `token` is missing",
             ));
         }
         let body = Limited::new(body, MAX_BODY)
@@ -147,8 +147,9 @@ impl Webhooks {
         let is_wanted = |hint: &&_| !discovery::receivers(&self.app.cache.read(), registry, hint).is_empty();
         keep(hints.0.iter().filter(is_wanted).cloned().collect());
         let _sending = self.sending.lock().await;
-        // They stay until they are written, in case that this request fails or its client leaves.
-        let Some(hints) = unsent().get(registry).cloned() else { return Ok(()) };
+        let Some(hints) = unsent().remove(registry) else { return Ok(()) };
+        // They are put back if this request fails or its client leaves.
+        let hints = scopeguard::guard(hints, |hints| keep(hints.0.into_iter().collect()));
         // The controller's own client only writes while it leads.
         let api = Api::new(self.app.api.client());
         let mut attempts = 1;
@@ -158,8 +159,7 @@ impl Webhooks {
             }
             attempts += 1;
         }
-        let later = unsent().remove(registry).unwrap_or_default();
-        keep(later.0.difference(&hints.0).cloned().collect());
+        scopeguard::ScopeGuard::into_inner(hints);
         Ok(())
     }
 }

@@ -418,6 +418,7 @@ fn a_process_without_the_lease_starts_no_checks() {
             registry: store.client("controller"),
             clock: Clock::simulated("2026-01-01T00:00:00Z".parse().unwrap()),
             cpu: Cpu::Inline,
+            git: None,
             functions: None,
             spawner: Spawner::default(),
         };

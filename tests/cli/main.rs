@@ -7,11 +7,14 @@ mod fleet;
 #[allow(dead_code, reason = "the tests of the client need more of it")]
 #[path = "../../crates/function-runner/tests/client/server.rs"]
 mod function_runner;
+#[path = "../../crates/git-folder/tests/server/mod.rs"]
+mod git;
 mod links;
 mod manual;
 mod oidc;
 mod package;
 mod package_controller;
+mod package_git;
 mod package_sync;
 
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -10,9 +10,12 @@ mod discovery;
 #[path = "../fixtures/mod.rs"]
 mod fixtures;
 mod flux;
+#[path = "../../crates/git-folder/tests/server/mod.rs"]
+mod git;
 mod helm;
 mod kubectl;
 mod model;
+mod packages;
 #[path = "../support/program.rs"]
 mod program;
 mod readme;

@@ -278,11 +278,13 @@ impl Story {
         self.remote.runtime.block_on(fixtures::create_objects(self.namespace, &self.client, Objects::Stored));
     }
 
-    fn send(&self, method: Method, path: &str, body: &Value) -> Value {
+    /// Sends a request as the administrator. It must succeed.
+    pub fn send(&self, method: Method, path: &str, body: &Value) -> Value {
         self.remote.runtime.block_on(fixtures::send(&self.client, method, path, body))
     }
 
-    fn items(&self, path: &str) -> Vec<Value> {
+    /// Lists a collection.
+    pub fn items(&self, path: &str) -> Vec<Value> {
         serde_json::from_value(self.send(Method::GET, path, &Value::Null)["items"].take()).unwrap()
     }
 
@@ -359,7 +361,7 @@ impl Story {
     }
 
     /// Waits; a failure shows the conditions of all objects.
-    fn until(&self, what: &str, reached: impl FnMut() -> bool) {
+    pub fn until(&self, what: &str, reached: impl FnMut() -> bool) {
         let Err(mut text) = wait_until(what, reached) else { return };
         for kind in ["Target", "TargetReport", "Release", "OCIRepository", "HelmRelease"] {
             for object in self.list(kind) {

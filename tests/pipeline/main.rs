@@ -27,6 +27,7 @@ mod limits;
 mod namespace_deletion;
 mod ordinary_days;
 mod orphans;
+mod package_charts;
 mod packages;
 mod passivation;
 mod porch;

@@ -434,6 +434,7 @@ impl Story {
                 .with_retries(rng::seeded(options.seed, "registry")),
             clock: Clock::simulated(now),
             cpu: Cpu::Inline,
+            git: None,
             functions: None,
             spawner: Spawner::hooked(Arc::new(hook)),
         };

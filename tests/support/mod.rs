@@ -164,6 +164,7 @@ pub fn ports(
         registry,
         clock: Clock::simulated(epoch),
         cpu: Cpu::Inline,
+        git: None,
         functions: None,
         spawner,
     }

@@ -36,6 +36,7 @@
 //! # Ok::<(), krm::package::PathError>(())
 //! ```
 
+mod applied;
 mod cancellation;
 mod error;
 mod functions;
@@ -53,6 +54,7 @@ mod starlark;
 mod upgrade;
 pub mod yaml;
 
+pub use applied::applied_resources;
 pub use error::{Invalid, RenderError};
 pub use functions::names as built_in_functions;
 pub use init::{PackageInfo, init};

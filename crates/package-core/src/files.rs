@@ -1,9 +1,10 @@
 //! Creates the first files of a PackageRevision.
 
+use krm::package::KPTFILE;
 use krm::{Conflict, Package, PackageInfo, Strategy, Upstream};
-use solar_api::{PackageRevision, UpgradeStrategy};
+use solar_api::{GitPackage, PackageRevision, UpgradeStrategy};
 use solar_core::package_revision::content_hash;
-use solar_core::package_revision::source::{Files, SourceError};
+use solar_core::package_revision::source::{self, Files, SourceError};
 
 /// A published PackageRevision with its files.
 #[derive(Clone, Copy, Debug)]
@@ -59,10 +60,43 @@ pub fn make(revision: &PackageRevision, sources: &[Published<'_>]) -> Result<Cre
             let [old_files, new_files, local] = [old, new, current].map(|one| package(one.files));
             let upgraded = krm::upgrade(&old_files?, &new_files?, local?, strategy).map_err(refuse)?;
             let mut package = upgraded.package;
-            krm::set_upstream(&mut package, &spec.package_name, &upstream(new)).map_err(refuse)?;
+            krm::set_upstream(&mut package, &spec.package_name, &upgraded_upstream(current, new))
+                .map_err(refuse)?;
             Ok(Created { conflicts: upgraded.conflicts, ..created(&package) })
         }
         _ => Err(SourceError::Empty),
+    }
+}
+
+/// Makes `package` a copy of `upstream` with the name `name`. A folder without a Kptfile gets one, as with kpt.
+pub fn clone_of(package: &mut Package, name: &str, upstream: &Upstream) -> Result<(), SourceError> {
+    if !package.contains(KPTFILE) {
+        let kptfile = "apiVersion: kpt.dev/v1\nkind: Kptfile\nmetadata:\n  name: package\n  annotations:\n    config.kubernetes.io/local-config: \"true\"\n";
+        package.insert(KPTFILE, kptfile).map_err(|error| SourceError::Refused(error.to_string()))?;
+    }
+    krm::set_upstream(package, name, upstream).map_err(|error| SourceError::Refused(error.to_string()))
+}
+
+/// Creates the first content of `revision` from the files of `commit` in its git repository.
+pub fn from_git(revision: &PackageRevision, commit: String, fetched: &Files) -> Result<Created, SourceError> {
+    let GitPackage { repo, ref_, directory, .. } = source::git(revision).ok_or(SourceError::Empty)?.clone();
+    let mut package = package(fetched)?;
+    clone_of(
+        &mut package,
+        &revision.spec.package_name,
+        &Upstream { repo, directory, reference: ref_, commit },
+    )?;
+    Ok(Created { files: files(&package), conflicts: Vec::new() })
+}
+
+/// Returns the upstream of an upgraded package. If it was cloned from the same git repository as `new`, that stays its upstream.
+fn upgraded_upstream(current: &Published<'_>, new: &Published<'_>) -> Upstream {
+    let lock = |it: &Published<'_>| it.revision.status.as_ref()?.upstream_lock.as_ref()?.git.clone();
+    match (lock(current), lock(new)) {
+        (Some(own), Some(lock)) if source::git(new.revision).is_some() && own.repo == lock.repo => {
+            Upstream { repo: lock.repo, directory: lock.directory, reference: lock.ref_, commit: lock.commit }
+        }
+        _ => upstream(new),
     }
 }
 

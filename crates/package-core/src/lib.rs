@@ -3,5 +3,6 @@
 //! `solar_core::package_revision` has the decisions that only need cached objects, so `solar-core` does not depend on
 //! `krm`. Both crates are internal parts of the program, and may change in any release.
 
+pub mod chart;
 pub mod files;
 pub mod outcome;

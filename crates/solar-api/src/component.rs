@@ -21,15 +21,18 @@ use crate::schema;
     doc = "A software component in a registry. Its versions are ComponentVersions.",
     printcolumn(name = "Registry", type_ = "string", json_path = ".spec.registry"),
     printcolumn(name = "Repository", type_ = "string", json_path = ".spec.repository"),
-    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp"),
     printcolumn(
         name = "Discovery",
         type_ = "string",
-        priority = 1,
-        json_path = ".status.conditions[?(@.type==\"Discovered\")].message"
-    )
+        json_path = ".status.conditions[?(@.type==\"Discovered\")].reason"
+    ),
+    printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]
+#[x_kube(
+    validation = Rule::new("has(self.__package__) ? !has(self.semver) : has(self.repository)")
+        .message("a Component needs spec.repository, or spec.package without spec.semver")
+)]
 pub struct ComponentSpec {
     /// Scheme of the registry, such as `oci` or `https`. This controller does not use it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -37,7 +40,8 @@ pub struct ComponentSpec {
     /// Host of the registry, with an optional port and path.
     #[schemars(length(min = 1, max = 300))]
     pub registry: String,
-    /// Repository in that registry.
+    /// Repository in that registry. Required, except with `package`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(min = 1, max = 1024))]
     pub repository: String,
     /// Range of versions, such as `6.x`. With it, `repository` is a Helm chart, and discovery creates a ComponentVersion for
@@ -45,6 +49,21 @@ pub struct ComponentSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub semver: Option<String>,
+    /// A kpt package in this namespace. Each published revision becomes a chart in `registry`, and a ComponentVersion.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub package: Option<ComponentPackage>,
+}
+
+/// A kpt package.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ComponentPackage {
+    /// `spec.repository` of its PackageRevisions.
+    #[schemars(length(min = 1, max = 1024))]
+    pub repository: String,
+    /// `spec.packageName` of its PackageRevisions.
+    #[schemars(length(min = 1, max = 1024))]
+    pub package_name: String,
 }
 
 /// The observed state of a Component whose versions the controller creates.

@@ -426,6 +426,10 @@ pub mod discovered {
     pub const TOO_MANY_VERSIONS: &str = "TooManyVersions";
     /// A field that discovery needs is invalid or missing.
     pub const INVALID_SPEC: &str = "InvalidSpec";
+    /// No tag is in the Component's range, or its package has no published revision.
+    pub const NO_VERSIONS: &str = "NoVersions";
+    /// A revision of the Component's package has no chart or no ComponentVersion.
+    pub const PUSH_FAILED: &str = "PushFailed";
     /// No Registry in the namespace serves the Component's repository.
     pub const REGISTRY_NOT_CONFIGURED: &str = "RegistryNotConfigured";
 }

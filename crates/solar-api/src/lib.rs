@@ -33,7 +33,7 @@ mod yaml;
 pub mod conditions;
 pub mod names;
 
-pub use component::{Component, ComponentSpec, ComponentStatus};
+pub use component::{Component, ComponentPackage, ComponentSpec, ComponentStatus};
 pub use component_version::{
     ComponentVersion, ComponentVersionSpec, ComponentVersionStatus, Entrypoint, EntrypointType, HelmResource,
     ResourceAccess,

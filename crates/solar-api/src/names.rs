@@ -52,6 +52,10 @@ pub const VALUES_TEMPLATE_ANNOTATION: &str = "solar.opendefense.cloud/values-tem
 /// On a Target in `dev`: gives it a simulated cluster, which is `running`, `failing` or `silent`.
 pub const SIMULATE_LABEL: &str = "solar.opendefense.cloud/simulate";
 
+/// On the ComponentVersion of a package: the tag of its chart.
+pub const PACKAGE_CHART_ANNOTATION: &str = "solar.opendefense.cloud/package-chart";
+/// `"true"` on a Secret: PackageRevisions may send it to git servers.
+pub const GIT_CREDENTIALS_LABEL: &str = "solar.opendefense.cloud/git-credentials";
 /// On a PackageRevision: a new value asks for its content to be rendered.
 pub const PACKAGE_RENDER_REQUEST_ANNOTATION: &str = "porch.kpt.dev/render-request";
 /// `"true"` on a PackageRevision: its files are written after a failed rendering too.

@@ -169,7 +169,7 @@ pub struct UpstreamPackage {
     /// A published PackageRevision of this namespace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub upstream_ref: Option<LocalReference>,
-    /// A package in a git repository. Not supported yet.
+    /// A package in a git repository, on a host in `--git-allowed-hosts`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub git: Option<GitPackage>,
 }
@@ -187,7 +187,7 @@ pub enum UpstreamType {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct GitPackage {
-    /// Address of the repository.
+    /// HTTPS address of the repository.
     #[schemars(length(max = 2048))]
     pub repo: String,
     /// Branch, tag or commit.

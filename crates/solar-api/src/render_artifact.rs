@@ -61,7 +61,7 @@ pub struct RenderArtifactSpec {
             .message("spec.tag is immutable: delete the RenderArtifact and let another one be created")
     )]
     pub tag: String,
-    /// Name of the RenderTask that pushed the tag first.
+    /// Name of the RenderTask that pushed the tag first, or of the PackageRevision that the chart is made of.
     #[schemars(length(min = 1, max = 253))]
     pub render_task_ref: String,
     /// The Registry whose credentials are used to delete the tag.

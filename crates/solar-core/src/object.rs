@@ -174,6 +174,8 @@ impl Meta {
 pub enum OwnerKind {
     /// A Target.
     Target,
+    /// A Component, for the chart of a package.
+    Component,
     /// A kind that this controller does not manage.
     Other,
 }
@@ -187,7 +189,11 @@ impl OwnerKind {
 
 impl From<&str> for OwnerKind {
     fn from(kind: &str) -> Self {
-        if kind == "Target" { Self::Target } else { Self::Other }
+        match kind {
+            "Target" => Self::Target,
+            "Component" => Self::Component,
+            _ => Self::Other,
+        }
     }
 }
 

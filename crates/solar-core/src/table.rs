@@ -70,7 +70,7 @@ pub enum IndexKey {
     Host(Box<(Arc<str>, Arc<str>)>),
     /// Objects in this namespace. Only some kinds have this key.
     Namespace(Arc<str>),
-    /// PackageRevisions of this package, by the name of its actor.
+    /// PackageRevisions and Components of this package, by the name of its actor.
     Package(ObjectName),
     /// PackageRevisions with this package and `spec.workspaceName`.
     Workspace(ObjectName),

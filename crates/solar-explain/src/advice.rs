@@ -136,6 +136,7 @@ fn conditions(kind: &str, name: &ObjectName) -> Advice {
     let page = match kind {
         "ReleaseBinding" | "RegistryBinding" => "bindings",
         "PackageRevision" => "packages",
+        "Component" => "discovery#status",
         "Target" => "target#conditions",
         kind => &kind.to_lowercase(),
     };

@@ -368,7 +368,7 @@ impl<'a> Facts<'a> {
         }
         let ready = &unready(&conditions)?;
         let registry = Some(&object.name).filter(|_| object.kind == "Registry");
-        let cause = if has_problem(&conditions) {
+        let cause = if has_problem(&conditions) || object.kind == "Component" {
             self.lack(cached)
                 .or_else(|| self.registry_access(registry, None, &ready.message))
                 .unwrap_or(Cause::Condition)

@@ -70,16 +70,27 @@ pub(crate) fn build(
     values: Vec<u8>,
     repeated: Repeated<'_>,
 ) -> Result<RenderedChart, RenderError> {
-    check::chart_name(&format!("{field}.name"), &config.name)?;
-    check::chart_version(&format!("{field}.version"), &config.version)?;
     let mut files: ChartFiles =
         templates.iter().map(|(path, text)| (*path, Cow::Borrowed(text.as_bytes()))).collect();
-    files.insert(CHART_YAML, Cow::Owned(chart_yaml(config)));
     files.insert("values.yaml", Cow::Owned(values));
-    check_sizes(&files)?;
+    pack(field, config, files, repeated, SMALLER)
+}
+
+/// Checks `config` and packs a chart with `files`. `advice` says what to do if it is too large.
+pub(crate) fn pack(
+    field: &str,
+    config: &ChartConfig,
+    mut files: ChartFiles,
+    repeated: Repeated<'_>,
+    advice: &str,
+) -> Result<RenderedChart, RenderError> {
+    check::chart_name(&format!("{field}.name"), &config.name)?;
+    check::chart_version(&format!("{field}.version"), &config.version)?;
+    files.insert(CHART_YAML, Cow::Owned(chart_yaml(config)));
+    check_sizes(&files, advice)?;
     let tgz = package::pack(&config.name, &files)
         .map_err(|error| RenderError(format!("{field}.name cannot be packed: {error}")))?;
-    helm_storage::check(tgz.len(), repeated)?;
+    helm_storage::check(tgz.len(), repeated, advice)?;
     Ok(RenderedChart {
         name: config.name.clone(),
         version: config.version.clone(),
@@ -92,17 +103,17 @@ pub(crate) fn build(
 
 const SMALLER: &str = "make the values, the values template or the userdata smaller";
 
-fn check_sizes(files: &ChartFiles) -> Result<(), RenderError> {
+fn check_sizes(files: &ChartFiles, advice: &str) -> Result<(), RenderError> {
     if let Some((file, bytes)) = files.iter().find(|(_, bytes)| bytes.len() > MAX_FILE) {
         let size = bytes.len();
         return Err(RenderError(format!(
-            "the chart's {file} has {size} bytes, more than the {MAX_FILE} that Helm and Flux read: {SMALLER}"
+            "the chart's {file} has {size} bytes, more than the {MAX_FILE} that Helm and Flux read: {advice}"
         )));
     }
     let size: usize = files.values().map(|bytes| bytes.len()).sum();
     if size > MAX_CHART {
         return Err(RenderError(format!(
-            "the chart has {size} bytes, more than the {MAX_CHART} that Flux reads: {SMALLER}"
+            "the chart has {size} bytes, more than the {MAX_CHART} that Flux reads: {advice}"
         )));
     }
     Ok(())

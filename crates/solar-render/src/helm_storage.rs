@@ -25,14 +25,14 @@ pub(crate) struct Repeated<'a> {
 }
 
 /// Checks a chart with a package of `tgz` bytes.
-pub(crate) fn check(tgz: usize, repeated: Repeated<'_>) -> Result<(), RenderError> {
+pub(crate) fn check(tgz: usize, repeated: Repeated<'_>, advice: &str) -> Result<(), RenderError> {
     let size = release_size(tgz, repeated);
     if size - size * TOLERANCE_PERCENT / 100 <= MAX_RELEASE {
         return Ok(());
     }
     Err(RenderError(format!(
         "Helm would need about {size} bytes for the compressed chart and its manifest, but its Secret only has room for \
-         {MAX_RELEASE}: make the values, the values template or the userdata smaller"
+         {MAX_RELEASE}: {advice}"
     )))
 }
 

@@ -53,6 +53,8 @@ pub struct App {
     pub cpu: Cpu,
     /// Runs package functions that are not built in.
     pub functions: Option<Arc<dyn FunctionRunner>>,
+    /// Downloads packages; `None` if no host is allowed.
+    pub(super) git: Option<super::package_git::Git>,
     /// Starts and tracks tasks.
     pub spawner: Spawner,
     /// The objects that the watches have shown.
@@ -184,6 +186,7 @@ impl App {
             clock: ports.clock,
             cpu: ports.cpu,
             functions: ports.functions,
+            git: ports.git.map(super::package_git::Git::new),
             spawner: ports.spawner,
             cache: SharedCache::default(),
             payloads: Payloads::default(),

@@ -56,7 +56,9 @@ impl Options {
         match &self.controllers {
             _ if solar_core::discovery::ACTORS.contains(&kind) => self.discovery,
             Some(chosen) => chosen.contains(&kind),
-            None => kind != PACKAGE_REVISION && kind != PACKAGE,
+            None => {
+                ![PACKAGE_REVISION, PACKAGE, solar_core::component::package::PACKAGE_CHARTS].contains(&kind)
+            }
         }
     }
 }

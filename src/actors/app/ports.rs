@@ -28,6 +28,8 @@ pub struct Ports {
     pub cpu: Cpu,
     /// Runs package functions that are not built in.
     pub functions: Option<Arc<dyn FunctionRunner>>,
+    /// Downloads packages; `None` if no host is allowed.
+    pub git: Option<git_folder::Client>,
     /// Starts and tracks tasks.
     pub spawner: Spawner,
 }
@@ -51,6 +53,7 @@ impl Ports {
             clock: Clock::machine(),
             cpu: Cpu::Threads,
             functions: None,
+            git: None,
             spawner,
         })
     }

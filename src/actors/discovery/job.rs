@@ -1,6 +1,7 @@
 //! Runs one job of a scan.
 
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use futures::{FutureExt as _, StreamExt as _, stream};
 use oci_registry::{Manifest, Reference};
@@ -15,6 +16,8 @@ use crate::actors::app::App;
 
 /// The versions that one job reads at once.
 const CONCURRENCY: usize = 4;
+/// Distribution announces a tag before it can be read.
+const TAG_DELAY: Duration = Duration::from_millis(300);
 
 pub(super) async fn run(app: Arc<App>, scope: Scope, job: Job) -> Done {
     let done = match &job {
@@ -98,7 +101,13 @@ impl Reader<'_> {
         {
             return Ok(last.clone());
         }
-        let Some(manifest) = source.find(&Reference::tag(tag)).await? else { return Ok(Outcome::Unread) };
+        let reference = Reference::tag(tag);
+        let manifest = if let Some(manifest) = source.find(&reference).await? {
+            manifest
+        } else {
+            tokio::time::sleep(TAG_DELAY).await;
+            source.manifest(&reference).await?
+        };
         self.create(&self.scope.version(tag), &manifest).await.map(|()| Outcome::Known).map_err(|skip| {
             objects::count("skipped");
             Skip { digest: (!skip.may_pass()).then(|| manifest.digest.to_string()), ..skip }

@@ -4,6 +4,7 @@
 mod job;
 mod objects;
 mod ocm;
+pub mod package;
 mod source;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use std::convert::Infallible;
 use std::marker::PhantomData;
 use std::sync::{Mutex, PoisonError};
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::{Action, Context, ReconcileReason, Reconciler};
 use serde_json::json;
 use solar_api::conditions::discovered::TYPE;
@@ -21,7 +23,7 @@ use solar_core::condition;
 use solar_core::discovery::{self, Done, Hint, Hints, Owner, Scan, Scope, Skip, SkipReason, State};
 use solar_core::event::NewEvent;
 use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
+use solar_core::object::{Meta, ObjectName};
 use tokio::sync::Semaphore;
 
 use super::app::App;
@@ -133,7 +135,11 @@ fn advance<K: Scanned>(ctx: &mut Context<DiscoveryKind<K>>, scope: &Scope, state
     let (app, found, jitter) = (ctx.app.clone(), ctx.found.take(), ctx.rng.f64());
     let seen = ctx.memory().seen.replace(state.clone());
     let is_requested = seen.as_ref().is_some_and(|seen| seen.request != state.request);
-    let forwarded = Hints::between(seen.and_then(|seen| seen.hints).as_deref(), state.hints.as_deref());
+    let forwarded = match seen {
+        Some(seen) => Hints::between(seen.hints.as_deref(), state.hints.as_deref()),
+        // The previous leader may not have read them.
+        None => Hints::listed(state.hints.as_deref()),
+    };
     deliver(&app, &ctx.key.object, forwarded);
     let next = {
         let scan = &mut ctx.memory().scan;
@@ -170,15 +176,19 @@ async fn report<K: Scanned>(ctx: &Context<DiscoveryKind<K>>, owner: &Owner) -> R
     let wanted = json!({ "conditions": conditions, "discovery": result });
     app.api.write_status::<K, _>(&meta.name, expect, &stored, &wanted).await?;
     ctx.memory().replaced = meta.resource_version.clone();
-    let before = condition::find(&owner.conditions, TYPE).map(|it| &it.reason);
-    if let Some(problem) =
-        condition::find(&conditions, TYPE).filter(|it| it.status != "True" && before != Some(&it.reason))
-    {
+    announce::<K>(app, meta, condition::find(&owner.conditions, TYPE), &conditions);
+    Ok(())
+}
+
+/// Records an event if `Discovered` has a new problem.
+fn announce<K: Namespaced>(app: &App, meta: &Meta, before: Option<&Condition>, now: &[Condition]) {
+    let is_new =
+        |it: &&Condition| it.status != "True" && before.is_none_or(|before| before.reason != it.reason);
+    if let Some(problem) = condition::find(now, TYPE).filter(is_new) {
         let note = condition::fit_text(&problem.message, condition::MAX_NOTE);
         let event = NewEvent { warning: true, reason: discovery::PROBLEM_EVENT, note };
         app.events.emit(Regarding::new(kind_name::<K>(), meta), event);
     }
-    Ok(())
 }
 
 impl<K: Scanned> Explain for DiscoveryKind<K> {

@@ -8,7 +8,6 @@ use serde_json::json;
 use solar_api::conditions::tag_moved::{DIGEST_KEPT, TYPE};
 use solar_api::names::{
     AVAILABILITY_RECHECK_ANNOTATION, COMPONENT_LABEL, COMPONENT_VERSION_FINALIZER, DIGEST_LABEL,
-    VALUES_TEMPLATE_ANNOTATION,
 };
 use solar_api::{
     Component, ComponentSpec, ComponentVersion, ComponentVersionSpec, Entrypoint, EntrypointType,
@@ -34,7 +33,7 @@ pub(super) struct Found {
     pub chart: String,
     /// The host and the repository of the descriptor, if there is one.
     pub descriptor: Option<(String, String)>,
-    pub template_digest: Option<Digest>,
+    pub annotation: Option<(&'static str, String)>,
 }
 
 impl Found {
@@ -58,7 +57,7 @@ impl Found {
             resources: [(chart.clone(), access)].into(),
             chart,
             descriptor: None,
-            template_digest: None,
+            annotation: None,
         }
     }
 }
@@ -78,9 +77,20 @@ pub(super) fn count(result: &'static str) {
     metrics::counter!("solar_discovery_versions_total", "result" => result).increment(1);
 }
 
-async fn write<T>(app: &App, request: impl Future<Output = Result<T, ApiError>>) -> Result<T, Skip> {
+pub(super) async fn write<T>(
+    app: &App,
+    request: impl Future<Output = Result<T, ApiError>>,
+) -> Result<T, Skip> {
     let _permit = app.discovery.writes.acquire().await;
-    request.await.map_err(|error| unavailable(ReconcileError::Api(error).redacted()))
+    request.await.map_err(|error| {
+        let is_lasting = matches!(error.problem, Problem::Invalid(_) | Problem::TooLarge(_));
+        let reason = if is_lasting {
+            discovery::SkipReason::InvalidDescriptor
+        } else {
+            discovery::SkipReason::Unavailable
+        };
+        Skip::new(reason, ReconcileError::Api(error).redacted())
+    })
 }
 
 /// Creates `object` with the first of `names` that is free, unless the object with one of them `is_same`. Returns the name.
@@ -127,6 +137,7 @@ pub(super) async fn component(scope: &Scope, source: &Repository<'_>) -> Result<
     }
     let location = Location::of(source.name).unwrap_or(Location { prefix: None, name: source.name });
     let spec = ComponentSpec {
+        package: None,
         scheme: source.endpoint.scheme().to_owned(),
         registry: host.clone(),
         repository: location.component_repository(),
@@ -175,8 +186,7 @@ pub(super) async fn create_version(
     let labels = [(COMPONENT_LABEL, label(&component.name)), (DIGEST_LABEL, digest_label(digest))];
     object.metadata.labels =
         Some(labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
-    object.metadata.annotations =
-        found.template_digest.map(|it| [(VALUES_TEMPLATE_ANNOTATION.to_owned(), it.to_string())].into());
+    object.metadata.annotations = found.annotation.map(|(key, value)| [(key.to_owned(), value)].into());
     // Saves its actor a write.
     object.metadata.finalizers = app
         .options

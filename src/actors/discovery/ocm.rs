@@ -67,7 +67,8 @@ pub(super) async fn read(
         resources,
         chart: chart.name,
         descriptor: Some((source.endpoint.host.clone(), source.name.to_owned())),
-        template_digest,
+        annotation: template_digest
+            .map(|digest| (solar_api::names::VALUES_TEMPLATE_ANNOTATION, digest.to_string())),
     })
 }
 
@@ -119,11 +120,14 @@ fn serving(
     address: &ImageReference,
 ) -> Option<std::sync::Arc<registry::CachedRegistry>> {
     let (own, host) = (&scope.registry, host::normalise(&address.host));
-    if *own.hostname.host == *host && solar_core::hostname::is_within(&address.repository, &own.hostname.path)
-    {
-        return Some(own.clone());
-    }
-    registry::serving(&source.app.cache.read(), &own.meta.name.namespace, &host, &address.repository).cloned()
+    let best =
+        registry::serving(&source.app.cache.read(), &own.meta.name.namespace, &host, &address.repository)
+            .cloned()?;
+    Some(if best.hostname.host == own.hostname.host && best.hostname.path == own.hostname.path {
+        own.clone()
+    } else {
+        best
+    })
 }
 
 fn access(scope: &Scope, source: &Repository<'_>, address: &ImageReference) -> ResourceAccess {

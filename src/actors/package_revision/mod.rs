@@ -2,46 +2,44 @@
 //!
 //! [`next`] decides. Files are written by a `PackageJob`, and revision numbers by the actor of the package.
 
-use std::sync::Arc;
+mod first_files;
+
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use kube::api::Patch;
 use object_actors::{Action, Context, Reconciler};
-use package_core::files::Published;
 use package_core::outcome::{self, KptfileFields};
 use serde_json::{Value, json};
 use solar_api::conditions::package_revision as condition_type;
-use solar_api::names::{
-    PACKAGE_RENDER_REQUEST_ANNOTATION, RENDERED_CONTENT_ANNOTATION, REQUESTED_CONTENT_ANNOTATION,
-};
+use solar_api::names::{PACKAGE_RENDER_REQUEST_ANNOTATION, REQUESTED_CONTENT_ANNOTATION};
 use solar_api::{PackageRevision, PackageRevisionResources, PackageRevisionStatus};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
 use solar_core::condition::{self, Status};
 use solar_core::event::NewEvent;
-use solar_core::labels;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
-use solar_core::package_revision::source::{self, SourceError};
+use solar_core::package_revision::source;
 use solar_core::package_revision::status::Progress;
 use solar_core::package_revision::{
-    CachedPackageContent, CachedPackageRevision, ContentMeta, PACKAGE_REVISION, RenderedContent,
-    RequestedContent, Step, View, adoption, content_hash, content_size, fit_conflicts, new_content, next,
-    next_beside_porch, restored_annotation, workspace,
+    CachedPackageContent, CachedPackageRevision, ContentMeta, PACKAGE_REVISION, RequestedContent, Step, View,
+    adoption, content_size, next, next_beside_porch, restored_annotation, workspace,
 };
 use solar_core::pending::{PendingWrite, is_overdue, settle};
-use solar_core::render_task::{Fault, JobOutcome};
+use solar_core::render_task::JobOutcome;
 use solar_core::retry;
 
 use super::app::App;
-use super::error::{ReconcileError, package_job_failed};
+use super::error::ReconcileError;
 use super::explain::{Explain, status_change};
 use super::failures::log_change;
 use super::package_content::ensure_content_status;
+use super::package_git::{self, Download, Fetched};
 use super::package_job::PackageJob;
 use super::pending_writes::{self, ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
 use super::unreadable;
-use crate::adapters::kubernetes::{ApiError, Expect, Problem, Regarding, json_patch, merge_difference};
+use crate::adapters::kubernetes::{Expect, Regarding, json_patch, merge_difference};
 use crate::messages::package_revision::PackageRevisionMessage;
 use crate::messages::render_pool::{Admission, PoolMessage};
 
@@ -66,6 +64,9 @@ pub struct Memory {
     answered: Option<String>,
     /// When the source created the first files.
     made_at: Option<Moment>,
+    download: Download,
+    /// The downloads that have failed in a row.
+    failed_downloads: u32,
     job: Option<Job>,
     /// The pool was full: submit nothing before this time.
     refused_until: Option<Moment>,
@@ -77,6 +78,8 @@ pub struct Memory {
 struct Job {
     request: String,
     is_admitted: bool,
+    /// Weak, because the job refers to the application.
+    handle: Weak<PackageJob>,
 }
 
 /// How the last job failed.
@@ -97,7 +100,8 @@ impl Reconciler for PackageRevisionKind {
     type App = App;
     type Message = PackageRevisionMessage;
     type Memory = ObjectMemory<CachedPackageRevision, Memory>;
-    type BackgroundResult = ();
+    /// A download from git, after the uid of its PackageRevision.
+    type BackgroundResult = (Box<str>, Result<Fetched, package_git::Failure>);
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
@@ -135,6 +139,7 @@ impl Reconciler for PackageRevisionKind {
             && memory.core.job.is_none()
             && memory.core.refused_until.is_none()
             && memory.core.failed.is_none()
+            && matches!(memory.core.download, Download::None)
             && memory.core.answered.is_none()
     }
 }
@@ -188,6 +193,9 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
         if revision.meta.terminating {
             withdraw(ctx);
         }
+        if let Some(job) = ctx.memory().core.job.as_ref().and_then(|job| job.handle.upgrade()) {
+            job.cancel_if_stale(&revision.object);
+        }
         let content = observe_content(ctx);
         let step = if ctx.app.has_porch() {
             next_beside_porch(&revision.object)
@@ -218,11 +226,7 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
                 if let Some(due) = made_at.map(|at| at + MAKE_AGAIN).filter(|due| now < *due) {
                     return Ok(Action::requeue(due.duration_since(now)));
                 }
-                if let Some(problem) = make_content(ctx, &revision).await? {
-                    report(ctx, &revision, &problem, |_| {}).await?;
-                }
-                // The watch will show the files.
-                return Ok(Action::await_change());
+                return first_files::make(ctx, &revision).await;
             }
             Step::Adopt => {
                 if let Some(content) = content {
@@ -305,7 +309,14 @@ fn handle_messages(ctx: &mut Ctx) -> Option<String> {
     let now = ctx.app.now();
     let has_porch = ctx.app.has_porch();
     let jitter = ctx.rng.f64();
+    let found = ctx.found.take();
     let mut memory = ctx.memory();
+    if let Some((_, result)) = found.filter(|(uid, _)| *uid == memory.uid) {
+        memory.core.failed_downloads = if result.is_ok() { 0 } else { memory.core.failed_downloads + 1 };
+        let retry_at = now + retry::JOB.delay(memory.core.failed_downloads, jitter);
+        memory.core.download = result
+            .map_or_else(|it| Download::Failed(it.progress, it.may_pass.then_some(retry_at)), Download::Done);
+    }
     let mut not_published = None;
     while let Some(received) = ctx.next_message() {
         match received.message {
@@ -392,7 +403,6 @@ async fn render(
     let now = ctx.app.now();
     let running = ctx.memory().core.job.as_ref().map(|job| (job.request.clone(), job.is_admitted));
     if let Some((request, is_admitted)) = running {
-        // A running job notices by itself that there is a newer request.
         if is_admitted {
             report(ctx, revision, &Progress::Rendering { request }, |_| {}).await?;
         }
@@ -417,14 +427,16 @@ async fn render(
     }
     let refused_until = ctx.memory().core.refused_until.filter(|until| now < *until);
     if let Some(until) = refused_until {
+        report(ctx, revision, &Progress::Created, |_| {}).await?;
         return Ok(Some(Action::requeue(until.duration_since(now))));
     }
     let job = Arc::new(PackageJob::new(ctx.app.clone(), revision.clone(), request));
+    let handle = Arc::downgrade(&job);
     let is_sent = ctx.app.tell_pool(PoolMessage::Submit(job));
     let mut memory = ctx.memory();
     if is_sent {
         memory.core.refused_until = None;
-        memory.core.job = Some(Job { request: request.to_owned(), is_admitted: false });
+        memory.core.job = Some(Job { request: request.to_owned(), is_admitted: false, handle });
         return Ok(Some(Action::await_change()));
     }
     Ok(Some(Action::requeue(retry::POOL_MAILBOX_FULL)))
@@ -438,84 +450,6 @@ fn withdraw(ctx: &Ctx) {
         memory.core.job = None;
         memory.core.refused_until = None;
     }
-}
-
-/// Creates the first files. Returns the problem if the source cannot provide them.
-async fn make_content(
-    ctx: &Ctx,
-    revision: &Arc<CachedPackageRevision>,
-) -> Result<Option<Progress>, ReconcileError> {
-    let app = &ctx.app;
-    let found = {
-        let cache = app.cache.read();
-        let find = |name: &str| cache.package_revisions.get(&ctx.key.object.sibling(name));
-        let checked = source::check(&revision.object, |name| find(name).map(|found| &found.object));
-        let names = revision.object.spec.source.as_ref().map(source::names).unwrap_or_default();
-        checked.map(|()| {
-            let names = names.into_iter().filter_map(find);
-            let with_content = names.map(|found| {
-                let content = cache.package_contents.get(&found.meta.name);
-                // The published files may have been replaced.
-                let content = content.filter(|content| content.content.published_as().is_some());
-                (found.clone(), content.map(|content| content.meta.revision()))
-            });
-            with_content.collect::<Vec<_>>()
-        })
-    };
-    let found = match found {
-        Ok(found) => found,
-        Err(problem) => return Ok(Some(problem.into())),
-    };
-    let mut sources = Vec::new();
-    for (source, content) in found {
-        let name = &source.meta.name;
-        let Some(content) = content else {
-            return Ok(Some(SourceError::NoFiles(name.name.to_string()).into()));
-        };
-        let files = app.payloads.get::<PackageRevisionResources>(&app.api, name, &content).await?;
-        sources.push((source, files));
-    }
-    let wanted = revision.clone();
-    let make = move || {
-        let sources: Vec<_> = sources
-            .iter()
-            .map(|(source, content)| Published { revision: &source.object, files: &content.spec.resources })
-            .collect();
-        package_core::files::make(&wanted.object, &sources)
-    };
-    let made = app.cpu.run(make).await.unwrap_or_else(|error| Err(SourceError::Refused(error.to_string())));
-    let created = match made {
-        Ok(created) => created,
-        Err(problem) => return Ok(Some(problem.into())),
-    };
-    let conflicts: Vec<_> = created.conflicts.iter().map(ToString::to_string).collect();
-    let rendered = RenderedContent {
-        name: ctx.key.object.name.to_string(),
-        hash: content_hash(&created.files),
-        conflicts: fit_conflicts(&conflicts),
-        ..RenderedContent::default()
-    };
-    let mut content = new_content(&revision.object, created.files);
-    let annotation = serde_json::to_string(&rendered).unwrap_or_default();
-    content.metadata.annotations = Some([(RENDERED_CONTENT_ANNOTATION.to_owned(), annotation)].into());
-    let own = revision.object.metadata.labels.as_ref();
-    if let Some(inherited) = own.and_then(|own| labels::inherited(&app.options.inherit_labels, own)) {
-        content.metadata.labels.get_or_insert_default().extend(inherited);
-    }
-    match app.api.create(&content).await {
-        Ok(_) => ctx.memory().core.made_at = Some(app.now()),
-        // The content was created in the meantime, or the watch is behind.
-        Err(ApiError { problem: Problem::AlreadyExists, .. }) => return Ok(None),
-        Err(error) => {
-            return match package_job_failed(error.clone()) {
-                JobOutcome::Failed { fault: Fault::Input, message: cause } => {
-                    Ok(Some(Progress::SourceFailed { cause, is_missing: false }))
-                }
-                _ => Err(error.into()),
-            };
-        }
-    }
-    Ok(None)
 }
 
 /// Requests that the content is rendered.

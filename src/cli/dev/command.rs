@@ -202,7 +202,7 @@ impl Stack {
                 let pushed = examples::push_component(&store.client("examples"), &registry_address).await;
                 pushed.map_err(|error| format!("cannot push the example component: {error}"))?;
             }
-            apply_examples(args, &folder, &server, &registry_address).await?
+            apply_examples(args, &folder, &server, &running.app, &registry_address).await?
         };
         marks.push(("examples", Instant::now()));
         Ok(Self {
@@ -227,6 +227,7 @@ async fn apply_examples(
     args: &DevArgs,
     folder: &Folder,
     server: &Server,
+    app: &crate::actors::app::App,
     registry: &str,
 ) -> Result<(Vec<ObjectName>, Vec<ObjectName>), Failure> {
     let mut objects = examples::examples(registry)?;
@@ -236,7 +237,12 @@ async fn apply_examples(
     objects.sort_by_key(|example| example.resource.kind == "Target");
     objects.extend(examples::package_examples()?);
     if folder.wants_examples() {
-        let applied = examples::apply(&server.client("default"), &objects).await?;
+        let client = server.client("default");
+        let (catalog, rest) =
+            objects.split_at(objects.iter().take_while(|it| it.resource.kind != "Target").count());
+        let mut applied = examples::apply(&client, catalog).await?;
+        progress::until_versions_exist(app).await;
+        applied += examples::apply(&client, rest).await?;
         folder.has_examples()?;
         args.say(|| say(&format!("Applied {applied} example objects")));
     } else {
@@ -259,7 +265,7 @@ fn warn_of_other_addresses(server: &Server, examples: &[Example], registry: &str
         let Some(kept) = kept.as_ref().and_then(|kept| kept.pointer("/spec/hostname")?.as_str()) else {
             continue;
         };
-        if kept != registry {
+        if kept.split('/').next() != Some(registry) {
             eprintln!(
                 "warning: Registry {namespace}/{name} names {kept}, but the embedded registry listens on {registry}: nothing \
                  can be pushed. Restart with --registry-address {kept}, or change the Registry"
@@ -401,6 +407,7 @@ fn start_controller(
     let api = Api::new(bounded(server.service_for("controller"), "default"));
     let mut ports = Ports::of_process(api, &options, args.controller.registry_ca_file.clone(), spawner)?;
     ports.functions = args.controller.function_runner.port()?;
+    ports.git = args.controller.git()?;
     Ok(root::start(options, ports, arbiters, "dev"))
 }
 

@@ -69,6 +69,18 @@ pub(super) async fn until(
     }
 }
 
+/// Waits up to 5 s for discovery to find the example component, so that no Target starts with a warning.
+pub(super) async fn until_versions_exist(shared: &App) {
+    let version = ObjectName::new("fleet", "example-com-greeter-1-0-0");
+    let found = async {
+        while shared.options.discovery && shared.cache.read().component_versions.get(&version).is_none() {
+            tokio::time::sleep(INTERVAL).await;
+        }
+    };
+    // After that, the Target says what is missing.
+    let _ = tokio::time::timeout(Duration::from_secs(5), found).await;
+}
+
 /// Waits until the simulated clusters of `expected` have installed their charts, or say why not.
 pub(super) async fn until_installed(shared: &Arc<App>, expected: &[ObjectName]) {
     let is_waiting = |target: &Arc<CachedTarget>| {

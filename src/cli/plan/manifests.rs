@@ -7,7 +7,7 @@ use serde_json::Value;
 use solar_core::object::ObjectName;
 
 use super::world::EDITABLE;
-use crate::cli::input::text;
+use crate::cli::input::{drop_nulls, text};
 use crate::cli::render::yaml_options;
 
 /// An object of a kind that matters for charts.
@@ -98,7 +98,8 @@ fn items(mut document: Value) -> Vec<Value> {
     }
 }
 
-fn manifest(file: &str, object: Value, namespace: &str) -> Result<Option<Manifest>, String> {
+fn manifest(file: &str, mut object: Value, namespace: &str) -> Result<Option<Manifest>, String> {
+    drop_nulls(&mut object);
     let (Some(api_version), Some(kind)) = (object["apiVersion"].as_str(), object["kind"].as_str()) else {
         return Err("a document has no apiVersion or no kind".to_owned());
     };

@@ -7,8 +7,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResourceExt, Resource};
 use serde::Serialize;
 use solar_api::conditions::{
-    HARMLESS, accepted, available, deletion_blocked, installed, package_revision, ready, registry_ready,
-    render_task, rolled_out, summary,
+    HARMLESS, accepted, available, deletion_blocked, discovered, installed, package_revision, ready,
+    registry_ready, render_task, rolled_out, summary,
 };
 use solar_api::{
     Component, ComponentVersion, PackageRevision, Profile, Registry, RegistryBinding, Release,
@@ -297,22 +297,26 @@ impl Traced for Target {
     }
 }
 
-/// Implements [`Traced`] for kinds without a status.
-macro_rules! no_conditions {
-    ($($kind:ty),*) => {$(
-        impl Traced for $kind {
-            fn conditions(&self) -> &[Condition] {
-                &[]
-            }
+impl Traced for RenderBinding {
+    fn conditions(&self) -> &[Condition] {
+        &[]
+    }
 
-            fn is_reconciled(&self) -> bool {
-                true
-            }
-        }
-    )*};
+    fn is_reconciled(&self) -> bool {
+        true
+    }
 }
 
-no_conditions!(Component, RenderBinding);
+impl Traced for Component {
+    fn conditions(&self) -> &[Condition] {
+        self.status.as_ref().map_or(&[], |status| &status.conditions)
+    }
+
+    fn is_reconciled(&self) -> bool {
+        // Only those whose versions the controller creates have a status.
+        true
+    }
+}
 
 impl Traced for Registry {
     status!();
@@ -321,7 +325,11 @@ impl Traced for Registry {
         let ready = condition::find(self.conditions(), summary::READY);
         let no_deletion = ready.filter(|ready| ready.reason == registry_ready::DELETION_UNSUPPORTED);
         let notice = no_deletion.map(|ready| Finding::of(ready, State::Notice));
-        failures(self.conditions()).chain(notice).collect()
+        // Charts can be pushed although a scan fails.
+        let limit = |it: Finding| {
+            if it.type_ == discovered::TYPE { Finding { state: State::Notice, ..it } } else { it }
+        };
+        failures(self.conditions()).map(limit).chain(notice).collect()
     }
 
     fn detail(&self) -> String {

@@ -38,6 +38,12 @@ fn a_broken_version_is_skipped_with_its_reason_and_the_scan_goes_on() {
                 "store it as an OCI artifact",
             ),
             ("1.0.7", of("1.0.7", &[at("1.0.0"), values(&template)]), "InvalidValuesTemplate", "\\u001b[2J"),
+            (
+                "1.0.75",
+                format!("[{}0]", "0,".repeat(50_000)).into(),
+                "InvalidDescriptor",
+                "more than 50000 values",
+            ),
             ("1.0.8", of("1.0.8", &[at("8.0.0")]), "Unavailable", "does not have 8.0.0"),
         ];
         for (tag, layer, ..) in &table {
@@ -64,7 +70,7 @@ fn a_broken_version_is_skipped_with_its_reason_and_the_scan_goes_on() {
         user.chart("8.0.0", "").await;
         user.simple("a.io/web", "1.0.4").await;
         next_scan().await;
-        assert_eq!((names(&sim).len(), &result(&sim)["skipped"]), (3, &json!(6)));
+        assert_eq!((names(&sim).len(), &result(&sim)["skipped"]), (3, &json!(7)));
     });
 }
 
@@ -90,6 +96,44 @@ fn a_rate_limit_pauses_the_scan_and_a_lasting_outage_ends_it_until_the_retry() {
         assert!(asked() <= 12, "{}", asked());
         sim.store.clear_faults();
         sim.until("all are found", |sim| result(sim)["versions"] == 100).await;
+    });
+}
+
+#[test]
+fn repositories_that_always_fail_block_no_later_one() {
+    on_paused_time(|| async {
+        let (sim, user) = start().await;
+        for name in ["bad1", "bad2", "bad3", "bad4", "good"] {
+            user.simple(&format!("a.io/{name}"), "1.0.0").await;
+        }
+        let broken = Fault::Status { status: 500, code: "UNKNOWN", retry_after: None };
+        sim.store.set_faults(
+            move |it| if format!("{it:?}").contains("/bad") { broken.clone() } else { Fault::None },
+        );
+        scan(&sim, json!({})).await;
+        sim.until("the last is found", |sim| names(sim) == ["a-io-good-1-0-0"]).await;
+    });
+}
+
+#[test]
+fn a_tag_that_is_announced_too_early_is_found() {
+    on_paused_time(|| async {
+        let (sim, user) = start().await;
+        sim.patch(
+            "registries",
+            "fleet",
+            "charts",
+            json!({ "spec": { "flavor": "zot", "webhookPath": "a" } }),
+        )
+        .await;
+        pass(Duration::from_secs(1)).await;
+        super::hint(
+            &sim,
+            solar_core::discovery::Hint::Pushed("component-descriptors/a.io/web".into(), "1.0.0".into()),
+        )
+        .await;
+        user.simple("a.io/web", "1.0.0").await;
+        sim.until("it is found", |sim| names(sim) == ["a-io-web-1-0-0"]).await;
     });
 }
 

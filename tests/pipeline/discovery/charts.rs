@@ -21,7 +21,16 @@ fn each_tag_in_the_range_gets_a_version_whose_chart_is_checked() {
         sim.server.install(object("Component", "fleet", "shop", spec)).unwrap();
         pass(Duration::from_secs(1)).await;
         assert_eq!(reason(&sim, "Component", "shop", "Discovered"), "RegistryNotConfigured");
-        sim.patch("components", "fleet", "shop", json!({ "spec": { "registry": REGISTRY } })).await;
+        sim.patch(
+            "components",
+            "fleet",
+            "shop",
+            json!({ "spec": { "registry": REGISTRY, "semver": "9.x" } }),
+        )
+        .await;
+        pass(Duration::from_secs(1)).await;
+        assert_eq!(reason(&sim, "Component", "shop", "Discovered"), "NoVersions");
+        sim.patch("components", "fleet", "shop", json!({ "spec": { "semver": "1.x" } })).await;
         pass(Duration::from_secs(1)).await;
         assert_eq!(names(&sim), ["shop-1-0-0", "shop-1-1-0-b"]);
         let spec = version(&sim, "shop-1-1-0-b")["spec"].take();

@@ -230,7 +230,14 @@ fn a_moved_or_deleted_tag_never_changes_or_deletes_its_version() {
         hint(&sim, Hint::Deleted(WEB.into())).await;
         assert_eq!(recheck(), Value::Null, "the event was forged");
         user.client.delete(&user.endpoint, WEB, &Reference::Digest(digest.parse().unwrap())).await.unwrap();
+        sim.store.set_faults(|_| oci_embedded::Fault::Status {
+            status: 403,
+            code: "DENIED",
+            retry_after: None,
+        });
         hint(&sim, Hint::Deleted(WEB.into())).await;
+        sim.store.clear_faults();
+        next_scan().await;
         assert_eq!(reason(&sim, "ComponentVersion", name, "Available"), "DescriptorMissingPending");
         let first = recheck();
         hint(&sim, Hint::Deleted(WEB.into())).await;

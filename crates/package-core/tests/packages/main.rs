@@ -1021,7 +1021,7 @@ fn a_source_that_cannot_be_used_says_why() {
                 repository: "fleet".into(),
             }),
         ),
-        ("git", Err(SourceError::Git)),
+        ("git", Ok(())),
         ("draft", Err(SourceError::Empty)),
     ] {
         assert_eq!(source::check(&all[name], |name| all.get(name)), expected, "{name}");

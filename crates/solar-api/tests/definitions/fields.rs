@@ -6,7 +6,7 @@ use crate::support::{good, good_of, object, refusal, run, with};
 
 /// The required fields of each kind.
 const REQUIRED: [(&str, &[&str]); 12] = [
-    ("Component", &["/scheme", "/registry", "/repository"]),
+    ("Component", &["/registry"]),
     (
         "ComponentVersion",
         &[

@@ -184,14 +184,28 @@ pub fn full() -> Vec<Full> {
     [catalog(), bindings(), rendering()].into_iter().flatten().collect()
 }
 
+fn scanned() -> Value {
+    json!({
+        "lastScanTime": "2026-01-02T03:04:05Z", "repositories": 1, "versions": 2, "moved": 3, "skipped": 4,
+        "skippedVersions": [{ "repository": "a/b", "tag": "1", "reason": "InvalidChart", "message": "why" }],
+    })
+}
+
 fn catalog() -> Vec<Full> {
     vec![
         Full {
             kind: "Component",
             plural: "components",
-            spec: json!({ "scheme": "oci", "registry": "ghcr.io", "repository": "a/b" }),
+            spec: json!({ "scheme": "oci", "registry": "ghcr.io", "repository": "a/b", "semver": "1.x" }),
+            status: json!({ "conditions": [condition("Discovered", "True", "Scanned")], "discovery": scanned() }),
+            cells: json!(["ghcr.io", "a/b", "Scanned"]),
+        },
+        Full {
+            kind: "Component",
+            plural: "components",
+            spec: json!({ "registry": "ghcr.io", "package": { "repository": "shop", "packageName": "web" } }),
             status: Value::Null,
-            cells: json!(["ghcr.io", "a/b"]),
+            cells: json!(["ghcr.io", null, null]),
         },
         Full {
             kind: "ComponentVersion",
@@ -229,8 +243,10 @@ fn catalog() -> Vec<Full> {
                 "flavor": "zot",
                 "webhookPath": "/hook",
                 "scanInterval": "1h30m",
+                "webhookSecretRef": { "name": "token" },
+                "discovery": { "components": ["a.io/web"], "include": ["a.io/*"], "exclude": ["b"], "semver": "1.x" },
             }),
-            status: json!({ "conditions": [condition("Ready", "False", "LoginFailed")] }),
+            status: json!({ "conditions": [condition("Ready", "False", "LoginFailed")], "discovery": scanned() }),
             cells: json!(["h:5000", "False", "LoginFailed", true]),
         },
         Full {

@@ -112,6 +112,7 @@ pub fn rules() -> Vec<Rule> {
             many(5_001, &resource),
             too_many("spec.release.input.resources"),
         ),
+        ("Component", "/repository", json!("a"), Value::Null, "spec: Invalid value: a Component needs spec.repository, or spec.package without spec.semver".into()),
         ("Registry", "/hostname", json!("a.io"), json!("*.io"), no_host("*.io")),
         ("Registry", "/scanInterval", json!("1s"), json!("0s"), too_short("0s")),
         ("Registry", "/scanInterval", json!("1h30m"), json!("0h0.0m"), too_short("0h0.0m")),

@@ -9,7 +9,7 @@ use crate::support::{definition, good_of, object, run};
 fn every_kind_has_its_short_name_columns_and_selectable_fields() {
     // Kind, short name, columns without Age (wide ones in parentheses), selectable fields.
     let table: [(&str, &str, &[&str], &[&str]); 14] = [
-        ("Component", "comp", &["Registry", "Repository"], &[]),
+        ("Component", "comp", &["Registry", "Repository", "Discovery"], &[]),
         (
             "ComponentVersion",
             "cv",
@@ -92,7 +92,7 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
         assert_eq!(crd.spec.scope, "Namespaced", "{kind}");
         let has_status =
             version.subresources.as_ref().is_some_and(|subresources| subresources.status.is_some());
-        let no_status = ["Component", "ReferenceGrant", "ReleaseRevision", "RenderBinding"].contains(&kind);
+        let no_status = ["ReferenceGrant", "ReleaseRevision", "RenderBinding"].contains(&kind);
         assert_eq!(has_status, !no_status, "{kind}");
         assert!(crd.name_any().ends_with(".solar.opendefense.cloud"));
     }

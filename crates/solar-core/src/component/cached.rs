@@ -6,7 +6,8 @@ use solar_api as api;
 use crate::discovery;
 use crate::hostname::Hostname;
 use crate::interner::Interner;
-use crate::object::Meta;
+use crate::object::{Meta, ObjectName};
+use crate::package_revision::package_name;
 use crate::packed::Packed;
 use crate::table::{CachedObject, IndexKey};
 
@@ -21,6 +22,8 @@ pub struct CachedComponent {
     pub repository: Box<str>,
     /// The range of chart versions to discover.
     pub semver: Option<Box<str>>,
+    /// The package whose revisions become charts, as [`IndexKey::Package`] names it.
+    pub package: Option<ObjectName>,
     /// The annotations and the status for discovery.
     pub discovered: discovery::State,
     /// Conditions as stored.
@@ -36,9 +39,15 @@ impl CachedComponent {
 
 impl From<&api::Component> for CachedComponent {
     fn from(component: &api::Component) -> Self {
+        let meta = Meta::of(&component.metadata);
         let status = component.status.as_ref();
         Self {
-            meta: Meta::of(&component.metadata),
+            package: component
+                .spec
+                .package
+                .as_ref()
+                .map(|it| meta.name.sibling(package_name(&it.repository, &it.package_name))),
+            meta,
             registry: Hostname::parse(&component.spec.registry),
             repository: component.spec.repository.as_str().into(),
             semver: component.spec.semver.as_deref().map(Into::into),
@@ -60,9 +69,10 @@ impl CachedObject for CachedComponent {
     }
     fn index(&self) -> Vec<IndexKey> {
         let (namespace, host) = (&self.meta.name.namespace, &self.registry.host);
-        vec![
+        let places = [
             IndexKey::host(namespace, host),
             discovery::location_key(namespace, host, &self.repository_on_host()),
-        ]
+        ];
+        places.into_iter().chain(self.package.clone().map(IndexKey::Package)).collect()
     }
 }

@@ -1,6 +1,7 @@
 //! Components.
 
 mod cached;
+pub mod package;
 mod triggers;
 
 pub use cached::CachedComponent;

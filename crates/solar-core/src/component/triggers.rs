@@ -2,6 +2,7 @@
 
 use crate::cache::Cache;
 use crate::component::CachedComponent;
+use crate::component::package::PACKAGE_CHARTS;
 use crate::component_version::COMPONENT_VERSION;
 use crate::discovery::COMPONENT_DISCOVERY;
 use crate::protection::COMPONENT_PROTECTION;
@@ -14,6 +15,9 @@ impl Triggers for CachedComponent {
         add(to, COMPONENT_PROTECTION, &name);
         if old.into_iter().chain(new).any(|it| it.semver.is_some() || it.discovered.status.is_some()) {
             add(to, COMPONENT_DISCOVERY, &name);
+        }
+        if old.into_iter().chain(new).any(|it| it.package.is_some()) {
+            add(to, PACKAGE_CHARTS, &name);
         }
         if has_changed(old.map(|c| &c.meta), new.map(|c| &c.meta)) {
             for version in cache.component_versions.by(&IndexKey::Component(name)) {

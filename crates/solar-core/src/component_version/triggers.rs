@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use crate::cache::Cache;
+use crate::component::package::PACKAGE_CHARTS;
 use crate::component_version::{COMPONENT_VERSION, CachedComponentVersion};
+use crate::discovery::Origin;
 use crate::protection::{COMPONENT_VERSION_PROTECTION, Protected};
 use crate::release::RELEASE;
 use crate::release::triggers::targets_of_release;
@@ -17,6 +19,9 @@ impl Triggers for CachedComponentVersion {
         let has_changed = has_changed(old.map(|v| &v.meta), new.map(|v| &v.meta));
         if has_changed || old.map(|v| v.meta.finalizers.len()) != new.map(|v| v.meta.finalizers.len()) {
             add(to, COMPONENT_VERSION_PROTECTION, &name);
+            for version in old.into_iter().chain(new).filter(|it| matches!(it.origin, Origin::Package(_))) {
+                add(to, PACKAGE_CHARTS, &version.component);
+            }
         }
         if has_changed || old.map(|v| &v.recheck) != new.map(|v| &v.recheck) {
             add(to, COMPONENT_VERSION, &name);

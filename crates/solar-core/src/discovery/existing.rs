@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use solar_api::conditions::tag_moved;
-use solar_api::names::{COMPONENT_LABEL, DIGEST_LABEL};
+use solar_api::names::{COMPONENT_LABEL, DIGEST_LABEL, PACKAGE_CHART_ANNOTATION};
 
 use super::scope::{Scope, Source};
 use crate::cache::Cache;
@@ -22,11 +22,16 @@ pub enum Origin {
     User,
     /// A discovery, ours or SolAr's, with these first digits of the digest.
     Discovery(Box<str>),
+    /// This controller, for a package whose chart has this tag.
+    Package(Box<str>),
 }
 
 impl Origin {
-    /// Returns what the labels say.
+    /// Returns what the metadata says.
     pub fn of(meta: &ObjectMeta) -> Self {
+        if let Some(tag) = crate::object::annotation(meta, PACKAGE_CHART_ANNOTATION) {
+            return Self::Package(tag);
+        }
         let labels = meta.labels.as_ref().filter(|labels| labels.contains_key(COMPONENT_LABEL));
         labels
             .and_then(|labels| labels.get(DIGEST_LABEL))
@@ -50,7 +55,11 @@ pub fn components_at<'a>(cache: &'a Cache, scope: &Scope, repository: &str) -> V
         return cache.components.get(component).into_iter().collect();
     }
     let key = location_key(&scope.registry.meta.name.namespace, &scope.registry.hostname.host, repository);
-    cache.components.by(&key).filter(|component| component.semver.is_none()).collect()
+    cache
+        .components
+        .by(&key)
+        .filter(|component| component.semver.is_none() && component.package.is_none())
+        .collect()
 }
 
 /// Returns the ComponentVersions for `repository` whose version is `wanted`, by version.

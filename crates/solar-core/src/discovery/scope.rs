@@ -105,7 +105,8 @@ impl Owner {
 
     /// Returns the Component `name`.
     pub fn component(cache: &Cache, name: &ObjectName) -> Option<Self> {
-        let component = cache.components.get(name)?;
+        // Another actor writes the status of a Component with a package.
+        let component = cache.components.get(name).filter(|component| component.package.is_none())?;
         let (meta, state) = (component.meta.clone(), component.discovered.clone());
         Some(Self {
             meta,

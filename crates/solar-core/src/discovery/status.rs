@@ -4,7 +4,9 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use solar_api::conditions::discovered::{AWAITING_WEBHOOK, SCAN_FAILED, SCANNED, TOO_MANY_VERSIONS, TYPE};
+use solar_api::conditions::discovered::{
+    AWAITING_WEBHOOK, NO_VERSIONS, SCAN_FAILED, SCANNED, TOO_MANY_VERSIONS, TYPE,
+};
 use solar_api::{DiscoveryStatus, SkippedVersion};
 
 use super::scan::{MAX_VERSIONS, Outcome, Results, Scan};
@@ -32,6 +34,7 @@ pub fn status(
             let result = count(scope, scan, stored, now);
             (Some(verdict(scope, scan, &result)), Some(result))
         }
+        Some(Ok(scope)) if scope.interval.is_some() => return None,
         // The results of the previous process stay.
         Some(Ok(_))
             if condition::find(&owner.conditions, TYPE)
@@ -89,12 +92,22 @@ fn verdict(scope: &Scope, scan: &Scan, result: &DiscoveryStatus) -> Wanted {
         );
         return Wanted::no(TYPE, TOO_MANY_VERSIONS, message);
     }
+    let is_empty = result.repositories == 0;
+    if is_empty && scope.source != super::Source::Descriptors {
+        return Wanted::no(
+            TYPE,
+            NO_VERSIONS,
+            "The repository is missing, or has no tag in the range: check spec.repository and spec.semver",
+        );
+    }
     let settings = &scope.registry.discovery;
     let is_off = scope.source == super::Source::Descriptors
         && settings.webhook_path.is_some()
         && settings.webhook_secret.is_none();
     let first =
         result.skipped_versions.first().map(|it| format!(". {} {}: {}", it.repository, it.tag, it.message));
+    let first = first
+        .or_else(|| is_empty.then(|| ". No component matches spec.hostname and spec.discovery".to_owned()));
     let message = format!(
         "Versions: {} found, {} skipped{}{}",
         result.versions,

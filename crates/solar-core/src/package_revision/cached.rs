@@ -42,8 +42,12 @@ impl CachedPackageRevision {
 
 /// Returns repository and name of the package. Both may contain slashes, so those of the repository are escaped as in URLs.
 pub(super) fn package_key(spec: &api::PackageRevisionSpec) -> String {
-    let repository = spec.repository.replace('%', "%25").replace('/', "%2F");
-    format!("{repository}/{}", spec.package_name)
+    package_name(&spec.repository, &spec.package_name)
+}
+
+/// Like [`package_key`], from the two parts.
+pub(crate) fn package_name(repository: &str, package: &str) -> String {
+    format!("{}/{package}", repository.replace('%', "%25").replace('/', "%2F"))
 }
 
 impl From<&api::PackageRevision> for CachedPackageRevision {

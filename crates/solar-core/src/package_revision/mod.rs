@@ -19,6 +19,7 @@ pub mod status;
 mod triggers;
 pub mod workspace;
 
+pub(crate) use cached::package_name;
 pub use cached::{CachedPackageContent, CachedPackageRevision, PACKAGE, PACKAGE_REVISION};
 pub use content::{
     ContentMeta, NUMBERED_BEFORE, Owners, RenderedContent, RequestedContent, adoption, content_hash,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use solar_api::{Lifecycle, PackageRevision, PackageSource};
+use solar_api::{GitPackage, Lifecycle, PackageRevision, PackageSource};
 
 /// The files of a package: contents by path.
 pub type Files = BTreeMap<String, String>;
@@ -13,12 +13,6 @@ pub enum SourceError {
     /// `spec.source` names nothing.
     #[error("`spec.source` names no source")]
     Empty,
-    /// The package is in a git repository.
-    #[error(
-        "git is not supported yet: create a PackageRevision with the files of the package, publish it, and create this one \
-         again with `spec.source.cloneFrom.upstreamRef`"
-    )]
-    Git,
     /// The PackageRevision does not exist.
     #[error(
         "PackageRevision `{0}` not found in this namespace: create it, or delete this one and create it again with the right \
@@ -77,6 +71,11 @@ pub fn names(source: &PackageSource) -> Vec<&str> {
     names
 }
 
+/// Returns the git repository that `revision` is cloned from.
+pub fn git(revision: &PackageRevision) -> Option<&GitPackage> {
+    revision.spec.source.as_ref()?.clone_from.as_ref()?.git.as_ref()
+}
+
 /// Returns the value for `status.creationSource`.
 pub fn creation_source(source: &PackageSource) -> &'static str {
     if source.init.is_some() {
@@ -96,9 +95,6 @@ pub fn check<'a>(
     find: impl Fn(&str) -> Option<&'a PackageRevision>,
 ) -> Result<(), SourceError> {
     let source = revision.spec.source.as_ref().ok_or(SourceError::Empty)?;
-    if source.clone_from.as_ref().is_some_and(|clone| clone.upstream_ref.is_none()) {
-        return Err(SourceError::Git);
-    }
     let own_name = revision.metadata.name.as_deref().unwrap_or_default();
     for name in names(source) {
         if let Some(cycle) = cycle(own_name, name, &find) {

@@ -8,6 +8,7 @@ use super::revisions::Sibling;
 use super::source;
 use crate::actor::{ActorKey, ActorKind};
 use crate::cache::Cache;
+use crate::component::package::PACKAGE_CHARTS;
 use crate::object::ObjectName;
 use crate::table::IndexKey;
 use crate::triggers::{Affected, Triggers, add, existence_changed, has_changed};
@@ -62,6 +63,16 @@ impl Triggers for CachedPackageRevision {
         if old.and_then(number) != new.and_then(number) {
             add_dependents(cache, name, to);
         }
+        if old.and_then(number) != new.and_then(number) || existence_changed(metas.0, metas.1) {
+            old.into_iter().chain(new).for_each(|revision| add_components(cache, revision, to));
+        }
+    }
+}
+
+/// Adds the Components that name the package of `revision`.
+fn add_components(cache: &Cache, revision: &CachedPackageRevision, to: &mut Affected) {
+    for component in cache.components.by(&IndexKey::Package(revision.package())) {
+        add(to, PACKAGE_CHARTS, &component.meta.name);
     }
 }
 
@@ -108,6 +119,11 @@ impl Triggers for CachedPackageContent {
         }
         // A published source can lose its files, and get them back from a backup.
         if old.is_none() || number_changed {
+            cache
+                .package_revisions
+                .get(name)
+                .into_iter()
+                .for_each(|revision| add_components(cache, revision, to));
             add_dependents(cache, name, to);
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::actor::ActorKind;
 use crate::cache::Cache;
+use crate::component::package::PACKAGE_CHARTS;
 use crate::component_version::triggers::versions_on_host;
 use crate::discovery::{COMPONENT_DISCOVERY, REGISTRY_DISCOVERY, Settings};
 use crate::protection::REGISTRY_PROTECTION;
@@ -40,6 +41,9 @@ impl Triggers for CachedRegistry {
             let key = IndexKey::host(namespace, &registry.hostname.host);
             for component in cache.components.by(&key).filter(|component| component.semver.is_some()) {
                 add(to, COMPONENT_DISCOVERY, &component.meta.name);
+            }
+            for component in cache.components.by(&key).filter(|component| component.package.is_some()) {
+                add(to, PACKAGE_CHARTS, &component.meta.name);
             }
             for task in cache.render_tasks.by(&key) {
                 add(to, RENDER_TASK, &task.meta.name);

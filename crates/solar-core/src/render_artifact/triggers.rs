@@ -7,7 +7,6 @@ use crate::protection::Protected;
 use crate::render_artifact::{self, CachedRenderArtifact, RENDER_ARTIFACT};
 use crate::render_task::RENDER_TASK;
 use crate::table::IndexKey;
-use crate::target::TARGET;
 use crate::triggers::{Affected, Triggers, add, has_changed, protect};
 
 impl Triggers for CachedRenderArtifact {
@@ -41,9 +40,8 @@ impl Triggers for CachedRenderArtifact {
         }
         let digest = |artifact: &Self| artifact.status.get().digest;
         if has_changed || old.and_then(digest) != new.and_then(digest) {
-            let bindings = cache.render_bindings.by(&IndexKey::Artifact(name.clone()));
-            for binding in bindings.filter(|binding| binding.owner_kind.is_target()) {
-                add(to, TARGET, &binding.owner);
+            for binding in cache.render_bindings.by(&IndexKey::Artifact(name.clone())) {
+                binding.wake_owner(to);
             }
             for task in cache.render_tasks.by(&IndexKey::Artifact(name)) {
                 add(to, RENDER_TASK, &task.meta.name);

@@ -53,6 +53,8 @@ impl CachedObject for CachedRenderBinding {
         self.registry.iter_mut().for_each(|name| with.name(name));
     }
     fn index(&self) -> Vec<IndexKey> {
-        vec![IndexKey::Artifact(self.artifact.clone()), IndexKey::Owner(self.owner.clone())]
+        let owner =
+            if self.owner_kind == OwnerKind::Component { IndexKey::Component } else { IndexKey::Owner };
+        vec![IndexKey::Artifact(self.artifact.clone()), owner(self.owner.clone())]
     }
 }

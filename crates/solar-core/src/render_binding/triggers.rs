@@ -1,12 +1,25 @@
 //! The actors that a change of a RenderBinding affects.
 
 use crate::cache::Cache;
+use crate::component::package::PACKAGE_CHARTS;
+use crate::object::OwnerKind;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_binding::CachedRenderBinding;
 use crate::render_task::RENDER_TASK;
 use crate::table::IndexKey;
 use crate::target::TARGET;
 use crate::triggers::{Affected, Triggers, add, has_changed};
+
+impl CachedRenderBinding {
+    /// Adds the actor of the owner.
+    pub(crate) fn wake_owner(&self, to: &mut Affected) {
+        match self.owner_kind {
+            OwnerKind::Target => add(to, TARGET, &self.owner),
+            OwnerKind::Component => add(to, PACKAGE_CHARTS, &self.owner),
+            OwnerKind::Other => {}
+        }
+    }
+}
 
 impl Triggers for CachedRenderBinding {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
@@ -18,9 +31,7 @@ impl Triggers for CachedRenderBinding {
         }
         for binding in old.iter().chain(&new) {
             add(to, RENDER_ARTIFACT, &binding.artifact);
-            if binding.owner_kind.is_target() {
-                add(to, TARGET, &binding.owner);
-            }
+            binding.wake_owner(to);
             // Whether a task may push depends only on the binding of its own Target. A Target may have thousands of
             // tasks, and thousands of Targets may share an artifact, so the shorter list is scanned.
             let keys = [IndexKey::Owner(binding.owner.clone()), IndexKey::Artifact(binding.artifact.clone())];

@@ -269,6 +269,7 @@ fn cache(host: Option<&str>) -> Cache {
     }
     let spec = solar_api::ComponentSpec {
         semver: None,
+        package: None,
         scheme: "oci".into(),
         registry: "https://Component.example:443/".into(),
         repository: "some/where/component-descriptors/acme.org/from-component".into(),
@@ -310,6 +311,7 @@ fn the_descriptor_name_is_taken_from_the_repository_of_the_component() {
         let mut cache = cache(Some("descriptors.example"));
         let spec = solar_api::ComponentSpec {
             semver: None,
+            package: None,
             scheme: "oci".into(),
             registry: "descriptors.example".into(),
             repository: repository.into(),

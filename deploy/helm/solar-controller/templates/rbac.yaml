@@ -105,6 +105,13 @@ rules:
   - apiGroups: [porch.kpt.dev]
     resources: [packagerevisions/status, packagerevisionresources/status]
     verbs: [patch]
+  # For Components that name a package.
+  - apiGroups: [solar.opendefense.cloud]
+    resources: [componentversions]
+    verbs: [create, delete]
+  - apiGroups: [solar.opendefense.cloud]
+    resources: [components/status]
+    verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

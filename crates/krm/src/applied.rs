@@ -1,0 +1,55 @@
+//! The resources of a package that belong on a cluster.
+
+use std::collections::BTreeSet;
+
+use crate::package::{KPTFILE, clean_path, join};
+use crate::resource::{self, annotation, clear_annotation, clear_empty_annotations, text};
+use crate::{Invalid, Kptfile, Package, yaml};
+
+const LOCAL_CONFIG: &str = "config.kubernetes.io/local-config";
+
+/// Returns the resources of a package and its subpackages as JSON, each with the path of its file.
+///
+/// Like `kpt live apply`, it leaves out Kptfiles, the inventory, local config, and the files that configure functions.
+pub fn applied_resources(package: &Package) -> Result<Vec<(String, String)>, Invalid> {
+    let folders = package.package_folders();
+    let mut resources = Vec::new();
+    for folder in [""].into_iter().chain(folders.iter().copied().filter(|folder| !folder.is_empty())) {
+        let kptfile = package.text(&join(folder, KPTFILE)).map(Kptfile::parse).transpose()?;
+        let configs =
+            kptfile.iter().flat_map(Kptfile::config_files).filter_map(|(_, path)| clean_path(path).ok());
+        let configs: BTreeSet<_> = configs.collect();
+        for document in resource::read(package, folder, &folders)? {
+            let mut root = document.root;
+            let path = resource::path(&root).to_owned();
+            let is_local =
+                annotation(&root, LOCAL_CONFIG).map_or(configs.contains(&path), |value| value != "false");
+            let is_kpts = text(&root, &["apiVersion"]).starts_with("kpt.dev/")
+                && ["Kptfile", "ResourceGroup"].contains(&text(&root, &["kind"]));
+            if is_local || is_kpts {
+                continue;
+            }
+            let path = join(folder, &path);
+            if [&["apiVersion"][..], &["kind"], &["metadata", "name"]]
+                .iter()
+                .any(|keys| text(&root, keys).is_empty())
+            {
+                return Err(format!("{path}: a resource needs apiVersion, kind and metadata.name; list other files in .krmignore").into());
+            }
+            for key in [
+                resource::PATH,
+                resource::INDEX,
+                resource::PACKAGE,
+                resource::SEQUENCE_INDENT,
+                resource::OLD_PATH,
+                resource::OLD_INDEX,
+            ] {
+                clear_annotation(&mut root, key);
+            }
+            clear_empty_annotations(&mut root);
+            let json = yaml::print_json(&root).map_err(|error| format!("{path}: {error}"))?;
+            resources.push((path, json));
+        }
+    }
+    Ok(resources)
+}

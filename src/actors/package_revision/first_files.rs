@@ -1,0 +1,173 @@
+//! Creates the first files of a PackageRevision from `spec.source`.
+
+use std::sync::Arc;
+
+use object_actors::Action;
+use package_core::files::{Created, Published};
+use solar_api::PackageRevisionResources;
+use solar_api::names::RENDERED_CONTENT_ANNOTATION;
+use solar_core::event::NewEvent;
+use solar_core::package_revision::source::{self, SourceError};
+use solar_core::package_revision::status::Progress;
+use solar_core::package_revision::{
+    CachedPackageRevision, PACKAGE_REVISION, RenderedContent, content_hash, fit_conflicts, new_content,
+};
+use solar_core::render_task::{Fault, JobOutcome};
+use solar_core::{condition, escape, labels};
+
+use super::{Ctx, report};
+use crate::actors::error::{ReconcileError, package_job_failed};
+use crate::actors::package_git::{self, Download, Fetched};
+use crate::adapters::kubernetes::{ApiError, Problem, Regarding};
+
+/// The event when files of a git repository are left out.
+const SKIPPED_EVENT: &str = "FilesSkipped";
+
+/// Creates the files, or reports why there are none yet. The watch will show them.
+pub(super) async fn make(
+    ctx: &mut Ctx,
+    revision: &Arc<CachedPackageRevision>,
+) -> Result<Action, ReconcileError> {
+    let (now, download) = (ctx.app.now(), std::mem::take(&mut ctx.memory().core.download));
+    let (problem, retry_at) = match (source::git(&revision.object), download) {
+        (None, _) => (from_cluster(ctx, revision).await?, None),
+        (Some(_), Download::Done(fetched)) => (from_git(ctx, revision, fetched).await?, None),
+        (Some(_), Download::Failed(problem, retry_at)) if retry_at.is_none_or(|at| now < at) => {
+            ctx.memory().core.download = Download::Failed(problem.clone(), retry_at);
+            (Some(problem), retry_at)
+        }
+        (Some(git), _) => {
+            if !ctx.is_background_running {
+                let (uid, fetch) = (
+                    revision.meta.uid.clone(),
+                    package_git::fetch(ctx.app.clone(), ctx.key.object.clone(), git.clone()),
+                );
+                ctx.run_in_background("git", async move { (uid, fetch.await) });
+            }
+            // The cause of an earlier failure stays.
+            (
+                revision
+                    .object
+                    .status
+                    .is_none()
+                    .then(|| Progress::AwaitingSource("downloading from git".into())),
+                None,
+            )
+        }
+    };
+    if let Some(problem) = problem {
+        report(ctx, revision, &problem, |_| {}).await?;
+    }
+    Ok(retry_at.map(|at| at.duration_since(now)).into())
+}
+
+async fn from_git(
+    ctx: &Ctx,
+    revision: &Arc<CachedPackageRevision>,
+    fetched: Fetched,
+) -> Result<Option<Progress>, ReconcileError> {
+    let (Fetched { commit, files, skipped }, wanted) = (fetched, revision.clone());
+    let problem =
+        store(ctx, revision, move || package_core::files::from_git(&wanted.object, commit, &files)).await?;
+    if let Some(problem) = &problem {
+        ctx.memory().core.download = Download::Failed(problem.clone(), None);
+    } else if !skipped.is_empty() {
+        let note =
+            format!("links, submodules and files that are not text are left out: {}", skipped.join(", "));
+        let event = NewEvent {
+            warning: true,
+            reason: SKIPPED_EVENT,
+            note: condition::fit_text(&escape::line(&note), condition::MAX_NOTE),
+        };
+        ctx.app.events.emit(Regarding::new(PACKAGE_REVISION.0, &revision.meta), event);
+    }
+    Ok(problem)
+}
+
+/// Creates the files from other PackageRevisions, or from nothing. Returns the problem if the source cannot provide them.
+async fn from_cluster(
+    ctx: &Ctx,
+    revision: &Arc<CachedPackageRevision>,
+) -> Result<Option<Progress>, ReconcileError> {
+    let app = &ctx.app;
+    let found = {
+        let cache = app.cache.read();
+        let find = |name: &str| cache.package_revisions.get(&ctx.key.object.sibling(name));
+        let checked = source::check(&revision.object, |name| find(name).map(|found| &found.object));
+        let names = revision.object.spec.source.as_ref().map(source::names).unwrap_or_default();
+        checked.map(|()| {
+            let names = names.into_iter().filter_map(find);
+            let with_content = names.map(|found| {
+                let content = cache.package_contents.get(&found.meta.name);
+                // The published files may have been replaced.
+                let content = content.filter(|content| content.content.published_as().is_some());
+                (found.clone(), content.map(|content| content.meta.revision()))
+            });
+            with_content.collect::<Vec<_>>()
+        })
+    };
+    let found = match found {
+        Ok(found) => found,
+        Err(problem) => return Ok(Some(problem.into())),
+    };
+    let mut sources = Vec::new();
+    for (source, content) in found {
+        let name = &source.meta.name;
+        let Some(content) = content else {
+            return Ok(Some(SourceError::NoFiles(name.name.to_string()).into()));
+        };
+        let files = app.payloads.get::<PackageRevisionResources>(&app.api, name, &content).await?;
+        sources.push((source, files));
+    }
+    let wanted = revision.clone();
+    let make = move || {
+        let sources: Vec<_> = sources
+            .iter()
+            .map(|(source, content)| Published { revision: &source.object, files: &content.spec.resources })
+            .collect();
+        package_core::files::make(&wanted.object, &sources)
+    };
+    store(ctx, revision, make).await
+}
+
+/// Runs `make`, and stores its files.
+async fn store(
+    ctx: &Ctx,
+    revision: &CachedPackageRevision,
+    make: impl FnOnce() -> Result<Created, SourceError> + Send + 'static,
+) -> Result<Option<Progress>, ReconcileError> {
+    let app = &ctx.app;
+    let made = app.cpu.run(make).await.unwrap_or_else(|error| Err(SourceError::Refused(error.to_string())));
+    let created = match made {
+        Ok(created) => created,
+        Err(problem) => return Ok(Some(problem.into())),
+    };
+    let conflicts: Vec<_> = created.conflicts.iter().map(ToString::to_string).collect();
+    let rendered = RenderedContent {
+        name: ctx.key.object.name.to_string(),
+        hash: content_hash(&created.files),
+        conflicts: fit_conflicts(&conflicts),
+        ..RenderedContent::default()
+    };
+    let mut content = new_content(&revision.object, created.files);
+    let annotation = serde_json::to_string(&rendered).unwrap_or_default();
+    content.metadata.annotations = Some([(RENDERED_CONTENT_ANNOTATION.to_owned(), annotation)].into());
+    let own = revision.object.metadata.labels.as_ref();
+    if let Some(inherited) = own.and_then(|own| labels::inherited(&app.options.inherit_labels, own)) {
+        content.metadata.labels.get_or_insert_default().extend(inherited);
+    }
+    match app.api.create(&content).await {
+        Ok(_) => ctx.memory().core.made_at = Some(app.now()),
+        // The content was created in the meantime, or the watch is behind.
+        Err(ApiError { problem: Problem::AlreadyExists, .. }) => return Ok(None),
+        Err(error) => {
+            return match package_job_failed(error.clone()) {
+                JobOutcome::Failed { fault: Fault::Input, message: cause } => {
+                    Ok(Some(Progress::SourceFailed { cause, is_missing: false }))
+                }
+                _ => Err(error.into()),
+            };
+        }
+    }
+    Ok(None)
+}

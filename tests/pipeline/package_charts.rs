@@ -1,0 +1,147 @@
+//! The charts of a Component that names a package.
+
+use std::time::Duration;
+
+use oci_registry::{Credentials, Endpoint, Reference};
+use serde_json::{Value, json};
+use solar_controller::actors::app::Options;
+use solar_controller::actors::kinds::all_actors;
+
+use crate::components::chart;
+use crate::packages::{CONTENTS, REVISIONS, SERVICE};
+use crate::scene::{install_platform, install_target, object, pass};
+use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
+
+const REPOSITORY: &str = "solar.components/fleet/chart-shop";
+
+fn start() -> Simulation {
+    let (server, store) = test_servers();
+    solar_api::package_crds().into_iter().for_each(|crd| drop(server.apply_crd(crd).unwrap()));
+    let sim = Simulation::over(server, store, Options { controllers: Some(all_actors()), ..options() });
+    install_platform(&sim);
+    sim
+}
+
+fn component(sim: &Simulation, namespace: &str) {
+    let spec = json!({ "registry": REGISTRY, "package": { "repository": "git", "packageName": "shop" } });
+    sim.server.install(object("Component", namespace, "shop", spec)).unwrap();
+}
+
+async fn publish(sim: &Simulation, name: &str, service: &str) {
+    let spec = json!({ "repository": "git", "packageName": "shop", "workspaceName": name, "source": { "init": {} } });
+    let metadata = json!({ "name": name, "namespace": "fleet" });
+    sim.server.install(json!({ "apiVersion": "porch.kpt.dev/v1alpha2", "kind": "PackageRevision", "metadata": metadata, "spec": spec })).unwrap();
+    for (path, spec) in [
+        (CONTENTS, json!({ "resources": { "service.yaml": service } })),
+        (REVISIONS, json!({ "lifecycle": "Published" })),
+    ] {
+        pass(Duration::from_secs(5)).await;
+        let request = http::Request::patch(format!("{path}/{name}"))
+            .header("content-type", "application/merge-patch+json");
+        sim.client
+            .request::<Value>(request.body(json!({ "spec": spec }).to_string().into()).unwrap())
+            .await
+            .unwrap();
+    }
+    pass(Duration::from_secs(5)).await;
+}
+
+fn reason(sim: &Simulation, namespace: &str) -> String {
+    sim.condition("Component", namespace, "shop", "Discovered").unwrap_or_default().1
+}
+
+fn tags(sim: &Simulation) -> Vec<String> {
+    sim.tags().iter().filter_map(|it| Some(it.strip_prefix(REPOSITORY)?[1..].to_owned())).collect()
+}
+
+fn has_version(sim: &Simulation, name: &str) -> bool {
+    sim.server.get_object("ComponentVersion", "fleet", name).is_some()
+}
+
+#[test]
+fn each_published_revision_gets_a_chart_that_stays_while_a_release_uses_it() {
+    on_paused_time(|| async {
+        let sim = start();
+        component(&sim, "fleet");
+        component(&sim, "platform");
+        sim.until("nothing is published", |sim| reason(sim, "fleet") == "NoVersions").await;
+        publish(&sim, "a", SERVICE).await;
+        publish(&sim, "b", &format!("{SERVICE}spec: {{}}\n")).await;
+        assert!(has_version(&sim, "shop-v1") && has_version(&sim, "shop-v2"), "{}", sim.describe());
+        assert_eq!([reason(&sim, "fleet"), reason(&sim, "platform")], ["Scanned", "RegistryNotConfigured"]);
+        let both = tags(&sim);
+        assert!(both.len() == 2 && both[0].starts_with("v1-"), "{both:?}");
+        sim.patch(
+            "releases",
+            "fleet",
+            "web",
+            json!({ "spec": { "componentVersionRef": { "name": "shop-v1" } } }),
+        )
+        .await;
+        install_target(&sim, "one", "charts");
+        sim.until("the Target is ready", Simulation::all_ready).await;
+        pass(Duration::from_mins(1)).await;
+        let requests = sim.server.request_count();
+        pass(Duration::from_mins(2)).await;
+        assert_eq!(sim.server.request_count(), requests, "an idle controller sends no request");
+
+        sim.delete(&format!("{REVISIONS}/a")).await;
+        pass(Duration::from_hours(3)).await;
+        assert_eq!((tags(&sim), has_version(&sim, "shop-v1")), (both.clone(), true));
+        sim.patch(
+            "releases",
+            "fleet",
+            "web",
+            json!({ "spec": { "componentVersionRef": { "name": "shop-v2" } } }),
+        )
+        .await;
+        pass(Duration::from_hours(3)).await;
+        assert_eq!(
+            (tags(&sim), has_version(&sim, "shop-v1"), sim.all_ready()),
+            (both[1..].to_vec(), false, true)
+        );
+
+        let api = "/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet";
+        for path in ["components/shop", "targets/one", "releasebindings/one-web", "releases/web"] {
+            sim.delete(&format!("{api}/{path}")).await;
+        }
+        pass(Duration::from_hours(3)).await;
+        assert_eq!(
+            (tags(&sim), sim.server.count("RenderArtifact"), reason(&sim, "fleet")),
+            (Vec::new(), 0, String::new()),
+            "{}",
+            sim.describe()
+        );
+    });
+}
+
+#[test]
+fn a_tag_is_never_overwritten_and_a_lost_chart_is_pushed_again() {
+    on_paused_time(|| async {
+        let earlier = start();
+        component(&earlier, "fleet");
+        publish(&earlier, "a", SERVICE).await;
+        let tag = tags(&earlier).remove(0);
+
+        let sim = start();
+        let login = Credentials::Basic { username: "solar".into(), password: "solar-dev".into() };
+        let (user, endpoint) =
+            (sim.store.client("user"), Endpoint::anonymous(REGISTRY, true).with_credentials(login));
+        let foreign = user.push(&endpoint, REPOSITORY, &tag, &chart("1.0.0", "")).await.unwrap();
+        let held = async || user.head(&endpoint, REPOSITORY, &Reference::tag(&tag)).await.unwrap();
+        component(&sim, "fleet");
+        publish(&sim, "a", SERVICE).await;
+        pass(Duration::from_hours(3)).await;
+        assert_eq!(
+            (reason(&sim, "fleet"), held().await, has_version(&sim, "shop-v1")),
+            ("PushFailed".into(), Some(foreign.clone()), false)
+        );
+
+        user.delete(&endpoint, REPOSITORY, &foreign.into()).await.unwrap();
+        sim.until("the chart is pushed", |sim| reason(sim, "fleet") == "Scanned").await;
+        let own = held().await.unwrap();
+        user.delete(&endpoint, REPOSITORY, &own.clone().into()).await.unwrap();
+        pass(Duration::from_hours(3)).await;
+        assert_eq!(held().await, Some(own));
+    });
+}
