@@ -39,8 +39,10 @@ pub const DEFAULT_DEADLINE: Duration = Duration::from_secs(60);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long the health service may take.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a connection is tested while a function runs, and how long the answer may take.
-const KEEP_ALIVE: Duration = Duration::from_secs(10);
+/// How long a connection may be silent before TCP probes it, and the time between probes.
+const PROBE_INTERVAL: Duration = Duration::from_secs(10);
+/// The number of unanswered probes after which a connection is closed.
+const PROBES: u32 = 2;
 
 const EVALUATE: &str = "/evaluator.FunctionEvaluator/EvaluateFunction";
 const CHECK_HEALTH: &str = "/grpc.health.v1.Health/Check";
@@ -104,13 +106,18 @@ impl FunctionRunnerClient {
         connector.enforce_http(false);
         connector.set_nodelay(true);
         connector.set_connect_timeout(Some(CONNECT_TIMEOUT));
+        connector.set_keepalive(Some(PROBE_INTERVAL));
+        connector.set_keepalive_interval(Some(PROBE_INTERVAL));
+        connector.set_keepalive_retries(Some(PROBES));
+        // TCP sends no probes while data is unacknowledged.
+        #[cfg(target_os = "linux")]
+        connector.set_tcp_user_timeout(Some(PROBE_INTERVAL * (PROBES + 1)));
+        // HTTP/2 keep-alive and the adaptive window stay off, because both send pings. By default, grpc-go closes a
+        // connection after three pings that are less than five minutes apart.
         let client = Client::builder(TokioExecutor::new())
             .timer(TokioTimer::new())
             .pool_timer(TokioTimer::new())
             .http2_only(true)
-            .http2_adaptive_window(true)
-            .http2_keep_alive_interval(KEEP_ALIVE)
-            .http2_keep_alive_timeout(KEEP_ALIVE)
             .build(HttpsConnector::from((connector, tls)));
         Ok(Self { client, options, runtime, is_healthy: AtomicBool::new(false) })
     }

@@ -1,5 +1,6 @@
 //! The client against a gRPC server that does what networks and function runners do.
 
+mod grpc_go;
 mod server;
 
 use std::sync::Arc;
@@ -10,7 +11,7 @@ use krm::{FunctionError, FunctionOutput, FunctionRequest, FunctionRunner as _};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use server::{Health, Server};
 use tokio::net::TcpListener;
-use tokio::runtime::Handle;
+use tokio::runtime::{Handle, Runtime};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
@@ -44,14 +45,20 @@ fn failed(outcome: Result<FunctionOutput, FunctionError>) -> String {
     }
 }
 
-#[test]
-fn a_function_gets_its_input_and_its_deadline() {
+/// Starts a server and a client on another thread, so that the test can block.
+fn start_in_background(health: Health) -> (Runtime, Server, FunctionRunnerClient) {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
     let (server, client) = runtime.block_on(async {
-        let server = Server::start(Health::Serving).await;
+        let server = Server::start(health).await;
         let client = client_for(&server.address, Duration::from_secs(7));
         (server, client)
     });
+    (runtime, server, client)
+}
+
+#[test]
+fn a_function_gets_its_input_and_its_deadline() {
+    let (_runtime, server, client) = start_in_background(Health::Serving);
     let sent = FunctionRequest { image: "example.com/echo:v1", tag: "~1.2", resource_list: "items: [ä]" };
     // On a thread that may block, as krm calls it.
     let output = client.run(sent).unwrap();
@@ -105,30 +112,48 @@ async fn a_function_that_hangs_is_given_up_at_the_deadline() {
 }
 
 /// Runs a function that hangs, and cancels it when the server has received `total` calls.
-async fn cancel_after(total: usize, server: &Server, client: &Arc<FunctionRunnerClient>) {
-    let (mut calls, client) = (server.calls.clone(), Arc::clone(client));
+fn cancel_after(total: usize, runtime: &Runtime, server: &Server, client: &FunctionRunnerClient) {
+    let mut calls = server.calls.clone();
     let cancelled = Box::pin(async move {
         calls.wait_for(|calls| calls.total == total).await.unwrap();
     });
-    let outcome = tokio::task::spawn_blocking(move || client.run_until(request("hang"), cancelled)).await;
-    assert_eq!(outcome.unwrap(), Err(FunctionError::Unavailable("the render was cancelled".into())));
-    server.calls.clone().wait_for(|calls| calls.running == 0).await.unwrap();
+    let outcome = client.run_until(request("hang"), cancelled);
+    assert_eq!(outcome, Err(FunctionError::Unavailable("the render was cancelled".into())));
+    runtime.block_on(server.calls.clone().wait_for(|calls| calls.running == 0)).unwrap();
 }
 
-#[tokio::test]
-async fn a_cancelled_function_is_stopped_and_the_runner_stays_healthy() {
-    let server = Server::start(Health::Serving).await;
-    let client = Arc::new(client_for(&server.address, Duration::from_secs(10)));
-    assert!(client.evaluate(request("echo")).await.is_ok());
-    cancel_after(3, &server, &client).await;
-    assert!(client.evaluate(request("echo")).await.is_ok());
+#[test]
+fn a_cancelled_function_is_stopped_and_the_runner_stays_healthy() {
+    let (runtime, server, client) = start_in_background(Health::Serving);
+    assert!(client.run(request("echo")).is_ok());
+    cancel_after(3, &runtime, &server, &client);
+    assert!(client.run(request("echo")).is_ok());
     assert_eq!(server.calls.borrow().total, 4, "one health check and three functions");
 }
 
+#[test]
+fn cancelling_also_stops_the_health_check() {
+    let (runtime, server, client) = start_in_background(Health::Hanging);
+    cancel_after(1, &runtime, &server, &client);
+}
+
+#[cfg(target_os = "linux")]
 #[tokio::test]
-async fn cancelling_also_stops_the_health_check() {
-    let server = Server::start(Health::Hanging).await;
-    cancel_after(1, &server, &Arc::new(client_for(&server.address, DEFAULT_DEADLINE))).await;
+async fn the_kernel_probes_an_idle_connection() {
+    let server = Server::start(Health::Serving).await;
+    let client = client_for(&server.address, DEFAULT_DEADLINE);
+    assert!(client.evaluate(request("echo")).await.is_ok());
+    let port: u16 = server.address.rsplit(':').next().unwrap().parse().unwrap();
+    // The columns are the remote address, the state (1: established) and the timer (1: retransmit, 2: keep-alive).
+    let timer = || {
+        std::fs::read_to_string("/proc/net/tcp").unwrap().lines().find_map(|line| {
+            let columns: Vec<&str> = line.split_whitespace().collect();
+            (columns[2].ends_with(&format!(":{port:04X}")) && columns[3] == "01")
+                .then(|| columns[5][..2].to_owned())
+        })
+    };
+    let timer = std::iter::repeat_with(timer).flatten().find(|timer| timer != "01");
+    assert_eq!(timer.unwrap(), "02");
 }
 
 #[tokio::test]
