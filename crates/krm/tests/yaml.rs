@@ -1,6 +1,6 @@
 //! Parses and formats files. The expected output comes from kpt.
 
-use krm::yaml::{Document, Node, ParseError, SequenceIndent, parse, print, print_json};
+use krm::yaml::{Document, Node, ParseError, SequenceIndent, Style, parse, print, print_json};
 
 fn check(cases: &[(&str, &str)]) {
     for (input, output) in cases {
@@ -149,6 +149,76 @@ fn errors_contain_the_line_and_the_problem() {
     ] {
         assert_eq!(parse(input), Err(ParseError { line, message: message.into() }), "from {input:?}");
     }
+}
+
+#[test]
+fn errors_name_characters_that_look_like_syntax() {
+    let space = "a no-break space (U+00A0) is not YAML syntax; replace it with a space";
+    for (input, line, message) in [
+        ("a:\u{a0}1\nb: 2\n", 1, space),
+        ("a: 1\nb:\u{a0}2\nc: 3\n", 2, space),
+        ("a: x\u{a0}y\n---\nb: 'x:\u{a0}y'\nc:\n- d\n-\u{a0}e\nf: x\u{a0}y\n", 6, space),
+        ("a: 1\n\u{a0}\nb: 2\n", 2, space),
+        ("a: 'b'\u{a0}# c\n", 1, space),
+        ("a:\u{2003}1\nb: 2\n", 1, "a special space (U+2003) is not YAML syntax; replace it with a space"),
+        ("a:\u{200b}\n  b: 2\n", 1, "an invisible character (U+200B) is not YAML syntax; remove it"),
+        ("a\u{ff1a} 1\nb: 2\n", 1, "a full-width colon (U+FF1A) is not YAML syntax; replace it with `:`"),
+        ("- a\n\u{2013} b\n- c\n", 2, "a typographic dash (U+2013) is not YAML syntax; replace it with `-`"),
+        // The character is not the cause.
+        ("a: x\u{a0}y\nb: @c\n", 2, "a string that starts with `@` needs quotes"),
+    ] {
+        assert_eq!(parse(input), Err(ParseError { line, message: message.into() }), "from {input:?}");
+    }
+}
+
+#[test]
+fn a_mistake_in_the_first_key_is_reported_in_its_own_line() {
+    for (input, line, message) in [
+        ("a:1\nb: 2\n", 1, "the space after the colon is missing"),
+        ("a:\n  b:1\n\n  c:2\n  d: 3\n", 2, "the space after the colon is missing"),
+        ("a:\n- b:1\n  c: 2\n", 2, "the space after the colon is missing"),
+        ("a: 1\nb:2\nc: 3\n", 2, "the space after the colon is missing"),
+        ("a\nb: 2\n", 1, "the colon after this key is missing"),
+        ("a: 1\n  b: 2\n", 2, "a key is not allowed here; check the indentation or quote the string"),
+        (
+            "a: one\n  two\n  three: 4\n",
+            3,
+            "a key is not allowed here; check the indentation or quote the string",
+        ),
+    ] {
+        assert_eq!(parse(input), Err(ParseError { line, message: message.into() }), "from {input:?}");
+    }
+}
+
+#[test]
+fn a_list_keeps_its_setter_when_it_is_emptied_or_filled() {
+    let (empty, block) = ("a: [] # kpt-set: ${a}\nb: x\n", "a: # kpt-set: ${a}\n- x\nb: x\n");
+    check(&[
+        (empty, empty),
+        ("a: # kpt-set: ${a}\n  []\nb: x\n", empty),
+        ("a: # kpt-set: ${a}\n  [] # note\nb: x\n", "a: [] # kpt-set: ${a}\n# note\n\nb: x\n"),
+        ("- a: [] # kpt-set: ${a}\n- b\n", "- a: [] # kpt-set: ${a}\n- b\n"),
+        ("a: # kpt-set: ${a}\n  [x]\n", "a: [x] # kpt-set: ${a}\n"),
+    ]);
+    let change = |text: &str, edit: fn(&mut Node, &mut Node)| {
+        let mut documents = parse(text).unwrap();
+        let (key, list) = documents[0].root.pairs_mut().next().unwrap();
+        edit(key, list);
+        print(&documents)
+    };
+    assert_eq!(change(block, |_, list| list.content.clear()), empty);
+    assert_eq!(
+        change("a: # kpt-set: ${a}\n- x\n", |_, list| list.content.clear()),
+        "a: [] # kpt-set: ${a}\n"
+    );
+    let fill =
+        |_: &mut Node, list: &mut Node| (list.style, list.content) = (Style::Plain, vec![Node::string("x")]);
+    assert_eq!(change(empty, fill), block);
+    let copy_and_fill = |key: &mut Node, list: &mut Node| {
+        key.line_comment = list.line_comment.clone();
+        (list.style, list.content) = (Style::Plain, vec![Node::string("x")]);
+    };
+    assert_eq!(change(empty, copy_and_fill), block);
 }
 
 #[test]

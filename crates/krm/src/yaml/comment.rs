@@ -11,6 +11,11 @@ pub struct Comment(Option<Box<Text>>);
 struct Text(Box<str>);
 
 impl Comment {
+    /// Returns whether this is a setter, such as `# kpt-set: ${name}`.
+    pub(crate) fn is_setter(&self) -> bool {
+        self.starts_with("# kpt-set:")
+    }
+
     /// Removes the comment.
     pub fn clear(&mut self) {
         self.0 = None;

@@ -8,6 +8,7 @@ use std::borrow::Cow;
 use crate::error::Invalid;
 
 mod comment;
+mod diagnose;
 mod file;
 mod json;
 mod node;
@@ -82,6 +83,7 @@ pub fn parse(text: &str) -> Result<Vec<Document>, ParseError> {
     for part in parts {
         let text = part.text.strip_prefix('\u{FEFF}').unwrap_or(part.text);
         let document = parse::parse_document(text, &mut budget)
+            .map_err(|inner| diagnose::refine(text, inner))
             .map_err(|inner| error(inner.line as usize + part.line, &inner.message))?;
         if let Some(mut document) = document.filter(|document| !document.root.is_null()) {
             document.sequence_indent = file::sequence_indent(part.text);

@@ -1,7 +1,7 @@
 //! The printer. Its output is the same as that of kpt, byte for byte.
 //!
 //! Comments are queued in [`Comments`] until they can be printed. As in kpt, some comments are therefore printed at the
-//! next node instead of their own.
+//! next node instead of their own. The comment after a list is an exception: it may be a setter, so it stays in place.
 
 mod scalars;
 
@@ -10,7 +10,7 @@ use std::fmt::Write;
 use self::scalars::Traits;
 use super::resolve::resolve_plain;
 use super::scan::break_length;
-use super::{Document, Kind, Node, SequenceIndent, Style};
+use super::{Comment, Document, Kind, Node, SequenceIndent, Style};
 
 /// The maximum length of a key without `?`, in bytes.
 const MAX_KEY_LENGTH: usize = 128;
@@ -85,6 +85,8 @@ struct Ready<'a> {
     traits: Traits,
     /// Whether this is a key without `?`.
     simple_key: bool,
+    /// The line comment and the foot comment at the end of a collection.
+    end: (&'a str, &'a str),
 }
 
 impl<'a> Printer<'a> {
@@ -144,7 +146,7 @@ impl<'a> Printer<'a> {
         let length = anchor + tag.map_or(0, str::len) + node.value.len();
         let simple_key =
             place == Place::Key && !traits.multiline && node.content.is_empty() && length <= MAX_KEY_LENGTH;
-        Ready { node, place, tag, style, traits, simple_key }
+        Ready { node, place, tag, style, traits, simple_key, end: (&node.line_comment, foot) }
     }
 
     /// Prints a scalar or an alias, or the properties of a collection.
@@ -208,8 +210,8 @@ impl<'a> Printer<'a> {
     fn block_mapping(&mut self, ready: &Ready<'a>) {
         let outer = self.indent.replace(self.deeper(false));
         let mut tail = "";
-        for (key, value) in ready.node.pairs() {
-            let foot = &*key.foot_comment;
+        for (at, (key, value)) in ready.node.pairs().enumerate() {
+            let (foot, after_key) = (&*key.foot_comment, &key.line_comment);
             let key = self.ready(key, Place::Key, tail);
             tail = foot;
             self.head_comment();
@@ -224,13 +226,16 @@ impl<'a> Printer<'a> {
             self.node(&key);
             self.children(&key);
 
-            let value = self.ready(value, Place::Value, "");
+            let mut value = self.ready(value, Place::Value, "");
             if key.simple_key {
                 self.word(":");
             } else {
                 self.new_line();
                 self.indicator(":");
                 self.at_indent = true;
+            }
+            if !repeats_harmlessly(&ready.node.content[2 * at..]) {
+                self.place_collection_comment(after_key, &mut value);
             }
             self.key_comment(value.node);
             self.node(&value);
@@ -243,6 +248,35 @@ impl<'a> Printer<'a> {
         self.indent = outer;
     }
 
+    /// Keeps the line comment of a collection on its field, where kpt would move it to the next field or drop it.
+    ///
+    /// The comment belongs after the key of a block list, and after the closing bracket of a flow collection.
+    fn place_collection_comment(&mut self, after_key: &'a Comment, value: &mut Ready<'a>) {
+        let node = value.node;
+        let is_flow = node.style == Style::Flow || node.content.is_empty();
+        if !(node.is_sequence() || node.is_mapping() && is_flow) {
+            return;
+        }
+        let (first, second) =
+            if after_key.is_empty() || node.line_comment.is_setter() && !after_key.is_setter() {
+                (&*node.line_comment, &**after_key)
+            } else {
+                (&**after_key, &*node.line_comment)
+            };
+        if first.is_empty() {
+            return;
+        }
+        (self.comments.key, value.end.0) = if is_flow { ("", first) } else { (first, "") };
+        // A line has room for one comment, so the other goes below a flow collection or above the first item.
+        if second != first && !second.is_empty() {
+            if is_flow {
+                value.end.1 = second;
+            } else {
+                self.comments.head = second;
+            }
+        }
+    }
+
     /// Prints the comment after a key immediately if an indented block follows, otherwise with the value.
     fn key_comment(&mut self, value: &Node) {
         if self.comments.key.is_empty() {
@@ -252,7 +286,7 @@ impl<'a> Printer<'a> {
             Kind::Scalar if self.comments.line.is_empty() => {
                 self.comments.line = std::mem::take(&mut self.comments.key);
             }
-            // Flow collections have no place for the comment. As in kpt, the next value gets it.
+            // The comment is left over from an earlier key. As in kpt, the next value gets it.
             Kind::Mapping | Kind::Sequence if value.style == Style::Flow || value.content.is_empty() => {}
             // kpt prints the comment first and then the anchor or tag on the next line, which makes the file invalid.
             Kind::Mapping | Kind::Sequence if value.anchor.is_some() || shown_tag(value).0.is_some() => {
@@ -353,8 +387,7 @@ impl<'a> Printer<'a> {
 
     /// Queues the comments at the end of a collection.
     fn expect_end(&mut self, ready: &Ready<'a>, tail: &'a str) {
-        let foot = if ready.place == Place::Key { "" } else { &*ready.node.foot_comment };
-        self.expect("", &ready.node.line_comment, foot, tail);
+        self.expect("", ready.end.0, ready.end.1, tail);
     }
 
     fn deeper(&self, flow: bool) -> usize {
@@ -507,6 +540,16 @@ impl<'a> Printer<'a> {
         }
         self.out.push_str(end);
     }
+}
+
+/// Returns whether `fields` start with a block list that has its key's comment, followed by a block mapping.
+///
+/// kpt then repeats the comment after the key of the mapping. Setters have no effect there, so its output is matched.
+fn repeats_harmlessly(fields: &[Node]) -> bool {
+    let is_block = |node: &Node| node.style != Style::Flow && !node.content.is_empty();
+    matches!(fields, [key, list, _, next, ..]
+        if list.is_sequence() && is_block(list) && list.line_comment == key.line_comment
+            && next.is_mapping() && is_block(next))
 }
 
 /// Returns the tag that must be printed to preserve the type of a node. The second value is `true` if quotes are

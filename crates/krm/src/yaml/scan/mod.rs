@@ -20,6 +20,9 @@ const LOOKAHEAD: usize = 3;
 /// The maximum length of a key without `?`, in characters.
 const MAX_KEY_LENGTH: usize = 1024;
 const TAB: &str = "a tab is used for indentation; use spaces";
+pub(super) const COLON_MISSING: &str = "the colon after this key is missing";
+pub(super) const KEY_NOT_ALLOWED: &str =
+    "a key is not allowed here; check the indentation or quote the string";
 
 /// A position in the text. All values are in characters, from 0.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -275,7 +278,7 @@ impl<'t> Scanner<'t> {
     fn close_key(&mut self, level: usize) -> Result<()> {
         let key = &mut self.keys[level];
         if key.open && key.required {
-            return Self::error(key.start, "the colon after this key is missing");
+            return Self::error(key.start, COLON_MISSING);
         }
         key.open = false;
         Ok(())
@@ -506,10 +509,7 @@ impl<'t> Scanner<'t> {
         } else {
             if level == 0 {
                 if !self.key_allowed {
-                    return Self::error(
-                        start,
-                        "a key is not allowed here; check the indentation or quote the string",
-                    );
+                    return Self::error(start, KEY_NOT_ALLOWED);
                 }
                 self.start_block(start, None, Token::BlockMappingStart);
             }
