@@ -40,6 +40,9 @@ pub(super) fn merge(
         versions.into_iter().for_each(name_functions);
     }
 
+    let conditions_differ = |other| !same_conditions(&document.root, other);
+    let has_own_conditions = conditions_differ(&original) && conditions_differ(&updated);
+
     let mut merge = Merge::new(Lists::ByName);
     for path in MERGED {
         let (name, holder) = path.split_last().unwrap_or((&"", &[]));
@@ -67,8 +70,23 @@ pub(super) fn merge(
         kptfile::set_style(&mut document.root);
         document.sequence_indent = SequenceIndent::Wide;
     }
-    let conflicts = merge.conflicts.into_iter().map(|field| field.replace(TEMPORARY, ""));
+    // The next render rewrites its status, so nothing is lost there.
+    let is_lost = |field: &String| match &**field {
+        "status.conditions" => has_own_conditions,
+        field => !field.starts_with("status.renderStatus"),
+    };
+    let conflicts = merge.conflicts.into_iter().filter(is_lost).map(|field| field.replace(TEMPORARY, ""));
     Ok((print([&document]), conflicts.collect()))
+}
+
+/// Returns whether two Kptfiles have the same conditions, except for `Rendered`.
+fn same_conditions(left: &Node, right: &Node) -> bool {
+    let [left, right] = [left, right].map(|kptfile| {
+        let mut kptfile = kptfile.clone();
+        clear_render_status(&mut kptfile);
+        kptfile.at(&["status", "conditions"]).cloned().unwrap_or_else(Node::null)
+    });
+    same_meaning(&left, &right)
 }
 
 /// Removes the status of the last rendering.
@@ -98,6 +116,15 @@ pub(super) fn is_same(left: &str, right: &str, ignore_rendering: bool) -> Result
 /// Returns whether a package has an upstream package.
 pub(super) fn has_upstream(text: &str) -> Result<bool, String> {
     Ok(read(Some(text))?.root.get("upstream").is_some_and(|upstream| !upstream.is_null()))
+}
+
+/// Returns whether `original` has an upstream package, and `local` has another repository, directory or ref.
+pub(super) fn has_other_upstream(local: Option<&str>, original: Option<&str>) -> Result<bool, String> {
+    let (local, original) = (read(local)?.root, read(original)?.root);
+    let path = ["upstream", "git"];
+    Ok(original
+        .at(&path)
+        .is_some_and(|original| !local.at(&path).is_some_and(|local| same_meaning(local, original))))
 }
 
 /// Parses a Kptfile. `None` gives an empty mapping.

@@ -1,4 +1,6 @@
 //! Merges upstream changes into a local resource, field by field.
+//!
+//! Comments are merged too, because setters are comments. If both sides changed a comment, the local one is kept.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +15,8 @@ pub(super) struct Merge {
     path: Vec<String>,
     /// The fields that were changed both locally and upstream.
     pub conflicts: Vec<String>,
-    /// Whether the last merged scalar or list is the local one.
-    kept_local: bool,
+    /// Whether the last merged scalar or list keeps its own format, instead of taking the local one.
+    keeps_format: bool,
 }
 
 /// The original and the updated value of upstream.
@@ -30,7 +32,7 @@ fn is_missing(node: Option<&Node>) -> bool {
 
 impl Merge {
     pub fn new(lists: Lists) -> Self {
-        Self { lists, path: Vec::new(), conflicts: Vec::new(), kept_local: false }
+        Self { lists, path: Vec::new(), conflicts: Vec::new(), keeps_format: false }
     }
 
     /// Sets the path of the next field to merge.
@@ -83,8 +85,11 @@ impl Merge {
             let original = change.original.and_then(|node| pair(node, &name));
             let updated = change.updated.and_then(|node| pair(node, &name));
             let position = merged.position(&name);
-            if let (Some(position), None, Some((key, _))) = (position, original, updated) {
-                copy_comments(key, &mut merged.content[position]);
+            if let (Some(position), Some((updated, _))) = (position, updated) {
+                let key = &mut merged.content[position];
+                if original.is_none_or(|(original, _)| same_comments(original, key)) {
+                    copy_comments(updated, key);
+                }
             }
             let local = position.map(|position| merged.content[position + 1].clone());
             self.path.push(name);
@@ -93,8 +98,11 @@ impl Merge {
             let value = value?;
             let format =
                 position.map(|at| (merged.content[at + 1].style, merged.content[at + 1].explicit_tag));
-            let format = format.filter(|_| !self.kept_local);
-            set(&mut merged, &name, value, format, updated.map(|pair| pair.0), original.is_none());
+            let format = format.filter(|_| !self.keeps_format);
+            let (original, updated) = (original.map(|pair| pair.0), updated.map(|pair| pair.0));
+            let has_new_comments =
+                original.zip(updated).is_none_or(|(original, updated)| !same_comments(original, updated));
+            set(&mut merged, &name, value, format, updated, has_new_comments);
         }
         Ok(Some(merged))
     }
@@ -116,9 +124,18 @@ impl Merge {
             (Some(original), Some(updated)) => !same(original, updated),
             _ => true,
         };
-        self.kept_local = !changed;
+        self.keeps_format = !changed;
         if !changed {
-            return local;
+            // Upstream may still have changed comments or the type. They are taken unless there are local changes.
+            return match (local, original, updated) {
+                (Some(local), Some(original), Some(updated))
+                    if same_with_comments(&local, original) && !same_with_comments(original, updated) =>
+                {
+                    self.keeps_format = local.tag != updated.tag;
+                    Some(Node { anchor: local.anchor.or_else(|| updated.anchor.clone()), ..updated.clone() })
+                }
+                (local, ..) => local,
+            };
         }
         let is = |other: Option<&Node>| match (&local, other) {
             (Some(local), Some(other)) => same(local, other),
@@ -141,6 +158,12 @@ impl Merge {
             return Ok(None);
         }
         let mut merged = local.filter(|node| !node.is_null()).unwrap_or_else(|| Node::sequence(Vec::new()));
+        // The setter of a list in flow style is a comment of the list, not of its key.
+        if let Some(updated) = change.updated
+            && *merged.line_comment == *change.original.map_or("", |original| &original.line_comment)
+        {
+            merged.line_comment.clone_from(&updated.line_comment);
+        }
         let mut identities: Vec<Vec<String>> = Vec::new();
         let versions = [Some(&merged), change.original, change.updated];
         for item in versions.into_iter().flatten().flat_map(|list| &list.content) {
@@ -211,6 +234,20 @@ fn pair<'n>(mapping: &'n Node, name: &str) -> Option<(&'n Node, &'n Node)> {
     mapping.position(name).map(|at| (&mapping.content[at], &mapping.content[at + 1]))
 }
 
+fn same_comments(left: &Node, right: &Node) -> bool {
+    left.head_comment == right.head_comment
+        && left.line_comment == right.line_comment
+        && left.foot_comment == right.foot_comment
+}
+
+/// Returns whether two values are equal, except for formatting.
+fn same_with_comments(left: &Node, right: &Node) -> bool {
+    (left.kind, &left.tag, &left.value, left.content.len())
+        == (right.kind, &right.tag, &right.value, right.content.len())
+        && same_comments(left, right)
+        && left.content.iter().zip(&right.content).all(|(left, right)| same_with_comments(left, right))
+}
+
 fn copy_comments(from: &Node, to: &mut Node) {
     to.head_comment.clone_from(&from.head_comment);
     to.line_comment.clone_from(&from.line_comment);
@@ -224,7 +261,7 @@ fn set(
     value: Option<Node>,
     format: Option<(Style, bool)>,
     upstream: Option<&Node>,
-    is_new: bool,
+    has_new_comments: bool,
 ) {
     let Some(mut value) = value.filter(|value| !value.is_null()) else {
         mapping.remove(name);
@@ -248,7 +285,7 @@ fn set(
         if !value.is_mapping() {
             key.style = upstream.style;
         }
-        if is_new {
+        if has_new_comments {
             copy_comments(upstream, &mut key);
         }
     }

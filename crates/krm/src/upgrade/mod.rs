@@ -1,5 +1,7 @@
 //! Upgrades a package to a new upstream version while keeping local changes.
 
+mod context;
+mod identity;
 mod kptfile;
 mod lists;
 mod merge;
@@ -9,11 +11,13 @@ mod upstream;
 use std::fmt;
 use std::str::FromStr;
 
+use identity::Markers;
 use upgrader::{Upgrader, is_merged};
 pub use upstream::{Upstream, set_upstream};
 
 use crate::Package;
 use crate::error::Invalid;
+use crate::package::KPTFILE;
 use crate::results::ResourceRef;
 
 /// How local and upstream changes are combined.
@@ -103,14 +107,29 @@ pub struct Upgrade {
 
 /// Upgrades `local`, which was created from `original`, to `upstream`, like `kpt pkg update`.
 ///
-/// The strategy `resource-merge` does not change `upstream` and `upstreamLock` in the root Kptfile.
+/// The strategy `resource-merge` does not change `upstream` and `upstreamLock` in the root Kptfile. With every strategy,
+/// a clone keeps its own name in `package-context.yaml`.
 pub fn upgrade(
     original: &Package,
     upstream: &Package,
-    local: Package,
+    mut local: Package,
     strategy: Strategy,
 ) -> Result<Upgrade, Invalid> {
-    let mut upgrader = Upgrader { original, upstream, local, conflicts: Vec::new() };
+    // Cloning changes a package. The same changes are made to both upstream versions, so that they are no local changes.
+    let (mut original, mut upstream) = (original.clone(), upstream.clone());
+    if let Some(name) = own_name(&local, &original) {
+        context::set_name(&mut original, &name);
+        context::set_name(&mut upstream, &name);
+    }
+    let mut marked = upstream.clone();
+    let markers = Markers::of(&local);
+    if let Some(markers) = markers {
+        for package in [&mut original, &mut marked, &mut local] {
+            markers.add_to(package);
+        }
+    }
+
+    let mut upgrader = Upgrader { original: &original, upstream: &marked, local, conflicts: Vec::new() };
     match strategy {
         Strategy::ResourceMerge => upgrader.merge_packages()?,
         Strategy::FastForward => {
@@ -121,5 +140,24 @@ pub fn upgrade(
         Strategy::ForceDeleteReplace => upgrader.replace()?,
         Strategy::CopyMerge => upgrader.copy()?,
     }
-    Ok(Upgrade { package: upgrader.local, conflicts: upgrader.conflicts })
+    let Upgrader { local: mut package, conflicts, .. } = upgrader;
+    // The other strategies copy files byte for byte, except in a package from `kpt pkg get`.
+    if strategy != Strategy::ResourceMerge && markers == Some(Markers::Comment) {
+        for (path, content) in upstream.files() {
+            if package.get(path) == marked.get(path) {
+                package.put(path.to_owned(), content);
+            }
+        }
+    }
+    Ok(Upgrade { package, conflicts })
+}
+
+/// Returns the name in the context of a clone, unless the clone only inherited it from `original`.
+fn own_name(local: &Package, original: &Package) -> Option<String> {
+    let name = context::name(local)?;
+    let kptfile = kptfile::read(local.text(KPTFILE)).ok()?.root;
+    kptfile.get("upstream")?;
+    let package_name = crate::resource::text(&kptfile, &["metadata", "name"]);
+    (name == context::short_name(package_name) || context::name(original).as_ref() != Some(&name))
+        .then_some(name)
 }

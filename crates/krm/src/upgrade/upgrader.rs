@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use super::Conflict;
+use super::identity::Identity;
 use super::kptfile;
 use super::lists::Lists;
 use super::merge::Merge;
@@ -22,7 +23,11 @@ pub(super) struct Upgrader<'p> {
 
 impl Upgrader<'_> {
     pub fn merge_packages(&mut self) -> Result<(), String> {
-        let folders = local_packages(&[&self.local, self.upstream, self.original])?;
+        self.merge_folders(all_packages(&[&self.local, self.upstream, self.original]))
+    }
+
+    /// Merges the packages in `folders`, each without its subpackages.
+    fn merge_folders(&mut self, folders: BTreeSet<String>) -> Result<(), String> {
         for folder in folders {
             let exists = |package: &Package| folder.is_empty() || package.is_folder(&folder);
             match (exists(self.original), exists(&self.local), exists(self.upstream)) {
@@ -39,11 +44,21 @@ impl Upgrader<'_> {
                 (true, true, false) if changes(self.original, &self.local, &folder)?.is_empty() => {
                     remove_folder(&mut self.local, &folder);
                 }
-                (true, true, true) => self.merge_package(&folder)?,
+                (true, true, true) if !self.was_upgraded_locally(&folder)? => self.merge_package(&folder)?,
                 _ => {}
             }
         }
         Ok(())
+    }
+
+    /// Returns whether a subpackage now has another upstream version than the one that its parent came with.
+    fn was_upgraded_locally(&self, folder: &str) -> Result<bool, String> {
+        if folder.is_empty() {
+            return Ok(false);
+        }
+        let path = join(folder, KPTFILE);
+        kptfile::has_other_upstream(self.local.text(&path), self.original.text(&path))
+            .map_err(|error| format!("{path}: {error}"))
     }
 
     fn merge_package(&mut self, folder: &str) -> Result<(), String> {
@@ -111,11 +126,6 @@ impl Upgrader<'_> {
         for [original, upstream, local] in versions {
             merged.extend(self.merge_resource(folder, original, upstream, local)?);
         }
-        for document in &mut merged {
-            // As in kpt, comments are lost if a blank line separates them from the resource.
-            document.head_comment.clear();
-            document.foot_comment.clear();
-        }
         let files = resource::write(merged)?;
         if let Some((path, error)) =
             files.iter().find_map(|(path, text)| Some((path, yaml::parse(text).err()?)))
@@ -172,8 +182,11 @@ impl Upgrader<'_> {
         Ok(merged.map(|root| Document { root, ..local }))
     }
 
-    /// Replaces the package and its local subpackages.
+    /// Replaces the package and its local subpackages. Subpackages with their own upstream are merged.
     pub fn replace(&mut self) -> Result<(), String> {
+        let versions = [&self.local, self.upstream, self.original];
+        let remote = &all_packages(&versions) - &local_packages(&versions)?;
+        self.merge_folders(remote)?;
         self.merge_kptfile("", true)?;
         for folder in local_packages(&[&self.local, self.upstream])? {
             let upstream = own_files(self.upstream, &folder);
@@ -245,28 +258,6 @@ impl Upgrader<'_> {
 /// The index of the local version.
 const LOCAL: usize = 2;
 
-/// Identifies a resource in all versions: group, kind, namespace, name and file.
-///
-/// A comment such as `metadata: # kpt-merge: namespace/name` contains the namespace and name in the upstream package.
-#[derive(Debug, PartialEq, Eq, Hash)]
-struct Identity([String; 5]);
-
-impl Identity {
-    fn of(resource: &Node) -> Self {
-        let comment = resource.position("metadata").map_or("", |at| &*resource.content[at].line_comment);
-        let upstream = comment
-            .trim_start_matches('#')
-            .trim()
-            .strip_prefix("kpt-merge:")
-            .and_then(|names| names.trim().split_once('/'));
-        let text = |keys: &[&str]| resource::text(resource, keys);
-        let (namespace, name) =
-            upstream.unwrap_or_else(|| (text(&["metadata", "namespace"]), text(&["metadata", "name"])));
-        let group = text(&["apiVersion"]).split_once('/').map_or("", |(group, _)| group);
-        Self([group, text(&["kind"]), namespace, name, resource::path(resource)].map(str::to_owned))
-    }
-}
-
 /// Returns whether a file is merged field by field.
 pub(super) fn is_merged(path: &str) -> bool {
     resource::holds_resources(path) && path.rsplit_once('.').is_none_or(|(_, ending)| ending != "json")
@@ -285,6 +276,12 @@ fn own_files(package: &Package, folder: &str) -> Vec<String> {
             && path[start..].match_indices('/').all(|(end, _)| !packages.contains(&path[..start + end]))
     };
     package.files_in(folder).map(|(path, _)| path).filter(is_own).map(str::to_owned).collect()
+}
+
+/// Returns the root and all subpackages.
+fn all_packages(versions: &[&Package]) -> BTreeSet<String> {
+    let folders = versions.iter().flat_map(|package| package.package_folders());
+    folders.filter(|folder| !is_git(folder)).chain([""]).map(str::to_owned).collect()
 }
 
 /// Returns the root and all subpackages without an upstream package.
