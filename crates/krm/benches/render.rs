@@ -1,6 +1,7 @@
 //! Measures the rendering of a package with 500 resources and three functions.
 //!
-//! With an argument, it renders the package in that folder instead.
+//! With the argument `functions`, it measures each built-in function at two package sizes. With another argument, it
+//! renders the package in that folder instead.
 #![allow(clippy::print_stdout, reason = "prints the results")]
 
 use std::fmt::Write as _;
@@ -18,8 +19,55 @@ static ALLOCATOR: MiMalloc = MiMalloc;
 
 const RUNS: usize = 21;
 
+/// The versions that have an implementation of their own.
+const OLDER_VERSIONS: [(&str, &str); 5] = [
+    ("apply-replacements", "v0.1.1"),
+    ("set-image", "v0.1.1"),
+    ("set-labels", "v0.1.5"),
+    ("set-namespace", "v0.2.0"),
+    ("set-namespace", "v0.4.1"),
+];
+
+/// The resources of one namespace. `%` stands for its number.
+const TEAM: &str = "\
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: settings
+  namespace: team-%
+data:
+  host: db-%.example.com # kpt-set: ${host-%}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: web-%
+  namespace: team-%
+spec:
+  externalName: none
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: web-%
+  namespace: team-%
+spec:
+  template:
+    spec:
+      containers:
+      - name: web
+        image: nginx:1
+        args: [serve, team-%]
+        envFrom:
+        - configMapRef:
+            name: settings
+";
+
 fn main() {
     let folder = std::env::args().skip(1).find(|argument| !argument.starts_with('-'));
+    if folder.as_deref() == Some("functions") {
+        return measure_functions();
+    }
     let package = folder.map_or_else(generate, |folder| read(Path::new(&folder)));
     let files = package.files().count();
     let mut times = Vec::new();
@@ -42,6 +90,73 @@ fn main() {
         "most memory of the process, first time",
         memory.unwrap_or_else(|| "unknown".into())
     );
+}
+
+/// Measures each built-in function. Ten times the resources should take about ten times as long.
+fn measure_functions() {
+    println!("{:<32}{:>12}{:>12}{:>8}", "CPU time for resources", "1,500", "15,000", "ratio");
+    let newest = krm::built_in_functions().map(|name| (name, "latest"));
+    for (name, tag) in newest.chain(OLDER_VERSIONS) {
+        let [small, large] = [(1_500, 5), (15_000, 1)].map(|(resources, runs)| {
+            let times = (0..runs).map(|_| {
+                let package = package_for(name, tag, resources);
+                let began = cpu_time();
+                let rendering = run(package);
+                assert!(rendering.error.is_none(), "{:?}", rendering.error);
+                cpu_time().saturating_sub(began)
+            });
+            times.min().unwrap_or_default()
+        });
+        let (image, ratio) = (format!("{name}:{tag}"), large.div_duration_f64(small));
+        println!("{image:<32}{:>9} ms{:>9} ms{ratio:>8.1}", small.as_millis(), large.as_millis());
+    }
+}
+
+/// Creates a package for one function. Each namespace has three resources, and names repeat in all namespaces.
+///
+/// A configuration that can list setters, replacements or resources has one entry for each namespace.
+fn package_for(function: &str, tag: &str, resources: usize) -> Package {
+    let each = |template: &str| -> String {
+        (0..resources / 3).map(|number| template.replace('%', &number.to_string())).collect()
+    };
+    let header =
+        |api_version, kind| format!("apiVersion: {api_version}\nkind: {kind}\nmetadata:\n  name: config\n");
+    let data = |entries: &str| header("v1", "ConfigMap") + "data:\n" + entries;
+    let config = match function {
+        "apply-replacements" => {
+            let replacement = "\
+- source: {kind: ConfigMap, name: settings, namespace: team-%, fieldPath: data.host}
+  targets:
+  - select: {kind: Service, name: web-%}
+    fieldPaths: [spec.externalName]
+";
+            header("fn.kpt.dev/v1alpha1", "ApplyReplacements") + "replacements:\n" + &each(replacement)
+        }
+        "apply-setters" => data(&each("  host-%: new-%.example.com\n")),
+        "create-setters" => data(&each("  host-%: db-%.example.com\n  args-%: '[serve, team-%]'\n")),
+        "ensure-name-substring" => data("  prepend: prod-\n"),
+        "search-replace" => data("  by-path: spec.**.image\n  put-value: nginx:2\n"),
+        "set-image" => data("  name: nginx\n  newTag: '2'\n"),
+        "set-namespace" => data("  namespace: prod\n"),
+        "starlark" => data(
+            "  source: |\n    for r in ctx.resource_list['items']: r['metadata']['labels'] = {'a': 'b'}\n",
+        ),
+        "upsert-resource" => {
+            let item = "- {apiVersion: v1, kind: Service, metadata: {name: web-%, namespace: team-%}}\n";
+            header("v1", "List") + "items:\n" + &each(item)
+        }
+        _ => data("  tier: web\n"),
+    };
+    let pipeline =
+        format!("pipeline:\n  mutators:\n  - image: {function}:{tag}\n    configPath: config.yaml\n");
+    let mut package = Package::new();
+    let mut add = |path: &str, text: String| package.insert(path, text).expect("the path is valid");
+    add("Kptfile", header("kpt.dev/v1", "Kptfile") + &pipeline);
+    add("config.yaml", config);
+    for number in 0..resources / 3 {
+        add(&format!("team-{number}.yaml"), TEAM.replace('%', &number.to_string()));
+    }
+    package
 }
 
 /// Returns the CPU time of this thread.

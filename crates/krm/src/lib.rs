@@ -50,6 +50,7 @@ mod resource_list;
 mod restore;
 mod results;
 mod runner;
+mod setter_comments;
 mod starlark;
 mod upgrade;
 pub mod yaml;

@@ -4,6 +4,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use crate::setter_comments;
 use crate::yaml::{Comment, Document, Kind, Node, Style};
 
 /// Copies the comments and the order of fields from `before` to `after`.
@@ -104,6 +105,7 @@ fn copy_comments<'n>(from: &'n Node, to: &mut Node, path: &mut Vec<&'n str>) -> 
                 path.push(&from.content[before].value);
                 copy_comments(&from.content[before + 1], value, path)?;
                 path.pop();
+                setter_comments::place(key, value);
             }
         }
         Kind::Sequence => {

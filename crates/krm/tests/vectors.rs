@@ -19,6 +19,7 @@ const EXCEPTIONS: &[(&str, &str)] = &[
         "krm-more/kptfile/function-returning-nothing",
         "kpt deletes the whole package and succeeds; here the function fails",
     ),
+    ("krm-more/apply-setters/arrays", "kpt copies the setter comment of a flow list to the next field"),
     ("krm-more/failures/unknown-image", NO_CONTAINERS),
     ("krm/pipeline/missing-fn-image", NO_CONTAINERS),
     (

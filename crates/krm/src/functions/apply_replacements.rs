@@ -2,19 +2,32 @@
 
 use std::borrow::Cow;
 
-use regex::Regex;
-
-use super::field_spec::{format_id, split_path};
+use super::field_path::{Step, find, find_exact, look_up, split_field_path};
+use super::field_spec::format_id;
 use super::label_selector::LabelSelector;
-use super::limits::{self, WriteBudget, size};
+use super::limits::{WriteBudget, size};
+use super::resource_index::ResourceIndex;
 use super::scope::is_cluster_scoped;
 use super::{Outcome, ResourceList, failed, group_version, quoted};
 use crate::resource::{annotation, text};
 use crate::restore::restore_value_format;
 use crate::results::{ResultItem, Severity};
-use crate::yaml::{self, Kind, Node, Style};
+use crate::setter_comments;
+use crate::yaml::Node;
 
 const DEFAULT_PATH: &str = "metadata.name";
+
+/// From this number of replacements on, an index is faster than reading all resources for each.
+const INDEX_THRESHOLD: usize = 8;
+
+/// How the fields of targets are found and set.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Targets {
+    /// A path finds one field at most, and missing fields are skipped. A field gets the type of the source.
+    Exact,
+    /// A path may have wildcards and regular expressions, and missing fields are errors. A scalar keeps its type.
+    Patterns,
+}
 
 /// Selects resources by type, name and namespace. Empty strings match everything.
 #[derive(Default)]
@@ -56,6 +69,12 @@ impl<'c> Identity<'c> {
             && (self.namespace.is_empty() || Some(self.namespace) == namespace())
     }
 
+    /// Returns the positions of the resources that it may select.
+    fn candidates(&self, items: &[Node], index: Option<&ResourceIndex>) -> Vec<usize> {
+        let indexed = index.and_then(|index| index.candidates([self.kind, self.name, self.namespace]));
+        indexed.unwrap_or_else(|| (0..items.len()).collect())
+    }
+
     fn describe(&self) -> String {
         format_id([self.kind, self.version, self.group, self.name, self.namespace])
     }
@@ -80,187 +99,7 @@ impl<'c> Options<'c> {
     }
 }
 
-/// Splits a path at dots, except inside brackets. `[a.b]` names a field with a dot.
-fn split_field_path(path: &str) -> Vec<String> {
-    let mut parts = Vec::new();
-    let mut open: Option<String> = None;
-    for part in split_path(path, '.') {
-        let part = match open.take() {
-            Some(before) => format!("{before}.{part}"),
-            None => part,
-        };
-        if part.starts_with('[') && !part.ends_with(']') {
-            open = Some(part);
-        } else if part.contains('.') && part.starts_with('[') && !part.contains('=') {
-            parts.push(part.trim_matches(['[', ']']).to_owned());
-        } else {
-            parts.push(part);
-        }
-    }
-    parts.extend(open);
-    parts
-}
-
-/// One part of a path to the fields of a target.
-enum Step {
-    Field(String),
-    Index(usize),
-    /// All items of a list.
-    Every,
-    /// The items with a matching field. If `field` is empty, the items themselves are compared.
-    Items {
-        field: String,
-        value: String,
-        pattern: Option<Regex>,
-    },
-}
-
-impl Step {
-    fn parse(part: &str) -> Result<Self, String> {
-        if let Ok(index) = part.parse() {
-            return Ok(Step::Index(index));
-        }
-        if part == "*" {
-            return Ok(Step::Every);
-        }
-        let Some(condition) = part.strip_prefix('[').and_then(|part| part.strip_suffix(']')) else {
-            return Ok(Step::Field(part.into()));
-        };
-        let Some((field, value)) = condition.split_once('=') else {
-            return Err("list path element must contain fieldName=fieldValue for element to match".into());
-        };
-        // Most values contain no special characters, so they need no regular expression.
-        let pattern = if regex::escape(value) == value { None } else { Some(limits::pattern(value)?) };
-        Ok(Step::Items { field: field.into(), value: value.into(), pattern })
-    }
-}
-
-fn printed(node: &Node) -> Cow<'_, str> {
-    let is_bare = node.is_scalar()
-        && node.style == Style::Plain
-        && !node.value.contains('\n')
-        && node.line_comment.is_empty()
-        && node.head_comment.is_empty()
-        && node.foot_comment.is_empty();
-    if is_bare { Cow::Borrowed(&node.value) } else { Cow::Owned(yaml::print_node(node)) }
-}
-
-/// Creates the node that precedes `next`, or the last node of the path.
-fn new_node(next: Option<&Step>, last: Kind) -> Node {
-    match (next, last) {
-        (Some(Step::Field(_)), _) | (None, Kind::Mapping) => Node::mapping(),
-        (Some(_), _) | (None, Kind::Sequence) => Node::sequence(Vec::new()),
-        // The type is inferred from the value.
-        (None, _) => Node::scalar("", ""),
-    }
-}
-
-fn expect(node: &Node, expected: Kind) -> Result<(), String> {
-    let name = |kind| match kind {
-        Kind::Mapping => "MappingNode",
-        Kind::Sequence => "SequenceNode",
-        Kind::Scalar => "ScalarNode",
-        Kind::Alias => "AliasNode",
-    };
-    if node.is_null() || node.kind == expected {
-        return Ok(());
-    }
-    Err(format!("wrong node kind: expected {} but got {}", name(expected), name(node.kind)))
-}
-
-/// Finds the fields at a path. If `create` is set, creates missing fields, the last one with that kind.
-fn find<'n>(
-    node: &'n mut Node,
-    path: &[Step],
-    create: Option<Kind>,
-    found: &mut Vec<&'n mut Node>,
-) -> Result<(), String> {
-    let Some((step, rest)) = path.split_first() else {
-        found.push(node);
-        return Ok(());
-    };
-    if let Step::Field(name) = step {
-        expect(node, Kind::Mapping)?;
-        if let Some(kind) = create
-            && node.is_mapping()
-            && node.get(name).is_none()
-        {
-            node.set(name, new_node(rest.first(), kind));
-        }
-        return node.get_mut(name).map_or(Ok(()), |value| find(value, rest, create, found));
-    }
-    expect(node, Kind::Sequence)?;
-    if let Some(kind) = create
-        && node.is_sequence()
-    {
-        match step {
-            Step::Index(index) if *index == node.content.len() => {
-                node.content.push(new_node(rest.first(), kind));
-            }
-            Step::Items { field, value, .. } if !node.items().iter().any(|item| step.selects(item)) => {
-                node.content.push(if field.is_empty() {
-                    Node::plain(value.as_str())
-                } else {
-                    let mut item = Node::mapping();
-                    item.set(field, Node::plain(value.as_str()));
-                    item
-                });
-            }
-            _ => {}
-        }
-    }
-    if let Step::Index(index) = step {
-        let count = node.items().len();
-        let Some(item) = node.items_mut().get_mut(*index) else {
-            return Err(format!("index {index} specified but only {count} elements found"));
-        };
-        return find(item, rest, create, found);
-    }
-    for item in node.items_mut().iter_mut().filter(|item| step.selects(item)) {
-        match step {
-            Step::Items { field, .. } if field.is_empty() => found.push(item),
-            _ => find(item, rest, create, found)?,
-        }
-    }
-    Ok(())
-}
-
-impl Step {
-    fn selects(&self, item: &Node) -> bool {
-        let Step::Items { field, value, pattern } = self else { return true };
-        let compared = if field.is_empty() { Some(item) } else { item.get(field) };
-        // As in kustomize, the expression may match any part of the string.
-        compared.map(printed).is_some_and(|text| match pattern {
-            Some(pattern) => pattern.is_match(&text),
-            None => text.contains(&**value),
-        })
-    }
-}
-
-/// Returns the field at a path. Conditions must match exactly.
-fn look_up<'n>(node: &'n Node, path: &[String]) -> Option<&'n Node> {
-    path.iter().map(|part| part.trim()).filter(|part| !part.is_empty()).try_fold(node, |node, part| {
-        if let Ok(index) = part.parse::<usize>() {
-            return node.items().get(index);
-        }
-        if part == "-" {
-            return node.items().last();
-        }
-        match part
-            .strip_prefix('[')
-            .and_then(|part| part.strip_suffix(']'))
-            .and_then(|part| part.split_once('='))
-        {
-            Some(("", value)) => node.items().iter().find(|item| item.value == value),
-            Some((field, value)) => {
-                node.items().iter().find(|item| item.get(field).is_some_and(|found| found.value == value))
-            }
-            None => node.get(part),
-        }
-    })
-}
-
-fn source_value(items: &[Node], source: &Node) -> Result<Node, String> {
+fn source_value(items: &[Node], index: Option<&ResourceIndex>, source: &Node) -> Result<Node, String> {
     let identity = Identity::read(source);
     let options = Options::read(source);
     let path = text(source, &["fieldPath"]);
@@ -272,7 +111,11 @@ fn source_value(items: &[Node], source: &Node) -> Result<Node, String> {
         }
         parts.join(":")
     };
-    let mut matches = items.iter().filter(|item| identity.selects(item));
+    let mut matches = identity
+        .candidates(items, index)
+        .into_iter()
+        .map(|at| &items[at])
+        .filter(|item| identity.selects(item));
     let Some(resource) = matches.next() else { return Err(format!("nothing selected by {}", describe())) };
     if matches.next().is_some() {
         return Err(format!("multiple matches for selector {}", describe()));
@@ -305,6 +148,7 @@ fn set_target(
     target: &mut Node,
     value: &Node,
     options: &Options<'_>,
+    behavior: Targets,
     budget: &mut WriteBudget,
 ) -> Result<(), String> {
     let mut text = Cow::Borrowed(&*value.value);
@@ -321,6 +165,11 @@ fn set_target(
         budget.spend(target.value.len())?;
         text = Cow::Owned(parts.join(options.delimiter));
     }
+    if behavior == Targets::Exact {
+        // The pipeline restores the comments afterwards. Aliases may refer to the anchor.
+        *target = Node { value: text.into_owned(), anchor: target.anchor.take(), ..value.clone() };
+        return Ok(());
+    }
     if target.is_scalar() {
         // A string target keeps its type, so a number gets quotes.
         target.value = text.into_owned();
@@ -333,13 +182,19 @@ fn set_target(
     restore_value_format(&before, target)
 }
 
-fn replace(items: &mut [Node], replacement: &Node, budget: &mut WriteBudget) -> Result<(), String> {
+fn replace(
+    items: &mut [Node],
+    mut index: Option<&mut ResourceIndex>,
+    replacement: &Node,
+    behavior: Targets,
+    budget: &mut WriteBudget,
+) -> Result<(), String> {
     let source = replacement.get("source").filter(|source| !source.is_null());
     let targets = replacement.get("targets").filter(|targets| !targets.is_null());
     let (Some(source), Some(targets)) = (source, targets) else {
         return Err("replacements must specify a source and at least one target".into());
     };
-    let value = source_value(items, source)?;
+    let value = source_value(items, index.as_deref(), source)?;
     let size = size(&value);
     for target in targets.items() {
         let Some(select) = target.get("select").filter(|select| !select.is_null()) else {
@@ -381,11 +236,15 @@ fn replace(items: &mut [Node], replacement: &Node, budget: &mut WriteBudget) -> 
         };
         let mut steps = Vec::new();
         for path in paths {
-            let parsed: Result<Vec<Step>, String> =
-                split_field_path(path).iter().map(|part| Step::parse(part)).collect();
-            steps.push((path, parsed.map_err(|error| format!("{}: {error}", failure(path)))?));
+            let parts = split_field_path(path);
+            let parsed: Result<Vec<Step>, String> = match behavior {
+                Targets::Exact => Ok(Vec::new()),
+                Targets::Patterns => parts.iter().map(|part| Step::parse(part)).collect(),
+            };
+            steps.push((path, parts, parsed.map_err(|error| format!("{}: {error}", failure(path)))?));
         }
-        for item in items.iter_mut() {
+        for at in identity.candidates(items, index.as_deref()) {
+            let item = &mut items[at];
             let is_rejected = rejected.iter().any(|(identity, selectors)| {
                 (!identity.is_empty() && identity.selects(item))
                     || selectors.as_ref().is_some_and(|selectors| matches(selectors, item))
@@ -393,24 +252,38 @@ fn replace(items: &mut [Node], replacement: &Node, budget: &mut WriteBudget) -> 
             if !identity.selects(item) || !matches(&selected, item) || is_rejected {
                 continue;
             }
-            for (path, steps) in &steps {
+            for (path, parts, steps) in &steps {
+                let create = options.create.then_some(value.kind);
                 let mut fields = Vec::new();
-                find(item, steps, options.create.then_some(value.kind), &mut fields)
-                    .map_err(|error| format!("{}: {error}", failure(path)))?;
-                if fields.is_empty() {
+                match behavior {
+                    Targets::Exact => {
+                        let parts: Vec<&str> =
+                            parts.iter().map(|part| part.trim()).filter(|part| !part.is_empty()).collect();
+                        find_exact(item, &parts, create).map(|field| fields.extend(field))
+                    }
+                    Targets::Patterns => find(item, steps, create, &mut fields),
+                }
+                .map_err(|error| format!("{}: {error}", failure(path)))?;
+                if fields.is_empty() && behavior == Targets::Patterns {
                     return Err(failure(path));
                 }
                 for field in fields {
                     budget.spend(size)?;
-                    set_target(field, &value, &options, budget)?;
+                    set_target(field, &value, &options, behavior, budget)?;
                 }
+            }
+            if !value.is_scalar() || options.create {
+                setter_comments::place_all(item);
+            }
+            if let Some(index) = &mut index {
+                index.add(at, item);
             }
         }
     }
     Ok(())
 }
 
-fn apply(list: &mut ResourceList) -> Result<(), String> {
+fn apply(list: &mut ResourceList, behavior: Targets) -> Result<(), String> {
     let Some(config) = list.config.as_ref().filter(|config| !config.content.is_empty()) else {
         return Err("FunctionConfig is missing. Expect `ApplyReplacements`".into());
     };
@@ -423,11 +296,14 @@ fn apply(list: &mut ResourceList) -> Result<(), String> {
     }
     let replacements = config.get("replacements").map(Node::items).unwrap_or_default();
     let mut budget = WriteBudget::default();
-    replacements.iter().try_for_each(|replacement| replace(&mut list.items, replacement, &mut budget))
+    let mut index = (replacements.len() >= INDEX_THRESHOLD).then(|| ResourceIndex::of(&list.items));
+    replacements.iter().try_for_each(|replacement| {
+        replace(&mut list.items, index.as_mut(), replacement, behavior, &mut budget)
+    })
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
-    match apply(list) {
+pub(super) fn run(list: &mut ResourceList, behavior: Targets) -> Outcome {
+    match apply(list, behavior) {
         Ok(()) => Ok(String::new()),
         Err(message) => {
             list.results.push(ResultItem::new(Severity::Error, message));

@@ -11,9 +11,8 @@ use super::walk::{Visitor, walk};
 use super::{Outcome, ResourceList, data, finish, quoted};
 use crate::resource::path;
 use crate::results::ResultItem;
+use crate::setter_comments::{self, PREFIX};
 use crate::yaml::{self, Node, Style};
-
-const PREFIX: &str = "# kpt-set: ";
 
 struct Setters {
     values: BTreeMap<String, String>,
@@ -66,9 +65,20 @@ fn current_values<'t>(pattern: &'t str, value: &'t str) -> Vec<(&'t str, &'t str
     names.into_iter().zip(values).collect()
 }
 
+/// Returns the alphabetically first setter in `text` that has a value and comes after `previous`.
+fn next_setter<'v>(
+    values: &'v BTreeMap<String, String>,
+    text: &str,
+    previous: Option<&String>,
+) -> Option<(&'v String, &'v String)> {
+    let names =
+        text.split_inclusive('}').filter_map(|part| Some(part.strip_suffix('}')?.rsplit_once("${")?.1));
+    names.filter_map(|name| values.get_key_value(name)).filter(|(name, _)| Some(*name) > previous).min()
+}
+
 impl Setters {
     fn has_value_for(&self, pattern: &str) -> bool {
-        self.values.keys().any(|name| pattern.contains(&format!("${{{name}}}")))
+        next_setter(&self.values, pattern, None).is_some()
     }
 
     fn report(&mut self, path: &str, value: &str) {
@@ -79,6 +89,7 @@ impl Setters {
 
 impl Visitor for Setters {
     fn list(&mut self, key: &mut Node, value: &mut Node, path: &str) -> Result<(), String> {
+        setter_comments::place(key, value);
         let comment = if value.style == Style::Flow { &value.line_comment } else { &key.line_comment };
         let comment = comment.clone();
         let Some(pattern) = pattern(&comment).filter(|pattern| self.has_value_for(pattern)) else {
@@ -106,6 +117,7 @@ impl Visitor for Setters {
             value.style = Style::Plain;
             key.line_comment.clone_from(&comment);
         }
+        setter_comments::place(key, value);
         self.report(path, &new);
         Ok(())
     }
@@ -115,8 +127,11 @@ impl Visitor for Setters {
             return Ok(());
         };
         let mut new = pattern.to_owned();
-        for (name, value) in &self.values {
+        // As in the catalog, a value may contain setters that come later in the alphabet.
+        let mut previous = None;
+        while let Some((name, value)) = next_setter(&self.values, &new, previous) {
             self.budget.replace(&mut new, &format!("${{{name}}}"), value)?;
+            previous = Some(name);
         }
         for (setter, value) in current_values(pattern, &node.value).into_iter().rev() {
             self.budget.replace(&mut new, setter, value)?;
@@ -134,20 +149,25 @@ impl Visitor for Setters {
     }
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
+/// Sets the fields, and returns a result for each.
+pub(super) fn apply(list: &mut ResourceList) -> Result<Vec<ResultItem>, String> {
     let mut setters = Setters {
         values: data(list.config.as_ref()),
         file: String::new(),
         results: Vec::new(),
         budget: WriteBudget::default(),
     };
-    let outcome = list.items.iter_mut().try_for_each(|resource| {
+    list.items.iter_mut().try_for_each(|resource| {
         path(resource).clone_into(&mut setters.file);
         walk(resource, &mut setters)
-    });
-    let results = outcome.map(|()| match &*setters.results {
+    })?;
+    Ok(setters.results)
+}
+
+pub(super) fn run(list: &mut ResourceList) -> Outcome {
+    let results = apply(list).map(|results| match &*results {
         [] => vec![ResultItem { message: "no matches for input setter(s)".into(), ..ResultItem::default() }],
-        _ => setters.results,
+        _ => results,
     });
     finish(list, results, |error| format!("failed to apply setters: {error}"))
 }

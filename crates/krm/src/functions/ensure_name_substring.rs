@@ -11,6 +11,14 @@ use super::{Outcome, ResourceList, group_version};
 use crate::resource::{INDEX, OLD_INDEX, OLD_PATH, PATH, SEQUENCE_INDENT, annotation, text};
 use crate::yaml::Node;
 
+/// Whether resources stay in their files.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Files {
+    Kept,
+    /// Each resource gets a new file, unless [`ResourceList::keeps_files`] is set.
+    Lost,
+}
+
 struct Config {
     substring: String,
     append: bool,
@@ -67,7 +75,7 @@ fn is_skipped(resource: &Node) -> bool {
     )
 }
 
-fn ensure(list: &mut ResourceList) -> Result<(), String> {
+fn ensure(list: &mut ResourceList, files: Files) -> Result<(), String> {
     let config = read_config(list.config.as_ref())
         .map_err(|error| format!("failed to load the `functionConfig`: {error}"))?;
     check_unique(&list.items).map_err(|error| format!("failed to convert items to resource map: {error}"))?;
@@ -110,10 +118,13 @@ fn ensure(list: &mut ResourceList) -> Result<(), String> {
     }
     follow(&mut list.items, &renamed)
         .map_err(|error| format!("failed to fix name back reference: {error}"))?;
-    // In version 0.2.4 the origin of resources is lost, so each gets its own file. Annotations are formatted again,
+    // In v0.2.1 to v0.2.4 the origin of resources is lost, so each gets its own file. Annotations are formatted again,
     // without unnecessary quotes.
-    let lost: &[&str] =
-        if list.keeps_files { &[] } else { &[PATH, OLD_PATH, INDEX, OLD_INDEX, SEQUENCE_INDENT] };
+    let lost: &[&str] = if list.keeps_files || files == Files::Kept {
+        &[]
+    } else {
+        &[PATH, OLD_PATH, INDEX, OLD_INDEX, SEQUENCE_INDENT]
+    };
     for annotations in list.items.iter_mut().filter_map(|item| item.at_mut(&["metadata", "annotations"])) {
         for key in lost {
             annotations.remove(key);
@@ -126,6 +137,6 @@ fn ensure(list: &mut ResourceList) -> Result<(), String> {
     Ok(())
 }
 
-pub(super) fn run(list: &mut ResourceList) -> Outcome {
-    ensure(list).map(|()| String::new())
+pub(super) fn run(list: &mut ResourceList, files: Files) -> Outcome {
+    ensure(list, files).map(|()| String::new())
 }

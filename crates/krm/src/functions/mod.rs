@@ -5,13 +5,17 @@
 
 mod apply_replacements;
 mod apply_setters;
+mod catalog;
 mod create_setters;
 mod ensure_name_substring;
+mod field_path;
 mod field_spec;
 mod fields;
 mod label_selector;
 pub(crate) mod limits;
 mod name_references;
+mod older;
+mod resource_index;
 mod scope;
 mod search_replace;
 mod set_annotations;
@@ -21,10 +25,14 @@ mod set_namespace;
 mod starlark;
 mod upsert_resource;
 pub(crate) mod value;
+mod versions;
 mod walk;
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
+
+pub use catalog::names;
+pub(crate) use catalog::{BuiltIn, find, find_version, known_tags};
 
 use crate::cancellation::Cancellation;
 use crate::resource::{annotation, index, path, string_map, text};
@@ -53,58 +61,11 @@ pub(crate) struct Context<'c> {
 /// The log of a function. `Err` means that it failed.
 pub(crate) type Outcome = Result<String, String>;
 
-/// A built-in function.
-pub(crate) struct BuiltIn {
-    /// The last segment of the image name.
-    pub name: &'static str,
-    /// Whether it creates resources anew, which loses comments and the order of fields.
-    pub rebuilds: bool,
-    /// Whether it sorts the resources by type and name.
-    sorts: bool,
-    /// Whether it writes its configuration into each resource.
-    copies: bool,
-    run: fn(&mut ResourceList, Context<'_>) -> Outcome,
-}
-
-const fn built_in(name: &'static str, run: fn(&mut ResourceList, Context<'_>) -> Outcome) -> BuiltIn {
-    BuiltIn { name, run, rebuilds: false, sorts: false, copies: false }
-}
-
-static BUILT_IN: &[BuiltIn] = &[
-    BuiltIn { sorts: true, ..built_in("apply-replacements", |list, _| apply_replacements::run(list)) },
-    built_in("apply-setters", |list, _| apply_setters::run(list)),
-    built_in("create-setters", |list, _| create_setters::run(list)),
-    BuiltIn { copies: true, ..built_in("ensure-name-substring", |list, _| ensure_name_substring::run(list)) },
-    built_in("no-op", |_, _| Ok(String::new())),
-    built_in("search-replace", |list, _| search_replace::run(list)),
-    BuiltIn { copies: true, ..built_in("set-annotations", |list, _| set_annotations::run(list)) },
-    BuiltIn {
-        sorts: true,
-        rebuilds: true,
-        copies: true,
-        ..built_in("set-image", |list, _| set_image::run(list))
-    },
-    BuiltIn { sorts: true, copies: true, ..built_in("set-labels", |list, _| set_labels::run(list)) },
-    BuiltIn { sorts: true, copies: true, ..built_in("set-namespace", |list, _| set_namespace::run(list)) },
-    BuiltIn { sorts: true, rebuilds: true, ..built_in("starlark", starlark::run) },
-    BuiltIn { rebuilds: true, ..built_in("upsert-resource", |list, _| upsert_resource::run(list)) },
-];
-
-/// Finds a function by its name.
-pub(crate) fn find(name: &str) -> Option<&'static BuiltIn> {
-    BUILT_IN.iter().find(|function| function.name == name)
-}
-
-/// Returns the names of the built-in functions.
-pub fn names() -> impl Iterator<Item = &'static str> {
-    BUILT_IN.iter().map(|function| function.name)
-}
-
 /// Returns a question to add to an error about an unknown function. Empty if no built-in function has a similar name.
 pub(crate) fn suggestion(name: &str) -> String {
     let similarity = |known: &str| strsim::normalized_damerau_levenshtein(name, known);
     let best = names().max_by(|one, other| similarity(one).total_cmp(&similarity(other)));
-    let best = best.filter(|best| similarity(best) > 0.7);
+    let best = best.filter(|best| *best != name && similarity(best) > 0.7);
     best.map(|best| format!("; did you mean `{best}`?")).unwrap_or_default()
 }
 

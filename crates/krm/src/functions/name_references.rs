@@ -1,6 +1,6 @@
 //! Updates references to renamed resources.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use super::field_spec::FieldSpec;
 use super::fields::set_scalar;
@@ -162,6 +162,17 @@ fn references() -> Vec<References> {
     all
 }
 
+/// Where a renamed resource is.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Scope<'s> {
+    Anywhere,
+    Cluster,
+    Namespace(&'s str),
+}
+
+/// The positions of renamed resources by kind, old name and scope.
+type Positions<'p> = HashMap<(&'p str, &'p str, Scope<'p>), Vec<usize>>;
+
 /// A resource with references.
 struct Referrer<'r> {
     namespace: String,
@@ -170,8 +181,9 @@ struct Referrer<'r> {
     /// Group and kind in `roleRef`.
     role: Option<(String, String)>,
     /// The namespaces of the service accounts in a role binding.
-    account_namespaces: Vec<String>,
-    candidates: &'r HashMap<&'r str, Vec<&'r Renamed>>,
+    account_namespaces: HashSet<String>,
+    all: &'r [Renamed],
+    positions: &'r Positions<'r>,
 }
 
 fn or_default(namespace: &str) -> &str {
@@ -179,6 +191,31 @@ fn or_default(namespace: &str) -> &str {
 }
 
 impl<'r> Referrer<'r> {
+    /// Returns the first two renamed resources in each scope that a reference can reach, in their original order.
+    fn candidates(
+        &self,
+        kind: &str,
+        old_name: &str,
+        namespace: Option<&str>,
+        matches: impl Fn(&Renamed) -> bool,
+    ) -> Vec<usize> {
+        let scopes = match namespace {
+            Some(namespace) => vec![Scope::Namespace(or_default(namespace))],
+            None if self.cluster_scoped => vec![Scope::Anywhere],
+            None => (self.account_namespaces.iter().chain([&self.namespace]))
+                .map(|namespace| Scope::Namespace(or_default(namespace)))
+                .chain([Scope::Cluster])
+                .collect(),
+        };
+        let mut found = Vec::new();
+        for positions in scopes.into_iter().filter_map(|scope| self.positions.get(&(kind, old_name, scope))) {
+            found.extend(positions.iter().filter(|at| matches(&self.all[**at])).take(2));
+        }
+        found.sort_unstable();
+        found.dedup();
+        found
+    }
+
     /// Returns the renamed resource that `old_name` refers to.
     fn find(
         &self,
@@ -194,17 +231,14 @@ impl<'r> Referrer<'r> {
             self.cluster_scoped || candidate.cluster_scoped || same || is_account
         };
         let role = self.role.as_ref().filter(|_| is_role);
-        let mut candidates = (self.candidates.get(old_name).into_iter().flatten()).filter(|candidate| {
-            candidate.kind == to.kind
-                && (to.group.is_empty() || candidate.group == to.group)
+        let candidates = self.candidates(to.kind, old_name, namespace, |candidate| {
+            (to.group.is_empty() || candidate.group == to.group)
                 && (to.version.is_empty() || candidate.version == to.version)
                 && role.is_none_or(|(group, kind)| *group == candidate.group && *kind == candidate.kind)
-                && namespace.is_none_or(|namespace| or_default(&candidate.namespace) == or_default(namespace))
                 && is_visible(candidate)
         });
-        let first = candidates.next();
         // As in kustomize, an ambiguous reference is resolved only if the referring resource was renamed, too.
-        if candidates.next().is_some() && !self.renamed { None } else { first.copied() }
+        if candidates.len() > 1 && !self.renamed { None } else { candidates.first().map(|at| &self.all[*at]) }
     }
 
     fn set(&self, node: &mut Node, to: &References, is_role: bool) {
@@ -231,10 +265,14 @@ impl<'r> Referrer<'r> {
 
 /// Updates the fields of `items` that refer to renamed resources.
 pub(super) fn follow(items: &mut [Node], renamed: &[Renamed]) -> Result<(), String> {
-    let mut candidates: HashMap<&str, Vec<&Renamed>> = HashMap::new();
-    for one in renamed {
-        candidates.entry(&one.old_name).or_default().push(one);
+    let mut positions = Positions::new();
+    for (at, one) in renamed.iter().enumerate() {
+        let scopes = [Scope::Anywhere, Scope::Namespace(or_default(&one.namespace))];
+        for scope in scopes.into_iter().chain(one.cluster_scoped.then_some(Scope::Cluster)) {
+            positions.entry((&one.kind, &one.old_name, scope)).or_default().push(at);
+        }
     }
+    let new_names: HashSet<(&str, &str)> = renamed.iter().map(|one| (&*one.kind, &*one.new_name)).collect();
     let references = references();
     for resource in items {
         let at = |keys: &[&str]| text(resource, keys).to_owned();
@@ -242,15 +280,14 @@ pub(super) fn follow(items: &mut [Node], renamed: &[Renamed]) -> Result<(), Stri
         let referrer = Referrer {
             namespace: at(&["metadata", "namespace"]),
             cluster_scoped: is_cluster_scoped(resource),
-            renamed: renamed.iter().any(|one| {
-                one.new_name == text(resource, &["metadata", "name"]) && one.kind == text(resource, &["kind"])
-            }),
+            renamed: new_names.contains(&(text(resource, &["kind"]), text(resource, &["metadata", "name"]))),
             role: resource.get("roleRef").map(|_| (at(&["roleRef", "apiGroup"]), at(&["roleRef", "kind"]))),
             account_namespaces: (subjects.iter())
                 .filter(|subject| text(subject, &["kind"]) == "ServiceAccount")
                 .map(|subject| text(subject, &["namespace"]).to_owned())
                 .collect(),
-            candidates: &candidates,
+            all: renamed,
+            positions: &positions,
         };
         for to in &references {
             for field in &to.fields {

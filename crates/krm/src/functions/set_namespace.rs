@@ -54,7 +54,8 @@ fn read_config(config: Option<&Node>) -> Result<Config, String> {
     Ok(Config { namespace, matcher: Some(matcher).filter(|matcher| !matcher.is_empty()) })
 }
 
-fn namespaced(resource: &Node) -> bool {
+/// Returns whether a resource has a namespace, or is of a Kubernetes type that needs one.
+pub(super) fn namespaced(resource: &Node) -> bool {
     is_namespaced(resource)
         || (!is_cluster_scoped(resource)
             && matches!(string(resource, &["metadata", "namespace"]), Ok(Some(_))))

@@ -5,7 +5,7 @@ use serde_json::{Map, Value, json};
 use super::{Context, Outcome, ResourceList, failed, group_version, value};
 use crate::resource::text;
 use crate::results::{ResultItem, Severity};
-use crate::starlark;
+use crate::starlark::{self, GvkMatch};
 use crate::yaml::Node;
 
 /// Returns the name and the source of the program.
@@ -32,7 +32,12 @@ fn read_program(config: Option<&Node>) -> Result<(String, String), String> {
     Ok((name.to_owned(), source.to_owned()))
 }
 
-fn evaluate(list: &mut ResourceList, context: Context<'_>, log: &mut String) -> Result<(), String> {
+fn evaluate(
+    list: &mut ResourceList,
+    context: Context<'_>,
+    gvk_match: GvkMatch,
+    log: &mut String,
+) -> Result<(), String> {
     let (name, program) = read_program(list.config.as_ref())?;
     let mut resource_list = Map::new();
     resource_list.insert("apiVersion".into(), json!("config.kubernetes.io/v1"));
@@ -42,7 +47,7 @@ fn evaluate(list: &mut ResourceList, context: Context<'_>, log: &mut String) -> 
         resource_list.insert("functionConfig".into(), value::read(config)?);
     }
     let resource_list =
-        starlark::run(&name, &program, &Value::Object(resource_list), context.cancellation, log)?;
+        starlark::run(&name, &program, &Value::Object(resource_list), gvk_match, context.cancellation, log)?;
     list.items = match resource_list.get("items") {
         None | Some(Value::Null) => Vec::new(),
         Some(Value::Array(items)) if items.iter().all(Value::is_object) => {
@@ -53,9 +58,9 @@ fn evaluate(list: &mut ResourceList, context: Context<'_>, log: &mut String) -> 
     Ok(())
 }
 
-pub(super) fn run(list: &mut ResourceList, context: Context<'_>) -> Outcome {
+pub(super) fn run(list: &mut ResourceList, context: Context<'_>, gvk_match: GvkMatch) -> Outcome {
     let mut log = String::new();
-    match evaluate(list, context, &mut log) {
+    match evaluate(list, context, gvk_match, &mut log) {
         Ok(()) => Ok(log),
         Err(message) => {
             list.results = vec![ResultItem::new(Severity::Error, message)];

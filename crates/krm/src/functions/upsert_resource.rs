@@ -1,5 +1,6 @@
 //! Adds a resource, or replaces an existing one.
 
+use super::resource_index::ResourceIndex;
 use super::{Outcome, ResourceList, group_version};
 use crate::resource::{INDEX, PATH, annotation, string_map, text};
 use crate::yaml::{Node, Style};
@@ -34,13 +35,19 @@ fn set_annotations(resource: &mut Node, mut annotations: Vec<(String, String)>) 
     metadata.set("annotations", node);
 }
 
-fn upsert(items: &mut Vec<Node>, resource: &Node) {
+fn upsert(items: &mut Vec<Node>, index: &mut ResourceIndex, resource: &Node) {
     let mut own = string_map(resource.at(&["metadata", "annotations"]));
     own.retain(|key, _| key != TARGET && !FUNCTION.contains(&&**key) && key != PATH && key != INDEX);
     let is_function =
         |item: &Node| FUNCTION.iter().any(|key| annotation(item, key).is_some_and(|value| !value.is_empty()));
     let mut found = false;
-    for item in items.iter_mut().filter(|item| !is_function(item) && is_same(resource, item)) {
+    let wanted =
+        [&["kind"][..], &["metadata", "name"], &["metadata", "namespace"]].map(|keys| text(resource, keys));
+    for at in index.candidates(wanted).unwrap_or_default() {
+        let item = &mut items[at];
+        if is_function(item) || !is_same(resource, item) {
+            continue;
+        }
         let place =
             [PATH, INDEX].map(|key| (key.to_owned(), annotation(item, key).unwrap_or_default().to_owned()));
         *item = resource.clone();
@@ -52,6 +59,7 @@ fn upsert(items: &mut Vec<Node>, resource: &Node) {
         let target = annotation(resource, TARGET).filter(|target| !target.is_empty());
         let place = target.map(|target| (PATH.to_owned(), target.to_owned()));
         set_annotations(&mut new, own.into_iter().chain(place).collect());
+        index.add(items.len(), &new);
         items.push(new);
     }
 }
@@ -60,12 +68,13 @@ pub(super) fn run(list: &mut ResourceList) -> Outcome {
     let Some(config) = &list.config else {
         return Err("failed to upsert resource: there is no functionConfig".into());
     };
+    let mut index = ResourceIndex::of(&list.items);
     if text(config, &["kind"]) == "List" {
         for resource in config.get("items").map(Node::items).unwrap_or_default() {
-            upsert(&mut list.items, resource);
+            upsert(&mut list.items, &mut index, resource);
         }
     } else {
-        upsert(&mut list.items, config);
+        upsert(&mut list.items, &mut index, config);
     }
     Ok(String::new())
 }

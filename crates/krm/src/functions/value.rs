@@ -8,7 +8,7 @@ use super::fields::text_value;
 use crate::yaml::{Node, Style, print_json};
 
 /// Converts a node to data. Aliases and merge keys are resolved.
-pub(super) fn read(node: &Node) -> Result<Value, String> {
+pub(crate) fn read(node: &Node) -> Result<Value, String> {
     let text = print_json(node).map_err(|error| error.to_string())?;
     // The text is valid JSON.
     Ok(serde_json::from_str(&text).unwrap_or_default())

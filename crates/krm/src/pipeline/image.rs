@@ -1,5 +1,6 @@
 //! Images of functions.
 
+use crate::functions::{self, BuiltIn};
 use crate::kptfile::Function;
 
 /// Splits an image into the name with registry, and the tag or digest.
@@ -13,6 +14,29 @@ fn split_image(image: &str) -> (&str, &str) {
 pub(super) fn image_name(image: &str) -> &str {
     let (name, _) = split_image(image);
     name.rsplit('/').next().unwrap_or(name)
+}
+
+/// Returns the built-in version of the function with this full image.
+pub(super) fn built_in(image: &str) -> Option<&'static BuiltIn> {
+    let (repository, version) = split_image(image);
+    // A digest overrides a tag before it. The two together are not a known version.
+    functions::find_version(repository, version.strip_prefix(':').unwrap_or(version))
+}
+
+/// Explains why an image cannot run without a function runner.
+pub(super) fn missing_runner(image: &str) -> String {
+    let name = image_name(image);
+    if functions::find(name).is_none() {
+        let suggestion = functions::suggestion(name);
+        return format!(
+            "the function is not built in, and `--function-runner-address` is not set{suggestion}"
+        );
+    }
+    let version = split_image(image).1.trim_start_matches([':', '@']);
+    let tags = functions::known_tags(name);
+    format!(
+        "version `{version}` of `{name}` is not built in. Set `--function-runner-address`, or use one of these tags: {tags}"
+    )
 }
 
 /// Returns the image with registry and tag.

@@ -138,8 +138,8 @@ pub fn render_until(
     let mut rendered = package;
     let mut saved = false;
     if let Some(resources) = resources {
-        let unused = if error.is_none() { input_files } else { BTreeSet::new() };
-        match save(&mut rendered, resources, unused, attribution) {
+        let unused = if error.is_none() { &input_files } else { &BTreeSet::new() };
+        match save(&mut rendered, resources, &input_files, unused, attribution) {
             Ok(()) => saved = true,
             Err(failure) => error = error.or(Some(failure.into())),
         }
@@ -161,6 +161,8 @@ pub fn evaluate(package: Package, function: &Function, options: Options<'_>) -> 
     let outcome = renderer.evaluate(function);
     let Renderer { steps, packages, input_files, .. } = renderer;
     let mut package = package;
-    let error = outcome.and_then(|resources| Ok(save(&mut package, resources, input_files, false)?)).err();
+    let error = outcome
+        .and_then(|resources| Ok(save(&mut package, resources, &input_files, &input_files, false)?))
+        .err();
     Rendering { package, steps, saved: error.is_none(), error, packages }
 }

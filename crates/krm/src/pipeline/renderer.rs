@@ -1,15 +1,16 @@
 //! Runs the functions of a package and its subpackages.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::ops::Bound;
 
-use super::image::{full_image, image_name};
+use super::image::{built_in, full_image, missing_runner};
 use super::selection::{SELECTION_ID, merge, select};
 use super::step::{Call, Program, StepError, check_resource, failure_reason};
 use super::{Event, Options};
 use crate::Package;
 use crate::cancellation::Cancellation;
 use crate::error::RenderError;
-use crate::functions::{self, Context};
+use crate::functions::Context;
 use crate::kptfile::{Function, FunctionConfig, Kptfile};
 use crate::package::{KPTFILE, clean_path, join};
 use crate::resource::{self, OLD_PATH, PACKAGE, PATH, annotation, clear_annotation, path, set_annotation};
@@ -115,9 +116,8 @@ impl<'r, 'o> Renderer<'r, 'o> {
     fn subpackages(&self, folder: &str) -> Result<Vec<(&'r str, Kptfile)>, String> {
         let prefix = join(folder, "");
         let mut direct: Vec<&str> = Vec::new();
-        for below in
-            self.folders.iter().copied().filter(|below| !below.is_empty() && below.starts_with(&prefix))
-        {
+        let after = self.folders.range::<str, _>((Bound::Excluded(&*prefix), Bound::Unbounded));
+        for below in after.copied().take_while(|below| below.starts_with(&prefix)) {
             let inner = &below[prefix.len()..];
             let is_nested =
                 inner.match_indices('/').any(|(end, _)| self.folders.contains(&below[..prefix.len() + end]));
@@ -342,19 +342,13 @@ impl<'r, 'o> Renderer<'r, 'o> {
         let mut result = place.result(self.options.image_prefix);
         let selected = (!function.selects_all()).then_some(input.len());
         (self.options.observer)(Event::Started { image: &result.image, package: place.package, selected });
-        let program = match (functions::find(image_name(&function.image)), self.options.runner) {
+        let program = match (built_in(&result.image), self.options.runner) {
             _ if !function.exec.is_empty() => {
                 return Err(self.refuse(place, "programs (`exec`) are not run, only images".into()));
             }
             (Some(function), _) => Program::BuiltIn(function, Context { cancellation: self.cancellation }),
             (None, Some(runner)) => Program::External(runner),
-            (None, None) => {
-                let suggestion = functions::suggestion(image_name(&function.image));
-                let reason = format!(
-                    "the function is not built in, and `--function-runner-address` is not set{suggestion}"
-                );
-                return Err(self.refuse(place, reason));
-            }
+            (None, None) => return Err(self.refuse(place, missing_runner(&result.image))),
         };
         let call = Call { program, place, config, keeps_files: self.options.keep_kptfiles };
         match call.run(input, &mut result) {

@@ -6,11 +6,14 @@ use crate::Package;
 use crate::resource::{self, annotation, set_annotation, text};
 use crate::yaml::{Document, Node};
 
-/// Writes the resources and removes `input_files` that contain none any more.
+/// Writes the resources and removes the files of `removable` that contain none any more.
+///
+/// `input_files` are the files that the resources came from. Other files of the package are never overwritten.
 pub(super) fn save(
     package: &mut Package,
     mut resources: Vec<Document>,
-    input_files: BTreeSet<String>,
+    input_files: &BTreeSet<String>,
+    removable: &BTreeSet<String>,
     attribution: bool,
 ) -> Result<(), String> {
     for document in resources.iter_mut().filter(|_| attribution) {
@@ -21,13 +24,23 @@ pub(super) fn save(
         package.is_folder(path)
             || path.match_indices('/').any(|(end, _)| {
                 let folder = &path[..end];
-                files.contains_key(folder) || (package.contains(folder) && !resource::holds_resources(folder))
+                files.contains_key(folder) || (package.contains(folder) && !removable.contains(folder))
             })
     });
     if let Some(path) = taken {
         return Err(format!("`{path}` would be both a file and a folder"));
     }
-    for path in input_files.iter().filter(|path| !files.contains_key(*path)) {
+    let loses_content = |path: &str, new: &str| {
+        package.get(path).is_some_and(|old| !old.trim_ascii().is_empty() && old != new.as_bytes())
+    };
+    if let Some((path, _)) =
+        files.iter().find(|(path, new)| !input_files.contains(*path) && loses_content(path, new))
+    {
+        return Err(format!(
+            "a resource would overwrite `{path}`, which is ignored or has no resources. Give the resource another path"
+        ));
+    }
+    for path in removable.iter().filter(|path| !files.contains_key(*path)) {
         package.remove(path);
     }
     for (path, text) in files {

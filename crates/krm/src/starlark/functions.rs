@@ -5,11 +5,10 @@ use std::rc::Rc;
 
 use regex::Regex;
 
-use super::data;
-use super::methods;
 use super::operators::{binary, compare};
 use super::run::{Arguments, Run};
 use super::value::{Heap, Key, Value};
+use super::{GvkMatch, data, methods, yaml};
 use crate::functions::limits;
 
 /// The maximum size of the log in bytes. It is written to the Kptfile.
@@ -53,19 +52,19 @@ const BUILT_IN: [&str; 29] = [
 ];
 
 /// The modules: the path for `load`, the name, and the functions.
-const MODULES: [(&str, &str, &[&str]); 5] = [
+const MODULES: [(&str, &str, &[&str]); 6] = [
     ("krmfn.star", "krmfn", &["match_gvk", "match_name", "match_namespace"]),
     ("encoding/json.star", "json", &["decode", "encode", "indent"]),
     ("encoding/base64.star", "base64", &["decode", "encode"]),
+    ("encoding/yaml.star", "yaml", &["dumps", "loads"]),
     ("math.star", "math", &["ceil", "fabs", "floor", "mod", "pow", "round", "sqrt"]),
-    ("re.star", "re", &["findall", "match", "split", "sub"]),
+    ("re.star", "re", &["findall", "match", "search", "split", "sub"]),
 ];
 
 /// Modules that exist in kpt. They can be loaded, but are not implemented.
-const EMPTY_MODULES: [&str; 10] = [
+const EMPTY_MODULES: [&str; 9] = [
     "bsoup.star",
     "encoding/csv.star",
-    "encoding/yaml.star",
     "geo.star",
     "hash.star",
     "html.star",
@@ -186,7 +185,7 @@ pub(super) fn int_or(value: Option<Value>, function: &str, default: i64) -> Resu
 /// Calls a built-in function.
 pub(super) fn call(run: &mut Run<'_>, name: &str, arguments: Arguments) -> Result<Value, String> {
     if let Some((module, function)) = name.split_once('.') {
-        return call_module(&mut run.heap, module, function, arguments);
+        return call_module(run, module, function, arguments);
     }
     let heap = &mut run.heap;
     match name {
@@ -467,11 +466,12 @@ fn sort(run: &mut Run<'_>, arguments: Arguments) -> Result<Value, String> {
 }
 
 fn call_module(
-    heap: &mut Heap<'_>,
+    run: &mut Run<'_>,
     module: &str,
     function: &str,
     arguments: Arguments,
 ) -> Result<Value, String> {
+    let heap = &mut run.heap;
     match module {
         "krmfn" => {
             let [resource, first, second] = arguments.get(function, ["resource", "first", "second"], 2)?;
@@ -485,11 +485,15 @@ fn call_module(
             let is = |keys: &[&str], wanted: &str| matches!(text_at(keys), Some(Value::String(text)) if *text == *wanted);
             let first = string_or(first, function, "")?;
             Ok(Value::Bool(match function {
-                // As in the catalog, this works only for types without a group.
                 "match_gvk" => {
-                    !first.contains('/')
-                        && is(&["apiVersion"], &first)
-                        && is(&["kind"], &string_or(second, function, "")?)
+                    let kind = string_or(second, function, "")?;
+                    let [has_version, has_kind] = [is(&["apiVersion"], &first), is(&["kind"], &kind)];
+                    match run.gvk_match {
+                        GvkMatch::AnyGroup => {
+                            (has_version && (has_kind || kind.is_empty())) || (has_kind && first.is_empty())
+                        }
+                        GvkMatch::CoreGroup => has_version && has_kind && !first.contains('/'),
+                    }
                 }
                 "match_name" => is(&["metadata", "name"], &first),
                 _ => is(&["metadata", "namespace"], &first),
@@ -534,6 +538,14 @@ fn call_module(
                 data::decode_base64(&text, &encoding)
             };
             heap.string(text?)
+        }
+        "yaml" => {
+            let [source] = arguments.get(function, ["source"], 1)?;
+            if function == "dumps" {
+                yaml::dumps(heap, &source.unwrap_or(Value::None))
+            } else {
+                yaml::loads(heap, &string_or(source, function, "")?)
+            }
         }
         "math" => math(function, arguments),
         _ => expressions(heap, function, arguments),
@@ -585,7 +597,11 @@ fn make_pattern(heap: &mut Heap<'_>, pattern: &Rc<str>) -> Result<(Regex, usize)
 
 /// The functions of the module `re`.
 fn expressions(heap: &mut Heap<'_>, function: &str, arguments: Arguments) -> Result<Value, String> {
-    let names = if function == "sub" { ["pattern", "repl", "text"] } else { ["pattern", "text", "limit"] };
+    let names = if function == "sub" {
+        ["pattern", "repl", "string"]
+    } else {
+        ["pattern", "string", if function == "split" { "maxsplit" } else { "flags" }]
+    };
     let [pattern, first, second] = arguments.get(function, names, if function == "sub" { 3 } else { 2 })?;
     let pattern = string_or(pattern, function, "")?;
     let (pattern, cost) = make_pattern(heap, &pattern)?;
@@ -598,17 +614,27 @@ fn expressions(heap: &mut Heap<'_>, function: &str, arguments: Arguments) -> Res
         "sub" => {
             let text = string_or(second, function, "")?;
             heap.step(text.len().saturating_mul(cost))?;
+            // Each `$` in the replacement may insert a whole match.
             let count = pattern.find_iter(&text).count();
-            heap.take(text.len() + count.saturating_mul(first.len()))?;
-            heap.string(pattern.replace_all(&text, regex::NoExpand(&first)))
+            let copies = text.len().saturating_mul(1 + first.matches('$').count());
+            heap.take(copies.saturating_add(count.saturating_mul(first.len())))?;
+            heap.string(pattern.replace_all(&text, &*first))
         }
+        "search" => match pattern.find(&first) {
+            Some(found) => heap.list(
+                [found.start(), found.end()].map(|at| Value::Int(at.try_into().unwrap_or(i64::MAX))).into(),
+            ),
+            None => Ok(Value::None),
+        },
         "split" => {
-            let parts = texts(heap, pattern.split(&first).collect())?;
-            heap.list(parts)
+            // As in kpt, `maxsplit` limits the parts, not the splits.
+            let limit = usize::try_from(int_or(second, function, 0)?).ok().filter(|limit| *limit > 0);
+            let parts = texts(heap, pattern.splitn(&first, limit.unwrap_or(usize::MAX)).collect())?;
+            heap.tuple(parts)
         }
         "findall" => {
             let found = texts(heap, pattern.find_iter(&first).map(|found| found.as_str()).collect())?;
-            heap.list(found)
+            heap.tuple(found)
         }
         _ => {
             let mut matches = Vec::new();

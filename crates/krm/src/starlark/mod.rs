@@ -13,6 +13,7 @@ mod parse;
 mod run;
 mod scan;
 mod value;
+mod yaml;
 
 use serde_json::Value as Json;
 
@@ -26,6 +27,15 @@ const MAX_STEPS: u64 = 50_000_000;
 /// The maximum number of bytes that a program may allocate in total.
 const MAX_BYTES: usize = 256 << 20;
 
+/// The types that `krmfn.match_gvk` can match.
+#[derive(Clone, Copy)]
+pub(crate) enum GvkMatch {
+    /// All types. An empty `apiVersion` or kind matches any.
+    AnyGroup,
+    /// Only types without an API group, because of a regression in the catalog's v0.5.1.
+    CoreGroup,
+}
+
 /// Runs a program with `resource_list` as `ctx.resource_list`, and returns the final value of that.
 ///
 /// `name` appears in syntax errors. The text that the program prints is added to `log`.
@@ -33,10 +43,12 @@ pub(crate) fn run(
     name: &str,
     program: &str,
     resource_list: &Json,
+    gvk_match: GvkMatch,
     cancellation: Cancellation<'_>,
     log: &mut String,
 ) -> Result<Json, String> {
     let mut run = Run::new(Heap { steps: MAX_STEPS, bytes: MAX_BYTES, cancellation, ..Heap::default() });
+    run.gvk_match = gvk_match;
     let result = run_in(&mut run, name, program, resource_list);
     log.push_str(&run.log);
     result
@@ -112,7 +124,23 @@ mod tests {
             ),
             (
                 "load('re.star', 're')\nprint(re.findall('a.', 'abcad'), re.sub('[ab]', '-', 'cab'))",
-                r#"["ab", "ad"] c--"#,
+                r#"("ab", "ad") c--"#,
+            ),
+            (
+                "load('re.star', 're')\nprint(re.sub('(a)(b)', '${2}$1', 'abc'), re.split(',', 'a,b,c', 2), re.search('b', 'ab'))",
+                r#"bac ("a", "b,c") [1, 2]"#,
+            ),
+            (
+                "load('encoding/yaml.star', 'yaml')\nprint(yaml.loads('a: &x {b: yes, 80: 1.0}\\nc: {<<: *x, d: 0x10}'))",
+                r#"{"a": {"b": True, 80: 1.0}, "c": {"b": True, 80: 1.0, "d": 16}}"#,
+            ),
+            (
+                "load('encoding/yaml.star', 'yaml')\nprint(yaml.dumps({'b': [{'x': 'a\\n\\nb\\n', 'on': '1'}, [[], 2e6]], 'a': {1: None}}))",
+                "a:\n  1: null\nb:\n- \"on\": \"1\"\n  x: |\n    a\n\n    b\n- - []\n  - 2e+06",
+            ),
+            (
+                "load('encoding/yaml.star', 'yaml')\nprint(yaml.dumps({'a': 'x' * 77 + ' b c'}).replace('x', ''))",
+                "a:  b\n  c",
             ),
             (
                 "print(type(ctx), type(ctx.resource_list), ctx.resource_list['items'][1]['a'])",
@@ -177,6 +205,15 @@ mod tests {
             ("l = [0] * 100000\nwhile True: l.insert(0, l.pop(0))", steps),
             ("s = 'a' * 1000000\n('{0}' * 1000).format(s)", memory),
             ("s = 'a' * 1000000\nprint(*([s] * 10000))", memory),
+            (
+                "load('encoding/yaml.star', 'yaml')\nyaml.loads('&a [*a, *a]')",
+                "yaml: the value is nested too deeply",
+            ),
+            (
+                "load('encoding/yaml.star', 'yaml')\nl = [1]\nfor i in range(64): l = [l, l]\nyaml.dumps(l)",
+                steps,
+            ),
+            ("load('re.star', 're')\nre.sub('(a+)', '$1' * 10000, 'a' * 100000)", memory),
             ("while True: print('a')", "the program prints too much"),
             ("load('re.star', 're')\ni = 0\nwhile True:\n  i += 1\n  re.match('(a{9}){%d}' % i, '')", steps),
             ("load('re.star', 're')\nre.findall('(a{1,50}){1,20}b', 'a' * 40000)", steps),

@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::rc::Rc;
 
-use super::functions;
 use super::operators::{binary, index, position, slice, unary};
 use super::parse::{Argument, Clause, Comprehension, Definition, Expression, ParameterKind, Statement};
 use super::value::{Closure, Heap, Value};
+use super::{GvkMatch, functions};
 
 /// The maximum depth of function calls.
 const MAX_CALL_DEPTH: usize = 60;
@@ -41,6 +41,7 @@ pub(super) struct Run<'c> {
     pub resource_list: Value,
     /// The printed text.
     pub log: String,
+    pub gvk_match: GvkMatch,
     frames: Vec<Frame>,
     calls: usize,
 }
@@ -59,6 +60,7 @@ impl<'c> Run<'c> {
             globals: HashMap::new(),
             resource_list: Value::None,
             log: String::new(),
+            gvk_match: GvkMatch::AnyGroup,
             frames: vec![Frame::default()],
             calls: 0,
         }
