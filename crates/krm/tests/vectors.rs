@@ -22,11 +22,19 @@ const EXCEPTIONS: &[(&str, &str)] = &[
     ("krm-more/apply-setters/arrays", "kpt copies the setter comment of a flow list to the next field"),
     ("krm-more/failures/unknown-image", NO_CONTAINERS),
     ("krm/pipeline/missing-fn-image", NO_CONTAINERS),
-    (
-        "krm/functions/starlark/test-starlark-eval-fn-config",
-        "older versions of kpt also passed the configuration of a function as a resource",
-    ),
+    ("krm-more/set-annotations/additional-fields", OWN_CONFIG),
+    ("krm-more/set-image/additional-fields", OWN_CONFIG),
+    ("krm-more/starlark/prints-and-passes", OWN_CONFIG),
+    ("krm-more/starlark/runtime-error", OWN_CONFIG),
+    ("krm-more/subpackages/input-order-seen-by-parent", OWN_CONFIG),
+    ("krm-more/subpackages/input-order-seen-by-parent-bfs", OWN_CONFIG),
+    ("krm/pipeline/fnconfig", OWN_CONFIG),
+    ("krm/pipeline/fnconfig-ancestorfn-not-mutate-subpkg-config", OWN_CONFIG),
+    ("krm/pipeline/fnconfig-in-subdir", OWN_CONFIG),
+    ("krm/pipeline/modify-path-annotation", OWN_CONFIG),
+    ("krm/functions/starlark/test-starlark-eval-fn-config", OWN_CONFIG),
 ];
+const OWN_CONFIG: &str = "older versions of kpt also passed the configuration of a function as a resource";
 const NO_CONTAINERS: &str = "there is no container with an exit code and a log";
 
 type Arguments = &'static [(&'static str, &'static str)];

@@ -2,7 +2,7 @@
 
 use super::resource_index::ResourceIndex;
 use super::{Outcome, ResourceList, group_version};
-use crate::resource::{INDEX, PATH, annotation, string_map, text};
+use crate::resource::{INDEX, OLD_INDEX, OLD_PATH, PATH, annotation, string_map, text};
 use crate::yaml::{Node, Style};
 
 const TARGET: &str = "config.kubernetes.io/target-path";
@@ -37,7 +37,9 @@ fn set_annotations(resource: &mut Node, mut annotations: Vec<(String, String)>) 
 
 fn upsert(items: &mut Vec<Node>, index: &mut ResourceIndex, resource: &Node) {
     let mut own = string_map(resource.at(&["metadata", "annotations"]));
-    own.retain(|key, _| key != TARGET && !FUNCTION.contains(&&**key) && key != PATH && key != INDEX);
+    own.retain(|key, _| {
+        ![TARGET, PATH, INDEX, OLD_PATH, OLD_INDEX].contains(&&**key) && !FUNCTION.contains(&&**key)
+    });
     let is_function =
         |item: &Node| FUNCTION.iter().any(|key| annotation(item, key).is_some_and(|value| !value.is_empty()));
     let mut found = false;

@@ -250,16 +250,16 @@ impl<'r, 'o> Renderer<'r, 'o> {
         place: &Place<'_>,
         mut resources: Vec<Document>,
     ) -> Result<Vec<Document>, RenderError> {
-        let had_resources = !resources.is_empty();
         let kptfiles = if self.options.keep_kptfiles { kptfiles(&resources) } else { Vec::new() };
-        let output = if place.function.selects_all() {
-            let config = self.config(place, &resources);
+        let config = self.config(place, &resources);
+        let own_config = place.own_config(&resources).map(|at| resources.remove(at));
+        let had_resources = !resources.is_empty();
+        let mut output = if place.function.selects_all() {
             self.call(place, config, resources)?
         } else {
             for (at, document) in resources.iter_mut().enumerate() {
                 set_annotation(&mut document.root, SELECTION_ID, &at.to_string());
             }
-            let config = self.config(place, &resources);
             let selected = select(&resources, place.function);
             let mut rest: Vec<Option<Document>> = resources.into_iter().map(Some).collect();
             let input = selected.iter().filter_map(|at| rest[*at].take()).collect::<Vec<_>>();
@@ -268,7 +268,9 @@ impl<'r, 'o> Renderer<'r, 'o> {
             }
             merge(rest, self.call(place, config, input)?)
         };
-        let problem = if had_resources && output.is_empty() {
+        let is_empty = output.is_empty();
+        output.extend(own_config);
+        let problem = if had_resources && is_empty {
             // kpt would delete all files of the package.
             Some("it returned no resources at all, which would delete the whole package".to_owned())
         } else {
@@ -288,7 +290,9 @@ impl<'r, 'o> Renderer<'r, 'o> {
 
     /// Runs a validator on copies of the resources.
     fn validate(&mut self, place: &Place<'_>, resources: &[Document]) -> Result<(), RenderError> {
-        let selected = select(resources, place.function);
+        let own_config = place.own_config(resources);
+        let mut selected = select(resources, place.function);
+        selected.retain(|at| Some(*at) != own_config);
         if selected.iter().collect::<HashSet<_>>().len() < selected.len() {
             return Err(self.refuse(place, OVERLAP.into()));
         }
@@ -407,6 +411,15 @@ pub(super) struct Place<'p> {
 }
 
 impl Place<'_> {
+    /// Returns the position of the resource in `configPath`. A function does not get it among its resources.
+    fn own_config(&self, resources: &[Document]) -> Option<usize> {
+        let FunctionConfig::Path(config) = &self.function.config else { return None };
+        let (config, package) = (clean_path(config).ok()?, format!("/{}", self.folder));
+        resources.iter().position(|Document { root, .. }| {
+            path(root) == config && annotation(root, PACKAGE) == Some(&package)
+        })
+    }
+
     /// Returns the name of the function in messages.
     fn title(&self) -> &str {
         let Function { name, image, exec, .. } = self.function;

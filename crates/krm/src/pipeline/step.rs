@@ -109,7 +109,7 @@ struct Returned {
 impl Call<'_> {
     /// Runs the function and records its result.
     pub fn run(
-        mut self,
+        self,
         mut input: Vec<Document>,
         result: &mut FunctionResult,
     ) -> Result<Vec<Document>, StepError> {
@@ -127,12 +127,6 @@ impl Call<'_> {
             set_annotation(root, OLD_ID, &id);
         }
         let folder = self.config.as_ref().map(folder_for_new).unwrap_or_default();
-        if let Some(config) = self.config.as_mut().filter(|_| !validates)
-            && let Some(resource) = input.iter().find(|document| is_at_same_place(&document.root, config))
-        {
-            // The configuration must have the same annotations as the resource in the same file.
-            config.clone_from(&resource.root);
-        }
         let package = format!("/{}", self.place.folder);
         let Returned { items, before, is_ok } = self.call(input, result)?;
 
@@ -217,11 +211,6 @@ impl Call<'_> {
             }
         }
     }
-}
-
-fn is_at_same_place(resource: &Node, other: &Node) -> bool {
-    let place = |node| [PACKAGE, PATH, INDEX].map(|key| annotation(node, key));
-    place(other)[1].is_some() && place(resource) == place(other)
 }
 
 /// Returns the folder for new resources, which is the folder of the function's configuration.
