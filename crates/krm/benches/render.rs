@@ -92,13 +92,14 @@ fn main() {
     );
 }
 
-/// Measures each built-in function. Ten times the resources should take about ten times as long.
+/// Measures each built-in function. Ten times the resources take 10 to 20 times as long,
+/// because they exceed the CPU's caches. Compare with `no-op`.
 fn measure_functions() {
     println!("{:<32}{:>12}{:>12}{:>8}", "CPU time for resources", "1,500", "15,000", "ratio");
     let newest = krm::built_in_functions().map(|name| (name, "latest"));
     for (name, tag) in newest.chain(OLDER_VERSIONS) {
-        let [small, large] = [(1_500, 5), (15_000, 1)].map(|(resources, runs)| {
-            let times = (0..runs).map(|_| {
+        let [small, large] = [1_500, 15_000].map(|resources| {
+            let times = (0..3).map(|_| {
                 let package = package_for(name, tag, resources);
                 let began = cpu_time();
                 let rendering = run(package);

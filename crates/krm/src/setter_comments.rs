@@ -1,7 +1,8 @@
 //! Keeps `# kpt-set:` comments with their lists.
 //!
 //! The comment of a block list belongs to its key, and that of an empty or flow list to the list itself. If a list
-//! changes its form, kpt prints the comment after the next field or drops it. A later rendering then sets the wrong field.
+//! changes its form, kpt prints the comment after the next field or drops it. A later rendering then sets the
+//! wrong field.
 
 use crate::yaml::{Node, Style};
 

@@ -9,6 +9,7 @@ use super::walk::{Visitor, walk};
 use super::{Outcome, ResourceList, data, finish, list_text, quoted};
 use crate::resource::path;
 use crate::results::ResultItem;
+use crate::setter_comments;
 use crate::yaml::{self, Node, Style};
 
 /// What happens if the values of setters overlap in a field.
@@ -94,6 +95,7 @@ impl Visitor for Setters {
             || (setter.is_some() && !values.is_empty())
         {
             value.style = Style::Plain;
+            setter_comments::place(key, value);
         }
         let Some(name) = setter else { return Ok(()) };
         let comment = format!("kpt-set: ${{{name}}}");
@@ -106,7 +108,8 @@ impl Visitor for Setters {
     fn scalar(&mut self, node: &mut Node, path: &str) -> Result<(), String> {
         if self.overlaps == Overlaps::Refused && self.is_ambiguous(&node.value) {
             return Err(format!(
-                "in `{path}`, setters overlap or match a value with several lines. The result of v0.1.0 is unknown: use `latest`"
+                "in `{path}`, setters overlap or match a value with several lines. \
+                 The result of v0.1.0 is unknown: use `latest`"
             ));
         }
         if node.value.contains('\n') {

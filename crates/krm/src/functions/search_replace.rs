@@ -9,6 +9,7 @@ use super::{Outcome, ResourceList, data, finish, quoted};
 use crate::glob;
 use crate::resource::path;
 use crate::results::ResultItem;
+use crate::setter_comments;
 use crate::yaml::{Comment, Node, Style, print_node};
 
 const MATCHERS: [&str; 6] =
@@ -148,6 +149,8 @@ impl Visitor for Search {
         if self.put_comment.is_empty() || value.content.is_empty() || !self.path_matches(path) {
             return Ok(());
         }
+        value.style = Style::Plain;
+        setter_comments::place(key, value);
         key.line_comment = comment(&self.put_comment);
         value.style = Style::Flow;
         let text = print_node(value);

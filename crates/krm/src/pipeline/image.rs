@@ -35,7 +35,8 @@ pub(super) fn missing_runner(image: &str) -> String {
     let version = split_image(image).1.trim_start_matches([':', '@']);
     let tags = functions::known_tags(name);
     format!(
-        "version `{version}` of `{name}` is not built in. Set `--function-runner-address`, or use one of these tags: {tags}"
+        "version `{version}` of `{name}` is not built in. \
+         Set `--function-runner-address`, or use one of these tags: {tags}"
     )
 }
 

@@ -127,15 +127,18 @@ mod tests {
                 r#"("ab", "ad") c--"#,
             ),
             (
-                "load('re.star', 're')\nprint(re.sub('(a)(b)', '${2}$1', 'abc'), re.split(',', 'a,b,c', 2), re.search('b', 'ab'))",
+                "load('re.star', 're')\n\
+                 print(re.sub('(a)(b)', '${2}$1', 'abc'), re.split(',', 'a,b,c', 2), re.search('b', 'ab'))",
                 r#"bac ("a", "b,c") [1, 2]"#,
             ),
             (
-                "load('encoding/yaml.star', 'yaml')\nprint(yaml.loads('a: &x {b: yes, 80: 1.0}\\nc: {<<: *x, d: 0x10}'))",
+                "load('encoding/yaml.star', 'yaml')\n\
+                 print(yaml.loads('a: &x {b: yes, 80: 1.0}\\nc: {<<: *x, d: 0x10}'))",
                 r#"{"a": {"b": True, 80: 1.0}, "c": {"b": True, 80: 1.0, "d": 16}}"#,
             ),
             (
-                "load('encoding/yaml.star', 'yaml')\nprint(yaml.dumps({'b': [{'x': 'a\\n\\nb\\n', 'on': '1'}, [[], 2e6]], 'a': {1: None}}))",
+                "load('encoding/yaml.star', 'yaml')\n\
+                 print(yaml.dumps({'b': [{'x': 'a\\n\\nb\\n', 'on': '1'}, [[], 2e6]], 'a': {1: None}}))",
                 "a:\n  1: null\nb:\n- \"on\": \"1\"\n  x: |\n    a\n\n    b\n- - []\n  - 2e+06",
             ),
             (
