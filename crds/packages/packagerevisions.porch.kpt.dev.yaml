@@ -111,7 +111,7 @@ spec:
                     nullable: true
                     properties:
                       git:
-                        description: A package in a git repository. Not supported yet.
+                        description: A package in a git repository, on a host in `--git-allowed-hosts`.
                         nullable: true
                         properties:
                           directory:
@@ -123,7 +123,7 @@ spec:
                             maxLength: 256
                             type: string
                           repo:
-                            description: Address of the repository.
+                            description: HTTPS address of the repository.
                             maxLength: 2048
                             type: string
                           secretRef:

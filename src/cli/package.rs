@@ -281,7 +281,7 @@ pub(crate) struct Folder {
 }
 
 impl Folder {
-    /// Reads a folder. Files that are not `needed` are empty in the package, because they may be large.
+    /// Reads a folder. Files that are not `needed` may be large, so they only have a stand-in for their content.
     pub fn read(path: &Path, needed: fn(&str) -> bool) -> Result<Self, String> {
         let refuse = |path: &Path, error| format!("cannot read {}: {error}", path.display());
         let root = fs::canonicalize(path).map_err(|error| refuse(path, error))?;
@@ -300,7 +300,8 @@ impl Folder {
                         let content = if needed(name) || entry.file_name() == ".krmignore" {
                             fs::read(entry.path()).map_err(|error| refuse(&entry.path(), error))?
                         } else {
-                            Vec::new()
+                            // An empty file could be overwritten.
+                            b"unread".to_vec()
                         };
                         this.package.insert(name, content).map_err(|error| error.to_string())?;
                     }

@@ -364,3 +364,23 @@ fn functions_that_are_not_built_in_run_in_the_function_runner() {
         "{said}"
     );
 }
+
+#[test]
+fn a_function_cannot_overwrite_a_file_that_was_not_read() {
+    let source = "ctx.resource_list['items'][1]['metadata']['annotations']['internal.config.kubernetes.io/path'] = 'sub/picture.png'";
+    let folder =
+        package(&format!("    - image: starlark:latest\n      configMap:\n        source: {source}\n"));
+    let ran = run(&folder, &["render", "shop"]);
+    assert!(
+        !ran.status.success() && text(&ran.stderr).contains("would overwrite `sub/picture.png`"),
+        "{ran:?}"
+    );
+    assert_eq!(files(&folder.path().join("shop"))["sub/picture.png"], [0, 159, 146, 150]);
+}
+
+#[test]
+fn check_accepts_a_package_that_was_rendered_once() {
+    let folder = package("    - image: set-namespace:latest\n      configMap: {namespace: web}\n");
+    let succeeds = |more: &[&str]| run(&folder, &[&["render", "shop"], more].concat()).status.success();
+    assert_eq!([succeeds(&["--check"]), succeeds(&[]), succeeds(&["--check"])], [false, true, true]);
+}

@@ -43,7 +43,7 @@ fn get_writes_one_folder_and_records_its_upstream() {
         (ran.status.success(), said)
     };
     for (place, password, cause) in [
-        ("web@v1", "a-wrong-password", "credentials"),
+        ("web@v1", "a-wrong-password", "rejects the login"),
         ("wbe@v1", PASSWORD, "wbe"),
         ("web@v9", PASSWORD, "v9"),
     ] {
@@ -123,7 +123,7 @@ fn the_controller_clones_only_from_allowed_hosts_and_sends_only_labelled_secrets
         git.require_login("user", PASSWORD);
         for (name, label, password, expected) in [
             ("unlabelled", "false", PASSWORD, "git-credentials=true"),
-            ("wrong", "true", "a-wrong-password", "credentials"),
+            ("wrong", "true", "a-wrong-password", "rejects the login"),
             ("right", "true", PASSWORD, ready),
         ] {
             let data = [("username", "user"), ("password", password)]

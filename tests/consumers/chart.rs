@@ -21,7 +21,8 @@ const RELEASE: [&str; 4] = ["solar-controller", "--namespace", "solar-system", "
 const INSTANCE: &str = "app.kubernetes.io/instance";
 const DEFINITIONS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
 /// Everything that needs no definitions of other projects.
-const MANY_VALUES: [&str; 12] = [
+const MANY_VALUES: [&str; 13] = [
+    "discovery.enabled=true",
     "controller.args.registryBindingStrict=true",
     "controller.extraArgs={--stale-grace=2h}",
     "packages.enabled=true",

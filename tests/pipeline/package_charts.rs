@@ -14,10 +14,14 @@ use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers
 
 const REPOSITORY: &str = "solar.components/fleet/chart-shop";
 
-fn start() -> Simulation {
+fn start(tag_checks: Option<Duration>) -> Simulation {
     let (server, store) = test_servers();
-    solar_api::package_crds().into_iter().for_each(|crd| drop(server.apply_crd(crd).unwrap()));
-    let sim = Simulation::over(server, store, Options { controllers: Some(all_actors()), ..options() });
+    for crd in solar_api::package_crds() {
+        server.apply_crd(crd).unwrap();
+    }
+    let mut options = Options { controllers: Some(all_actors()), ..options() };
+    options.artifact.check_interval = tag_checks;
+    let sim = Simulation::over(server, store, options);
     install_platform(&sim);
     sim
 }
@@ -61,7 +65,7 @@ fn has_version(sim: &Simulation, name: &str) -> bool {
 #[test]
 fn each_published_revision_gets_a_chart_that_stays_while_a_release_uses_it() {
     on_paused_time(|| async {
-        let sim = start();
+        let sim = start(None);
         component(&sim, "fleet");
         component(&sim, "platform");
         sim.until("nothing is published", |sim| reason(sim, "fleet") == "NoVersions").await;
@@ -118,12 +122,12 @@ fn each_published_revision_gets_a_chart_that_stays_while_a_release_uses_it() {
 #[test]
 fn a_tag_is_never_overwritten_and_a_lost_chart_is_pushed_again() {
     on_paused_time(|| async {
-        let earlier = start();
+        let earlier = start(None);
         component(&earlier, "fleet");
         publish(&earlier, "a", SERVICE).await;
         let tag = tags(&earlier).remove(0);
 
-        let sim = start();
+        let sim = start(Some(Duration::from_hours(1)));
         let login = Credentials::Basic { username: "solar".into(), password: "solar-dev".into() };
         let (user, endpoint) =
             (sim.store.client("user"), Endpoint::anonymous(REGISTRY, true).with_credentials(login));

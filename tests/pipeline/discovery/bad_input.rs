@@ -123,7 +123,7 @@ fn a_tag_that_is_announced_too_early_is_found() {
             "registries",
             "fleet",
             "charts",
-            json!({ "spec": { "flavor": "zot", "webhookPath": "a" } }),
+            json!({ "spec": { "flavor": "zot", "webhookPath": "a", "webhookSecretRef": { "name": "a" } } }),
         )
         .await;
         pass(Duration::from_secs(1)).await;

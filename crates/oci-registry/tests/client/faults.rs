@@ -283,7 +283,7 @@ impl oci_registry::Transport for EndlessPages {
         let next = format!("<{}0>; rel=\"next\"", request.uri());
         Ok(http::Response::builder()
             .header("link", next)
-            .body(r#"{"tags":["x"]}"#.into())
+            .body(r#"{"tags":["x"],"repositories":["x"]}"#.into())
             .expect("a response"))
     }
 }
@@ -294,4 +294,12 @@ async fn an_endless_list_of_tags_is_reported_with_the_limit_for_pages() {
     let listed = registry.tags(&Endpoint::anonymous("registry.example", true), REPOSITORY).await;
     let message = listed.expect_err("the list does not end").to_string();
     assert!(message.contains("the list has more than 100 pages"), "{message}");
+}
+
+#[tokio::test]
+async fn an_endless_catalog_ends_with_the_limit_for_pages() {
+    let registry = RegistryClient::new(std::sync::Arc::new(EndlessPages), Timeouts::default());
+    let catalog = registry.catalog(&Endpoint::anonymous("registry.example", true)).await;
+    let error = catalog.map_or_else(Some, |it| it.error).expect("the list does not end").to_string();
+    assert!(error.contains("more than 100 pages"), "{error}");
 }

@@ -21,13 +21,12 @@ spec:
     - jsonPath: .spec.repository
       name: Repository
       type: string
+    - jsonPath: .status.conditions[?(@.type=="Discovered")].reason
+      name: Discovery
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
-    - jsonPath: .status.conditions[?(@.type=="Discovered")].message
-      name: Discovery
-      priority: 1
-      type: string
     name: v1alpha1
     schema:
       openAPIV3Schema:
@@ -36,13 +35,33 @@ spec:
           spec:
             description: A software component in a registry. Its versions are ComponentVersions.
             properties:
+              package:
+                description: >-
+                  A kpt package in this namespace. Each published revision becomes a chart in
+                  `registry`, and a ComponentVersion.
+                nullable: true
+                properties:
+                  packageName:
+                    description: "`spec.packageName` of its PackageRevisions."
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                  repository:
+                    description: "`spec.repository` of its PackageRevisions."
+                    maxLength: 1024
+                    minLength: 1
+                    type: string
+                required:
+                - packageName
+                - repository
+                type: object
               registry:
                 description: Host of the registry, with an optional port and path.
                 maxLength: 300
                 minLength: 1
                 type: string
               repository:
-                description: Repository in that registry.
+                description: Repository in that registry. Required, except with `package`.
                 maxLength: 1024
                 minLength: 1
                 type: string
@@ -61,8 +80,10 @@ spec:
                 type: string
             required:
             - registry
-            - repository
             type: object
+            x-kubernetes-validations:
+            - message: a Component needs spec.repository, or spec.package without spec.semver
+              rule: "has(self.__package__) ? !has(self.semver) : has(self.repository)"
           status:
             description: The observed state of a Component whose versions the controller creates.
             nullable: true

@@ -68,7 +68,9 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               renderTaskRef:
-                description: Name of the RenderTask that pushed the tag first.
+                description: >-
+                  Name of the RenderTask that pushed the tag first, or of the PackageRevision
+                  that the chart is made of.
                 maxLength: 253
                 minLength: 1
                 type: string
