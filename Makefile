@@ -27,6 +27,7 @@ lint: ## Check formatting, lints and the links of doc comments; warnings are err
 	$(CARGO) fmt --all --check
 	@for module in $$(git ls-files '*/main.go' | xargs -n1 dirname); do \
 		(cd $$module && go vet . && test -z "$$(gofmt -l .)") || { echo "go vet or gofmt fails in $$module" >&2; exit 1; }; done
+	@tests/tools/web/lint.sh
 	$(CARGO) clippy --workspace --all-targets --all-features -- -D warnings
 	$(CARGO) clippy -p solar-controller --no-default-features -- -D warnings
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --all-features --no-deps
@@ -57,7 +58,7 @@ image: ## Build the image and push it: make image IMAGE=registry.example.com/pla
 	$(CONTAINER_TOOL) build --file deploy/Dockerfile --tag '$(IMAGE)' .
 	$(CONTAINER_TOOL) push '$(IMAGE)'
 
-bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, memory of the cache
+bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, ui, memory of the cache
 	MIMALLOC_PURGE_DELAY=0 $(CARGO) bench --workspace --all-features
 	$(CARGO) test --workspace --all-features --test consumers -- with_an_agent --nocapture
 

@@ -24,6 +24,7 @@ pub mod rollout;
 pub mod run;
 pub mod status;
 pub mod trace;
+pub mod ui;
 mod unwritten;
 
 use std::fmt::Display;
@@ -50,6 +51,7 @@ use self::rollout::RolloutCommand;
 use self::run::RunArgs;
 use self::status::StatusArgs;
 use self::trace::TraceArgs;
+use self::ui::UiArgs;
 use crate::terminal::Terminal;
 
 /// Name of the program.
@@ -88,6 +90,8 @@ pub enum Command {
     Status(StatusArgs),
     /// Show everything that an object depends on, and why it is not ready
     Trace(TraceArgs),
+    /// Serve a read-only page that shows the fleet in a browser
+    Ui(UiArgs),
     /// Show what manifests would install, upgrade and uninstall. Exits with 1 if anything would change, and 2 on an error
     Plan(PlanArgs),
     /// Follow and steer the staged rollout of a Release
@@ -161,6 +165,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Debug(args) => return checked(args.check(), || debug::run(&args)),
         Command::Status(args) => status::run(&args),
         Command::Trace(args) => return checked(args.reference().map(drop), || trace::run(&args)),
+        Command::Ui(args) => ui::run(&args),
         Command::Plan(args) => return plan::run(&args),
         Command::Rollout(command) => return rollout::run(&command),
         Command::Bootstrap(args) => {

@@ -2,12 +2,13 @@
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use test_bed::{Authority, Guarded, free_port};
 use tokio::time::Instant;
 
+use super::browser::Browser;
 use super::{Dev, program, run, text};
 
 #[test]
@@ -28,20 +29,16 @@ fn debug_keeps_its_output_up_to_date() {
 /// A browser loads the page with its content security policy.
 #[test]
 fn a_browser_shows_the_verdict_without_scripts() {
-    let Some(chromium) = test_bed::tool("chromium") else { return };
+    let Some(mut browser) = Browser::start() else { return };
     let folder = tempfile::tempdir().unwrap();
     let dev = Dev::start(&folder.path().join("data"), &[]);
     let page = dev.printed.iter().find_map(|line| line.strip_prefix("Debug pages on ")).unwrap();
-    // The sandbox and shared memory are often not available in containers.
-    let flags =
-        ["--headless", "--no-sandbox", "--disable-dev-shm-usage", "--enable-logging=stderr", "--dump-dom"];
-    let profile = format!("--user-data-dir={}", folder.path().join("profile").display());
-    let ran = Command::new(chromium).args(flags).args([&profile, page]).output().unwrap();
-    let (shown, said) = (text(&ran.stdout), text(&ran.stderr));
-    assert!(shown.contains("<h1>Nothing is stuck</h1>"), "{shown}\n{said}");
-    assert!(!shown.contains("<script"), "{shown}");
+    browser.open(page);
+    browser.shows(&["Nothing is stuck"]);
+    assert_eq!(browser.get("document.scripts.length"), 0);
     // Otherwise the browser refuses the style.
-    assert!(!said.contains("Content Security Policy"), "{said}");
+    assert!(!browser.complaints.concat().contains("style"), "{:?}", browser.complaints);
+    browser.screenshot("debug");
     assert!(dev.interrupt());
 }
 

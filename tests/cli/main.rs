@@ -1,5 +1,6 @@
 //! The program as users start it.
 
+mod browser;
 mod connections;
 mod data_dir;
 mod debug;
@@ -16,6 +17,7 @@ mod package;
 mod package_controller;
 mod package_git;
 mod package_sync;
+mod ui;
 
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::net::TcpStream;

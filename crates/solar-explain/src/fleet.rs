@@ -1,6 +1,7 @@
 //! The summary of all Targets: how many are ready, and why the others are not.
 
 use std::collections::BTreeMap;
+use std::ops::{Index, IndexMut};
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -11,6 +12,7 @@ use solar_core::object::ObjectName;
 use solar_core::unreadable::Unreadable;
 use solar_core::{condition, target};
 
+use crate::cause::{Cause, Explanation};
 use crate::explain::{STATUS_NOT_WRITTEN, Unwritten};
 
 /// How long a running controller may need to notice a change, or to renew its Lease.
@@ -38,6 +40,54 @@ pub enum Phase {
     Idle,
     /// Nothing.
     Ready,
+}
+
+impl Phase {
+    /// All phases, in their order.
+    pub const ALL: [Self; 5] = [Self::Failed, Self::Silent, Self::Updating, Self::Idle, Self::Ready];
+}
+
+/// A number for each phase.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Counts([usize; Phase::ALL.len()]);
+
+impl Counts {
+    /// Counts one more.
+    pub fn add(&mut self, phase: Phase) {
+        self[phase] += 1;
+    }
+
+    /// Returns the sum.
+    pub fn total(&self) -> usize {
+        self.0.iter().sum()
+    }
+
+    /// Returns each phase with its number.
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (Phase, usize)> {
+        Phase::ALL.into_iter().zip(self.0)
+    }
+}
+
+impl Index<Phase> for Counts {
+    type Output = usize;
+
+    fn index(&self, phase: Phase) -> &usize {
+        &self.0[phase as usize]
+    }
+}
+
+impl IndexMut<Phase> for Counts {
+    fn index_mut(&mut self, phase: Phase) -> &mut usize {
+        &mut self.0[phase as usize]
+    }
+}
+
+impl FromIterator<Phase> for Counts {
+    fn from_iter<I: IntoIterator<Item = Phase>>(phases: I) -> Self {
+        let mut counts = Self::default();
+        phases.into_iter().for_each(|phase| counts.add(phase));
+        counts
+    }
 }
 
 /// What is known about a Target.
@@ -116,6 +166,11 @@ impl State {
             message: message.chars().take(MAX_MESSAGE).collect(),
             since: target::since(conditions),
         }
+    }
+
+    /// Returns whether its cluster reports that it runs the current charts.
+    pub fn is_installed(&self) -> bool {
+        self.reason == installed::UP_TO_DATE
     }
 
     /// Returns the state of a Target whose status cannot be written.
@@ -246,7 +301,7 @@ pub fn summary(fleet: &Fleet) -> Summary {
         match state.phase {
             Phase::Ready => {
                 summary.ready += 1;
-                summary.installed += usize::from(state.reason == installed::UP_TO_DATE);
+                summary.installed += usize::from(state.is_installed());
                 namespace.ready += 1;
                 continue;
             }
@@ -280,4 +335,38 @@ pub fn summary(fleet: &Fleet) -> Summary {
         |namespace: &Namespace| namespace.groups.first().map_or((Phase::Ready, None), Group::urgency);
     summary.namespaces.sort_by_key(urgency);
     summary
+}
+
+/// The Targets with the same cause.
+#[derive(Clone, Debug, PartialEq)]
+pub struct SharedCause {
+    /// The cause in a line. It may contain foreign text.
+    pub title: String,
+    /// The explanation of the first Target.
+    pub example: Explanation,
+    /// All of them.
+    pub targets: Vec<ObjectName>,
+}
+
+/// Groups the explanations of Targets by their cause. The cause with the most Targets comes first.
+pub fn causes(explanations: impl IntoIterator<Item = Explanation>) -> Vec<SharedCause> {
+    let mut causes: BTreeMap<String, SharedCause> = BTreeMap::new();
+    for example in explanations.into_iter().filter(Explanation::is_broken) {
+        let (target, last) = (example.path[0].object.name.clone(), &example.path[example.path.len() - 1]);
+        let title = match (example.cause.shared(), &example.cause) {
+            (Some((what, state)), _) => format!("{what} {state}"),
+            (_, Cause::ClusterSilent) => "The cluster does not report".to_owned(),
+            _ if last.object.kind == "Release" => format!("{} {}", last.object, last.state),
+            // The other objects belong to one Target.
+            _ => example.message.clone(),
+        };
+        causes
+            .entry(title.clone())
+            .or_insert(SharedCause { title, example, targets: Vec::new() })
+            .targets
+            .push(target);
+    }
+    let mut causes: Vec<_> = causes.into_values().collect();
+    causes.sort_by_key(|cause| std::cmp::Reverse(cause.targets.len()));
+    causes
 }

@@ -23,7 +23,7 @@ use crate::adapters::kubernetes::{Api, bounded};
 use crate::adapters::rng;
 use crate::cli::election::ElectionArgs;
 use crate::cli::flags::ControllerArgs;
-use crate::cli::{program_name, say};
+use crate::cli::{program_name, say, ui};
 use crate::http::address::{ListenAddress, listen};
 use crate::http::endpoints::{Endpoints, Serving};
 use crate::runtime::signals::Signals;
@@ -40,6 +40,9 @@ pub struct DevArgs {
     /// Address of the OCI registry; port 0 picks a free one
     #[arg(long, default_value = "127.0.0.1:5000", value_name = "HOST:PORT")]
     pub registry_address: ListenAddress,
+    /// Address of the page that shows the fleet, on this machine; port 0 picks a free one
+    #[arg(long, default_value = "127.0.0.1:0", value_parser = ui::loopback, value_name = "HOST:PORT")]
+    pub ui_address: ListenAddress,
     /// Folder for objects, charts and the kubeconfig, which the next run uses again. By default only the kubeconfig is
     /// written, to a temporary folder
     #[arg(long, value_name = "DIR")]
@@ -147,6 +150,7 @@ struct Stack {
     servers: [TaskHandle<std::io::Result<()>>; 2],
     _serving: Serving,
     _clusters: TaskHandle<()>,
+    _ui: TaskHandle<()>,
     _folder: Folder,
 }
 
@@ -158,6 +162,8 @@ impl Stack {
     ) -> Result<Self, Failure> {
         let api_listener = listen("--api-address", &args.api_address).await?;
         let registry_listener = listen("--registry-address", &args.registry_address).await?;
+        let ui_listener = listen("--ui-address", &args.ui_address).await?;
+        let ui_address = ui_listener.local_addr()?;
         let endpoints = Endpoints::open(args.controller.endpoints(), args).await?;
         let registry_address = registry_listener.local_addr()?.to_string();
         let api_url = format!("http://{}", api_listener.local_addr()?);
@@ -186,12 +192,15 @@ impl Stack {
             if let Some(url) = &debug_url {
                 say(&format!("Debug pages on {url}/debug"));
             }
+            say(&format!("The fleet on http://{ui_address}/"));
         });
         let running = start_controller(args, &server, spawner.clone(), arbiters)?;
         let serving = endpoints.serve(&spawner, &running);
         let clusters =
             clusters::simulate(server.client_for("clusters", "default"), store.clone(), running.app.clock);
         let clusters = spawner.spawn("simulated clusters", clusters);
+        let ui =
+            spawner.spawn("ui", ui::serve(ui_listener, server.client_for("ui", "default"), api_url, None));
         marks.push(("controller", Instant::now()));
         let (expected, versions) = if args.no_examples {
             (Vec::new(), Vec::new())
@@ -217,6 +226,7 @@ impl Stack {
             servers,
             _serving: serving,
             _clusters: clusters,
+            _ui: ui,
             _folder: folder,
         })
     }

@@ -31,7 +31,7 @@ pub(super) fn expired(leases: &[Lease], now: Timestamp) -> Option<String> {
 }
 
 /// Reads the Lease of the controller. There is no warning if the user may not read it, or if it has another name.
-pub(super) async fn read_lease(client: &Client, clock: &Clock) -> Option<String> {
+pub(in crate::cli) async fn read_lease(client: &Client, clock: &Clock) -> Option<String> {
     let api = Api::<Lease>::all(client.clone());
     let named = ListParams::default().fields(&format!("metadata.name={LEASE}"));
     let leases = timeout(LEASE_TIMEOUT, api.list(&named)).await.ok()?.ok()?;

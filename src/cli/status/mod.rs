@@ -20,6 +20,7 @@ use solar_explain::escape;
 use solar_explain::fleet::{Fleet, SampledCause, State, Summary, summary};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
+pub(super) use self::lease::read_lease;
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{self, Problem};
 use crate::cli::connect::{ConnectArgs, Connection, explain};
@@ -77,7 +78,7 @@ struct Details {
 impl Details {
     async fn read(client: &Client, namespace: Option<&str>, targets: &Targets, clock: &Clock) -> Self {
         let (warning, unwritten) =
-            tokio::join!(lease::read_lease(client, clock), unwritten::read(client, namespace, clock));
+            tokio::join!(read_lease(client, clock), unwritten::read(client, namespace, clock));
         let details = Self { warning, unwritten, causes: Vec::new() };
         let examples = details.summary(targets, clock).examples(clock.wall()).into_iter().take(MAX_CAUSES);
         let causes = examples.map(|target| async move {
@@ -187,14 +188,22 @@ pub async fn show(args: &StatusArgs, client: &Client, url: &str, clock: &Clock) 
     }
 }
 
-fn refused(error: watcher::Error, args: &StatusArgs, url: &str) -> String {
-    let problem = match error {
+/// Returns why a list or a watch has failed.
+pub(super) fn problem(error: watcher::Error) -> Problem {
+    match error {
+        // Without the CRD, the response is plain text.
+        watcher::Error::InitialListFailed(kube::Error::Api(status)) if status.code == 404 => {
+            Problem::NotFound
+        }
         watcher::Error::InitialListFailed(error)
         | watcher::Error::WatchStartFailed(error)
         | watcher::Error::WatchFailed(error) => Problem::from(error),
         error => Problem::Unreachable(error.to_string()),
-    };
-    match problem {
+    }
+}
+
+fn refused(error: watcher::Error, args: &StatusArgs, url: &str) -> String {
+    match problem(error) {
         Problem::NotFound => format!(
             "the definition of Targets is not installed in the cluster {url}: install it, or correct --context"
         ),

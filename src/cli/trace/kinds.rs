@@ -38,7 +38,7 @@ pub(super) const DELETING: &str = "Deleting";
 /// How much a finding matters, in ascending order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum State {
+pub(in crate::cli) enum State {
     /// Everything is well.
     #[default]
     Ready,
@@ -52,7 +52,7 @@ pub(super) enum State {
 
 /// Something that is not as it should be: a condition that is not True, or a missing object.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
-pub(super) struct Finding {
+pub(in crate::cli) struct Finding {
     /// Type of the condition; empty if this is not a condition.
     #[serde(rename = "type", skip_serializing_if = "str::is_empty")]
     pub type_: String,

@@ -18,8 +18,10 @@ use solar_explain::{Explanation, Object, escape};
 use tokio::time::Instant;
 
 use self::kinds::Kind;
-use self::print::Help;
-use self::tree::{Node, Trace};
+pub(super) use self::kinds::State;
+pub(super) use self::print::Help;
+pub(super) use self::tree::Node;
+use self::tree::Trace;
 use crate::adapters::clock::Clock;
 use crate::cli::connect::{self, ConnectArgs, Connection};
 use crate::terminal::{self, Output, Terminal};
@@ -129,6 +131,12 @@ pub(super) async fn explain_target(
 ) -> Option<Explanation> {
     let objects = read::read(client, Kind::Target, target, false, clock).await.ok()?;
     objects.explain(&objects.cache(), &Object::new("Target", target))
+}
+
+/// Returns the whole tree of `target`.
+pub(super) async fn target_tree(client: &Client, target: &ObjectName, clock: &Clock) -> Result<Node, String> {
+    let objects = read::read(client, Kind::Target, target, true, clock).await?;
+    Ok(Trace::new(&objects, true).tree(Kind::Target, target))
 }
 
 /// Returns the tree and its cause for scripts.

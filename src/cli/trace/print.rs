@@ -24,7 +24,7 @@ const MARKER: &str = "=>";
 
 /// What to do about a finding.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(super) struct Help {
+pub(in crate::cli) struct Help {
     /// What the command is good for.
     pub purpose: String,
     /// A command that shows more or solves the problem.

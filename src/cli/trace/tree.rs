@@ -28,7 +28,7 @@ pub(super) const MAX_SHOWN: usize = 10;
 /// An object in the tree, or a line about several objects.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Node {
+pub(in crate::cli) struct Node {
     /// Kind of the object; empty for a line about several objects.
     #[serde(skip_serializing_if = "str::is_empty")]
     pub kind: &'static str,

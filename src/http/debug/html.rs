@@ -1,8 +1,7 @@
 //! Prints a page as HTML that needs neither other files nor scripts.
 
 use super::page::{Block, Document, Mark, Value};
-
-const STYLE: &str = include_str!("style.css");
+use crate::http::pages::STYLE;
 
 /// Returns the page as HTML. `path` is its path with the query.
 pub fn print(page: &Document, path: &str) -> String {
@@ -25,7 +24,7 @@ fn frame(title: &str, more_links: &str, body: &str) -> String {
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
          <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
          <title>{title}</title><style>{STYLE}</style></head>\n<body>\
-         <nav><a href=\"/debug\">Overview</a> <a href=\"/debug/actors\">Actors</a> {more_links}\
+         <nav><b>solar-controller</b> <a href=\"/debug\">Overview</a> <a href=\"/debug/actors\">Actors</a> {more_links}\
          <a href=\"/debug/bundle\" download>Bundle for a bug report</a> <a href=\"/debug/docs\">Manual</a></nav>\n\
          {body}</body></html>\n"
     )

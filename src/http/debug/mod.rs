@@ -29,12 +29,11 @@ mod times;
 mod waits;
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use http::request;
-use http::uri::{Authority, PathAndQuery};
+use http::uri::PathAndQuery;
 use http::{HeaderMap, Uri, header};
 use http_server::StatusCode;
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -50,7 +49,7 @@ use self::parts::Parts;
 use self::rates::Rate;
 use self::story::{Story, Subject};
 use self::times::Times;
-use super::pages::{self, Page, Protection};
+use super::pages::{self, Page, Protection, names_this_machine};
 use crate::actors::app::App;
 use crate::actors::root::Running;
 use crate::adapters::cpu::Panicked;
@@ -216,17 +215,6 @@ impl Debug {
     }
 }
 
-/// Returns whether a request was sent to an IP address or to localhost. A website could otherwise let its own name point
-/// to a loopback address, and read the pages in the browser of a user.
-fn names_this_machine(headers: &HeaderMap) -> bool {
-    let Some(host) = headers.get(header::HOST) else { return true };
-    let host = host.to_str().ok().and_then(|host| host.parse::<Authority>().ok());
-    host.is_some_and(|host| {
-        let name = host.host().trim_matches(['[', ']']);
-        name == "localhost" || name.parse::<IpAddr>().is_ok()
-    })
-}
-
 fn print(content: &impl Content, format: Format, uri: &Uri) -> Page {
     let (content_type, text) = match format {
         Format::Text | Format::Ansi => {
@@ -244,26 +232,4 @@ fn print(content: &impl Content, format: Format, uri: &Uri) -> Page {
 
 fn refuse(status: StatusCode, problem: &str) -> Page {
     Page::text(status, escape::line(problem) + "\n")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_website_cannot_read_the_pages_through_its_own_name() {
-        for (host, expected) in [
-            ("localhost:8082", true),
-            ("127.0.0.1:8082", true),
-            ("[::1]:8082", true),
-            ("10.0.0.7", true),
-            ("evil.example.com:8082", false),
-            ("localhost.example.com", false),
-            ("", false),
-        ] {
-            let headers = HeaderMap::from_iter([(header::HOST, host.parse().unwrap())]);
-            assert_eq!(names_this_machine(&headers), expected, "{host}");
-        }
-        assert!(names_this_machine(&HeaderMap::new()));
-    }
 }

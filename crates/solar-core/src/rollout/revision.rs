@@ -28,7 +28,7 @@ pub struct CachedRevision {
     /// Metadata.
     pub meta: Meta,
     /// When it was created, in seconds since 1970.
-    created: i64,
+    pub created: i64,
     /// The [`id`] of its content.
     id: String,
     /// A Release with its content, and no other fields.

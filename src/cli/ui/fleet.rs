@@ -1,0 +1,274 @@
+//! The first page: is the fleet fine?
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use maud::{Markup, html};
+use solar_core::object::ObjectName;
+use solar_core::table::IndexKey;
+use solar_explain::advice;
+use solar_explain::fleet::{self, Counts, Phase, SharedCause, State};
+
+use super::filter::Filter;
+use super::grid::{self, Column};
+use super::parts::{self, Page, badge, counted, field, link, slug, text};
+use super::release;
+use super::world::World;
+use crate::terminal::grouped;
+
+/// These limits keep the page small, whatever the size of the fleet.
+const ROWS: usize = 100;
+const COLUMNS: usize = 12;
+const CAUSES: usize = 5;
+const GROUPS: usize = 50;
+const ROLLOUTS: usize = 6;
+
+type Row<'w> = (&'w ObjectName, &'w State);
+
+pub(super) fn page(world: &World, filter: &Filter) -> Page {
+    let scope: Vec<_> = world.targets().filter(|(name, _)| is_selected(world, filter, name)).collect();
+    let counts: Counts = scope.iter().map(|(_, state)| state.phase).collect();
+    let mut rows: Vec<_> = scope
+        .into_iter()
+        .filter(|(_, it)| filter.get("state").is_none_or(|state| state == slug(it.phase)))
+        .collect();
+    rows.sort_by_key(|(_, state)| state.phase);
+    let broken = rows.iter().filter(|(_, state)| state.phase <= Phase::Silent);
+    let causes = fleet::causes(broken.filter_map(|(name, _)| world.explain("Target", name)));
+    let (phase, title) = verdict(&counts, world.has_listed("Target"), filter.narrows());
+    let installed = rows.iter().filter(|(_, state)| state.is_installed()).count();
+    let unconfirmed = rows.iter().filter(|(_, state)| state.phase == Phase::Ready).count() - installed;
+    let rollouts = world.cache.releases.by(&IndexKey::Staged).filter(|it| {
+        release::is_rolling(it) && filter.get("release").is_none_or(|name| is_named(&it.meta.name, name))
+    });
+    let rollouts: Vec<_> = rollouts.collect();
+    let below = html! {
+        (counted(world.cache.releases.len(), "Release")) " · " (counted(rollouts.len(), "running rollout"))
+        @if unconfirmed > 0 { " · ready without a report, so nobody knows what runs there: " (counted(unconfirmed, "Target")) }
+    };
+    let body = html! {
+        (parts::headline(phase, &title, below))
+        (tiles(filter, &counts))
+        div.columns {
+            div hidden[causes.is_empty()] {
+                h2 { "Causes" }
+                @for cause in causes.iter().take(CAUSES) { (card(cause)) }
+                @if causes.len() > CAUSES { p.soft { "And " (counted(causes.len() - CAUSES, "other cause")) ". Filter the Targets to see them." } }
+            }
+            div hidden[rollouts.is_empty()] {
+                h2 { "Rollouts" }
+                @for release in rollouts.iter().take(ROLLOUTS) {
+                    div.panel { h3 { (link("releases", &release.meta.name)) } (release::progress(release)) }
+                }
+                @if rollouts.len() > ROLLOUTS { p { a href="/releases" { "And " (counted(rollouts.len() - ROLLOUTS, "other rollout")) } } }
+            }
+        }
+        h2 { "Targets" }
+        (form(world, filter))
+        div { @if let Some(by) = filter.get("group") { (groups(world, filter, by, &rows)) } }
+        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(world, filter, &rows)) }
+    };
+    Page::new(title, body)
+}
+
+fn verdict(counts: &Counts, is_current: bool, is_filtered: bool) -> (Phase, String) {
+    let (total, broken, updating) =
+        (counts.total(), counts[Phase::Failed] + counts[Phase::Silent], counts[Phase::Updating]);
+    let targets = counted(total, if is_filtered { "matching Target" } else { "Target" });
+    let of_all =
+        |count, one, many| format!("{} of {targets} {}", grouped(count), if count == 1 { one } else { many });
+    match () {
+        () if !is_current => (Phase::Idle, "The state of the fleet is not known".to_owned()),
+        () if total == 0 => {
+            (Phase::Idle, if is_filtered { "No Target matches" } else { "There are no Targets" }.to_owned())
+        }
+        () if broken > 0 => (Phase::Failed, of_all(broken, "needs attention", "need attention")),
+        () if updating > 0 => (Phase::Updating, of_all(updating, "is updating", "are updating")),
+        () => (Phase::Ready, of_all(counts[Phase::Ready], "is ready", "are ready")),
+    }
+}
+
+/// Returns whether `text` is the name of `object`, with or without its namespace.
+fn is_named(object: &ObjectName, text: &str) -> bool {
+    text.split_once('/').map_or(*object.name == *text, |(namespace, name)| {
+        (&*object.namespace, &*object.name) == (namespace, name)
+    })
+}
+
+fn is_selected(world: &World, filter: &Filter, target: &ObjectName) -> bool {
+    let has_release = |name| {
+        world
+            .cache
+            .release_bindings
+            .by(&IndexKey::Target(target.clone()))
+            .any(|it| is_named(&it.release, name))
+    };
+    filter.get("namespace").is_none_or(|it| *it == *target.namespace)
+        && filter.get("name").is_none_or(|it| target.name.contains(it))
+        && filter.has_labels(world.cache.targets.get(target).map(|it| &it.labels))
+        && filter.get("release").is_none_or(has_release)
+}
+
+fn tiles(filter: &Filter, counts: &Counts) -> Markup {
+    html! {
+        div.tiles {
+            @for (phase, count) in counts.iter() {
+                @let is_chosen = filter.get("state") == Some(slug(phase));
+                a.none[count == 0] href=(filter.link("state", if is_chosen { "" } else { slug(phase) })) aria-current=[is_chosen.then_some("true")] {
+                    b { (grouped(count)) } (badge(phase, &format!("{phase:?}")))
+                }
+            }
+        }
+    }
+}
+
+fn card(cause: &SharedCause) -> Markup {
+    let SharedCause { title, example, targets } = cause;
+    let advice = advice::of(example);
+    html! {
+        section {
+            h3 { span.count { (counted(targets.len(), "Target")) } (text(title)) }
+            dl {
+                @if *title != example.message { dt { "Message" } dd { (text(&example.message)) } }
+                dt { "Affects" } dd { (parts::some_targets(targets, targets.len(), 4)) }
+                dt { "Advice" } dd { (text(&advice.fix)) }
+            }
+        }
+    }
+}
+
+fn form(world: &World, filter: &Filter) -> Markup {
+    let namespaces: BTreeSet<_> = world.targets().map(|(name, _)| &name.namespace).collect();
+    let keys: BTreeSet<_> = world.cache.targets.iter().flat_map(|it| it.labels.keys()).collect();
+    let groups = ["namespace", "release", "state"]
+        .map(str::to_owned)
+        .into_iter()
+        .chain(keys.iter().map(|key| format!("label:{key}")));
+    let select = |name: &str, label: &str, none: &str, options: Vec<String>| {
+        html! {
+            label {
+                (label)
+                select name=(name) {
+                    option value="" { (none) }
+                    @for option in options { option selected[filter.get(name) == Some(&option)] { (option) } }
+                }
+            }
+        }
+    };
+    html! {
+        form role="search" {
+            (field(filter, "name", "Name", "contains", []))
+            (field(filter, "namespace", "Namespace", "all", namespaces.iter().map(ToString::to_string)))
+            (field(filter, "label", "Labels", "key=value", keys.iter().map(|key| format!("{key}="))))
+            (field(filter, "release", "Release", "all", world.cache.releases.names().map(ToString::to_string)))
+            (select("state", "State", "all", Phase::ALL.map(|it| slug(it).to_owned()).into()))
+            (select("group", "Group by", "nothing", groups.take(100).collect()))
+            button { "Apply" }
+            @if *filter != Filter::default() { a href="/" { "Clear" } }
+        }
+    }
+}
+
+/// A line for each group, the worst first. It links to the filter for the group.
+fn groups(world: &World, filter: &Filter, by: &str, rows: &[Row<'_>]) -> Markup {
+    let (parameter, key) = by.split_once(':').unwrap_or((by, ""));
+    let mut groups: BTreeMap<String, Counts> = BTreeMap::new();
+    for (name, state) in rows {
+        let values = match parameter {
+            "namespace" => vec![name.namespace.to_string()],
+            "state" => vec![slug(state.phase).to_owned()],
+            "release" => grid::bindings_of(world, name).into_keys().map(ToString::to_string).collect(),
+            "label" => {
+                let value = world.cache.targets.get(name).and_then(|it| it.labels.get(key));
+                vec![value.map_or_else(|| format!("!{key}"), |value| format!("{key}={value}"))]
+            }
+            _ => return html! { p.note.idle { "Group by namespace, release, state or label:KEY." } },
+        };
+        for value in values {
+            groups.entry(value).or_default().add(state.phase);
+        }
+    }
+    let mut groups: Vec<_> = groups.into_iter().collect();
+    groups.sort_by_key(|(_, counts)| std::cmp::Reverse((counts[Phase::Failed], counts[Phase::Silent])));
+    let narrowed = |value: &str| match filter
+        .get("label")
+        .filter(|it| parameter == "label" && !it.split(',').any(|it| it == value))
+    {
+        Some(others) => filter.link(parameter, &format!("{others},{value}")),
+        None => filter.link(parameter, value),
+    };
+    html! {
+        div.table { table.wide.groups {
+            thead { tr { th { "Group" } th { "Targets" } th colspan="2" { "States" } } }
+            tbody { @for (value, counts) in groups.iter().take(GROUPS) {
+                tr {
+                    th scope="row" { a href=(narrowed(value)) { @if value.starts_with('!') { "without this label" } @else { (text(value)) } } }
+                    td { (grouped(counts.total())) } td { (parts::bar(counts, counts.total())) } td { (parts::legend(counts, slug)) }
+                }
+            } }
+        } }
+        @if groups.len() > GROUPS { p.soft { "And " (counted(groups.len() - GROUPS, "other group")) "." } }
+    }
+}
+
+/// The grid of Targets by Releases. It has the Releases with the most Targets on this page.
+fn table(world: &World, filter: &Filter, rows: &[Row<'_>]) -> Markup {
+    let page = filter.page(rows.len(), ROWS);
+    let rows: Vec<_> = rows
+        .iter()
+        .skip((page.0 - 1) * ROWS)
+        .take(ROWS)
+        .map(|&(name, state)| (name, state, grid::bindings_of(world, name)))
+        .collect();
+    let mut uses: BTreeMap<&ObjectName, usize> = BTreeMap::new();
+    rows.iter()
+        .flat_map(|(.., bindings)| bindings.keys())
+        .for_each(|release| *uses.entry(release).or_default() += 1);
+    let mut releases: Vec<_> = uses.keys().copied().collect();
+    releases.sort_by_key(|it| {
+        (filter.get("release").is_none_or(|name| !is_named(it, name)), std::cmp::Reverse(uses[it]))
+    });
+    let columns: BTreeMap<_, _> =
+        releases.iter().take(COLUMNS).map(|it| (*it, Column::of(world, it))).collect();
+    html! {
+        div.table tabindex="0" role="region" aria-label="Targets by Releases" { table.wide.grid {
+            thead { tr {
+                th { "Target" } th { "State" }
+                @for (release, column) in &columns {
+                    th scope="col" { (link("releases", release)) @if let Some(wanted) = &column.wanted { small { "wants " (text(wanted)) } } }
+                }
+            } }
+            tbody { @for (name, state, bindings) in &rows {
+                tr {
+                    th scope="row" { (link("targets", name)) }
+                    td { (badge(state.phase, &state.reason)) }
+                    @for (release, column) in &columns {
+                        td { @if let Some(cell) = bindings.get(release).and_then(|it| grid::cell(world, it, column)) { (parts::cell(&cell)) } }
+                    }
+                }
+            } }
+        } }
+        @if releases.len() > COLUMNS { p.soft { "These Targets have " (counted(releases.len() - COLUMNS, "more Release")) ". Filter by one to see it." } }
+        (parts::pager(filter, page))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use Phase::{Failed, Idle, Ready, Silent, Updating};
+
+    use super::*;
+
+    #[test]
+    fn the_verdict_is_only_good_if_the_fleet_is_known_and_nothing_is_broken() {
+        for (phases, is_current, expected) in [
+            (&[Ready, Idle][..], true, (Ready, "1 of 2 Targets is ready")),
+            (&[Ready], false, (Idle, "The state of the fleet is not known")),
+            (&[], true, (Idle, "There are no Targets")),
+            (&[Updating, Ready], true, (Updating, "1 of 2 Targets is updating")),
+            (&[Silent, Failed, Updating], true, (Failed, "2 of 3 Targets need attention")),
+        ] {
+            let (phase, title) = verdict(&phases.iter().copied().collect(), is_current, false);
+            assert_eq!((phase, &*title), expected);
+        }
+    }
+}

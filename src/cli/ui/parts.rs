@@ -1,0 +1,220 @@
+//! The frame of the pages, and the parts that they share. `maud` escapes all text.
+
+use std::collections::BTreeMap;
+
+use http::StatusCode;
+use maud::{DOCTYPE, Markup, html};
+use solar_core::condition::fit_text;
+use solar_core::object::ObjectName;
+use solar_explain::advice::CHECK_CONTROLLER;
+use solar_explain::escape;
+use solar_explain::fleet::{Counts, Phase};
+
+use super::filter::Filter;
+use super::grid::Cell;
+use super::world::{Listing, World};
+use crate::terminal::grouped;
+
+/// The longest message on a page, in bytes.
+const MAX_MESSAGE: usize = 600;
+
+/// A page without its frame.
+pub(super) struct Page {
+    pub status: StatusCode,
+    pub title: String,
+    pub body: Markup,
+}
+
+impl Page {
+    pub fn new(title: impl Into<String>, body: Markup) -> Self {
+        Self { status: StatusCode::OK, title: title.into(), body }
+    }
+
+    pub fn missing(title: &str, why: &str) -> Self {
+        Self {
+            status: StatusCode::NOT_FOUND,
+            ..Self::new(title, headline(Phase::Idle, title, html! { (text(why)) }))
+        }
+    }
+}
+
+/// Returns the whole document for the page at `path`. `cluster` is the address of the API server.
+pub(super) fn frame(page: &Page, path: &str, world: &World, cluster: &str) -> Markup {
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (page.title) " · solar-controller" }
+                link rel="stylesheet" href="/style.css";
+                link rel="icon" href="/icon.svg";
+                script src="/live.js" defer {}
+            }
+            body {
+                a.skip href="#main" { "Skip to the content" }
+                nav aria-label="Pages" {
+                    b { "solar-controller" }
+                    @for (href, name) in [("/", "Fleet"), ("/releases", "Releases"), ("/catalog", "Catalog")] {
+                        a href=(href) aria-current=[(href == path).then_some("page")] { (name) }
+                    }
+                    span.cluster { (cluster) @if let Some(namespace) = &world.namespace { " · " (namespace) } }
+                }
+                p #lost .note.failed role="alert" hidden { "The connection is lost, so this page is out of date. It keeps trying. Is solar-controller still running?" }
+                main #main { div { (notes(world)) } (page.body) }
+            }
+        }
+    }
+}
+
+/// Says what is missing from the pages, and why.
+fn notes(world: &World) -> Markup {
+    let mut kinds: BTreeMap<Option<&str>, Vec<&str>> = BTreeMap::new();
+    for (kind, listing) in &world.listings {
+        match listing {
+            Listing::Current => {}
+            Listing::Loading => kinds.entry(None).or_default().push(kind),
+            Listing::Failed(why) => kinds.entry(Some(why)).or_default().push(kind),
+        }
+    }
+    html! {
+        @for (why, kinds) in kinds {
+            @let kinds = if kinds.len() == world.listings.len() { "all kinds".to_owned() } else { kinds.join(", ") };
+            @if let Some(why) = why {
+                p.note.failed role="status" { b { "Missing or out of date: " (kinds) ". " } "Cause: " (text(why)) "." }
+            } @else {
+                p.note.updating role="status" { "Still loading: " (kinds) "." }
+            }
+        }
+        @if let Some(warning) = &world.warning {
+            p.note.failed role="status" { b { "Warning: " } (warning) ". " code { (CHECK_CONTROLLER) } }
+        }
+    }
+}
+
+/// Returns foreign text as one line of limited length, without invisible characters.
+pub(super) fn text(foreign: &str) -> String {
+    escape::line(&fit_text(foreign, MAX_MESSAGE))
+}
+
+/// Returns a number with its noun, such as `1,200 Targets`.
+pub(super) fn counted(count: usize, noun: &str) -> String {
+    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
+}
+
+/// Returns the name of a phase in addresses and styles.
+pub(super) fn slug(phase: Phase) -> &'static str {
+    match phase {
+        Phase::Failed => "failed",
+        Phase::Silent => "silent",
+        Phase::Updating => "updating",
+        Phase::Idle => "idle",
+        Phase::Ready => "ready",
+    }
+}
+
+pub(super) fn headline(phase: Phase, title: &str, below: Markup) -> Markup {
+    html! { header class=(slug(phase)) { h1 { (text(title)) } p { (below) } } }
+}
+
+/// A state as a color, a symbol and a word.
+pub(super) fn badge(phase: Phase, word: &str) -> Markup {
+    html! { span class={ "state " (slug(phase)) } { (text(word)) } }
+}
+
+/// A link to the page of an object. `section` is `targets` or `releases`.
+pub(super) fn link(section: &str, name: &ObjectName) -> Markup {
+    html! { a href=(href(section, name)) { span.soft { (text(&name.namespace)) "/" } (text(&name.name)) } }
+}
+
+pub(super) fn href(section: &str, name: &ObjectName) -> String {
+    let [namespace, name] = [&name.namespace, &name.name]
+        .map(|it| form_urlencoded::byte_serialize(it.as_bytes()).collect::<String>());
+    format!("/{section}/{namespace}/{name}")
+}
+
+/// Links to the first `most` of `count` Targets.
+pub(super) fn some_targets<'a>(
+    names: impl IntoIterator<Item = &'a ObjectName>,
+    count: usize,
+    most: usize,
+) -> Markup {
+    html! {
+        span.names {
+            @for name in names.into_iter().take(most) { (link("targets", name)) " " }
+            @if count > most { span.soft { "and " (grouped(count - most)) " more" } }
+        }
+    }
+}
+
+/// The installed version with its state. The word is only left to screen readers if all is well.
+pub(super) fn cell(cell: &Cell<'_>) -> Markup {
+    html! {
+        span class={ "state " (slug(cell.phase)) } {
+            @if let Some(version) = cell.version { b { (text(&fit_text(version, 40))) } " " }
+            span.unseen[cell.phase == Phase::Ready && cell.version.is_some()] { (cell.word) }
+        }
+    }
+}
+
+/// A bar with a part for each phase. The rest up to `total` stays empty.
+pub(super) fn bar(counts: &Counts, total: usize) -> Markup {
+    let mut end = 0;
+    let parts = counts.iter().rev().filter(|(_, count)| *count > 0).map(|(phase, count)| {
+        end += count;
+        (phase, end - count, count)
+    });
+    html! {
+        svg.bar viewBox={ "0 0 " (total.max(1)) " 1" } preserveAspectRatio="none" aria-hidden="true" {
+            @for (phase, start, count) in parts { rect class=(slug(phase)) x=(start) width=(count) height="1" {} }
+        }
+    }
+}
+
+/// The numbers of a bar, in words.
+pub(super) fn legend(counts: &Counts, word: fn(Phase) -> &'static str) -> Markup {
+    html! {
+        span.names {
+            @for (phase, count) in counts.iter().rev().filter(|(_, count)| *count > 0) {
+                (badge(phase, &format!("{} {}", grouped(count), word(phase)))) " "
+            }
+        }
+    }
+}
+
+/// What to do, with a command to copy and the page of the manual.
+pub(super) fn advice(fix: &str, command: &str, docs: &str) -> Markup {
+    html! {
+        dt { "Advice" } dd { (text(fix)) " " code { (text(command)) } }
+        dt { "Manual" } dd { code { (docs) } }
+    }
+}
+
+pub(super) fn pager(filter: &Filter, (page, pages): (usize, usize)) -> Markup {
+    html! {
+        @if pages > 1 {
+            p.names {
+                @if page > 1 { a href=(filter.link("page", &(page - 1).to_string())) rel="prev" { "Previous" } }
+                span.soft { "Page " (grouped(page)) " of " (grouped(pages)) }
+                @if page < pages { a href=(filter.link("page", &(page + 1).to_string())) rel="next" { "Next" } }
+            }
+        }
+    }
+}
+
+/// A field of a filter form, which suggests the first of `options`.
+pub(super) fn field(
+    filter: &Filter,
+    name: &str,
+    label: &str,
+    hint: &str,
+    options: impl IntoIterator<Item = String>,
+) -> Markup {
+    html! {
+        label {
+            (label)
+            input type="search" name=(name) value=[filter.get(name)] placeholder=(hint) list={ "of-" (name) } autocomplete="off";
+            datalist id={ "of-" (name) } { @for option in options.into_iter().take(100) { option value=(option) {} } }
+        }
+    }
+}

@@ -1,0 +1,170 @@
+//! The page of `dev` in a browser, and `ui` with a real API server.
+
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
+use std::net::TcpStream;
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use test_bed::{ADMIN, Cluster, Guarded, wait_until};
+
+use super::browser::Browser;
+use super::{Dev, program, run, text};
+
+fn kubectl(kubeconfig: &Path, line: &str) {
+    let mut command = Command::new(test_bed::tool("kubectl").unwrap());
+    command
+        .env("KUBECONFIG", kubeconfig)
+        .env("HOME", kubeconfig.parent().unwrap())
+        .current_dir(env!("CARGO_MANIFEST_DIR"));
+    let ran = command.args(["-n", "fleet"]).args(shlex::split(line).unwrap()).output().unwrap();
+    assert!(ran.status.success(), "{line}: {}", text(&ran.stderr));
+}
+
+fn address(line: &str) -> Option<&str> {
+    line.strip_prefix("The fleet on http://")?.strip_suffix('/')
+}
+
+/// Returns the response with its head.
+fn request(address: &str, line: &str, host: &str) -> String {
+    let (mut stream, mut response) = (TcpStream::connect(address).unwrap(), String::new());
+    write!(stream, "{line} HTTP/1.1\r\nHost: {host}\r\nConnection: close\r\n\r\n").unwrap();
+    stream.read_to_string(&mut response).unwrap();
+    response
+}
+
+#[test]
+fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
+    let Some(mut browser) = test_bed::tool("kubectl").and_then(|_| Browser::start()) else { return };
+    let folder = tempfile::tempdir().unwrap();
+    let dev = Dev::start(folder.path(), &[]);
+    let url = format!("http://{}", dev.printed.iter().find_map(|line| address(line)).unwrap());
+    let kubectl = |line: &str| kubectl(&folder.path().join("kubeconfig"), line);
+    let patch =
+        |object: &str, spec: &str| kubectl(&format!(r#"patch {object} --type merge -p '{{"spec":{spec}}}'"#));
+    browser.open(&format!("{url}/"));
+    browser.shows(&["4 of 4 Targets are ready"]);
+    browser.get("document.querySelector('input').value = 'typed'; scrollTo(0, 40)");
+
+    kubectl("create -f examples/06-rollout.yaml --validate=false");
+    browser.until("document.title.startsWith('9 of 9 Targets are ready')");
+    kubectl("wait release/shop --for=condition=RolledOut --timeout=2m");
+    let stages = r#"[{"name":"canary","targetSelector":{"matchLabels":{"shop":"canary"}}},{"name":"rest","approval":"Manual"}]"#;
+    patch(
+        "release shop",
+        &format!(r#"{{"componentVersionRef":{{"name":"podinfo-6.7.1"}},"rollout":{{"stages":{stages}}}}}"#),
+    );
+    patch("release web-next", r#"{"values":{"simulatedFailure":"out of memory","password":"hunter2"}}"#);
+    patch("target edge-1", r#"{"reportInterval":"1s","userdata":{"token":"hunter2"}}"#);
+    kubectl("label target edge-1 --overwrite solar.opendefense.cloud/simulate=silent");
+    browser.shows(&[
+        "3 of 9 Targets need attention",
+        "rollout approve fleet/shop",
+        "1 of 1 done",
+        "0 of 4 done",
+        "Behind",
+    ]);
+    browser.until(r"/2 Targets.*out of memory.*1 Target.*does not report/s.test(document.querySelector('.columns').innerText)");
+    assert_eq!(
+        browser.get("[scrollY, document.querySelector('input').value]"),
+        serde_json::json!([40, "typed"])
+    );
+    browser.get("document.querySelector('input').value = ''; scrollTo(0, 0)");
+    browser.screenshot("fleet");
+
+    let names = "[...document.querySelectorAll('.grid tbody th')].map(it => it.innerText.slice(6)).join(' ')";
+    for (query, expected) in [
+        ("state=failed", "lab staging"),
+        ("label=shop%3Dcanary", "shop-0"),
+        ("release=web-stable", "staging edge-1 edge-2"),
+        ("namespace=other", ""),
+    ] {
+        browser.open(&format!("{url}/?{query}"));
+        assert_eq!(browser.get(names), expected, "{query}");
+    }
+    for (name, path, texts) in [
+        (
+            "groups",
+            "/?group=label:shop",
+            &["shop=fleet 4 4 ready", "without this label 4 1 ready 1 silent 2 failed"][..],
+        ),
+        ("releases", "/releases", &["fleet/shop 6.7.1 1 installed 4 on the way AwaitingApproval"]),
+        (
+            "release",
+            "/releases/fleet/shop",
+            &[
+                "6.7.0 Behind 4",
+                "6.7.1 Installed 1 fleet/shop-0",
+                "Rolling out fleet/podinfo-6.7.1",
+                "Stable fleet/podinfo-6.7.0",
+            ],
+        ),
+        ("catalog", "/catalog", &["example-com-greeter-1-0-0 Available", "fleet/shop (5 Targets)"]),
+        ("silent", "/targets/fleet/edge-1", &["Last report", "Check the agent on that cluster"]),
+        (
+            "target",
+            "/targets/fleet/lab",
+            &["Cause: TargetReport fleet/lab", "Workload 6.8.0", "RenderArtifact", "out of memory"],
+        ),
+    ] {
+        browser.open(&format!("{url}{path}"));
+        browser.shows(texts);
+        assert_eq!(browser.get("document.documentElement.outerHTML.includes('hunter2')"), false, "{path}");
+        browser.screenshot(name);
+    }
+    patch("release web-next", r#"{"values":{"simulatedFailure":"\"><img src=x onerror=alert(1)>"}}"#);
+    browser.shows(&["<img src=x onerror=alert(1)>"]);
+    assert_eq!(browser.get("document.images.length"), 0);
+    browser.get("document.querySelector('.node a').focus()");
+    browser.press_enter();
+    browser.shows(&["What runs where"]);
+    assert_eq!(browser.complaints, [""; 0]);
+    assert!(dev.interrupt());
+    browser.shows(&["The connection is lost"]);
+}
+
+#[test]
+fn a_user_sees_a_note_for_all_that_is_missing_and_websites_see_nothing() {
+    assert_eq!(run(&["ui", "--address", ":0"]).status.code(), Some(2));
+    let Some(cluster) =
+        test_bed::tool("kubectl").and_then(|_| Cluster::builder().user("reader", &[]).start())
+    else {
+        return;
+    };
+    let admin = |line: &str| kubectl(&cluster.kubeconfig(ADMIN), line);
+    admin("create namespace fleet");
+    admin("create role reader --verb=get,list,watch --resource=*.solar.opendefense.cloud");
+    let mut command = program();
+    command
+        .args(["ui", "--address", "127.0.0.1:0", "-n", "fleet", "--kubeconfig"])
+        .arg(cluster.kubeconfig("reader"));
+    let mut ui = Guarded::spawn(command.stdout(Stdio::piped()));
+    let line = BufReader::new(ui.stdout().unwrap()).lines().next().unwrap().unwrap();
+    let address = address(&line).unwrap();
+    let shows = |texts: &[&str]| {
+        let mut page = String::new();
+        let waited = wait_until("the page has the texts", || {
+            page = request(address, "GET /", address);
+            texts.iter().all(|it| page.contains(it))
+        });
+        assert!(waited.is_ok(), "{texts:?}: {page}");
+    };
+    shows(&["The state of the fleet is not known", "you may not list", "script-src 'self'"]);
+    admin("create rolebinding reader --role=reader --user=reader");
+    shows(&["the CRD is not installed"]);
+    admin("apply --server-side -f crds/");
+    admin("delete crd targetreports.solar.opendefense.cloud");
+    admin("wait --for=condition=Established crd --all");
+    admin("create -f examples/06-rollout.yaml");
+    shows(&["5 of 5 Targets are updating", "out of date: TargetReport. </b>Cause: the CRD is not installed"]);
+    for (line, host, status) in [
+        ("POST /", address, 405),
+        ("GET /", "evil.example", 403),
+        ("GET /targets/fleet/%3Cb%3E", address, 404),
+    ] {
+        let response = request(address, line, host);
+        assert!(
+            response.starts_with(&format!("HTTP/1.1 {status}")) && !response.contains("shop-0"),
+            "{response}"
+        );
+    }
+}
