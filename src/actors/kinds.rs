@@ -202,6 +202,7 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
                 "PackageRevisionResources",
                 "Registry",
                 "Release",
+                "ReleaseRevision",
                 "RenderArtifact",
                 "RenderBinding",
             ])

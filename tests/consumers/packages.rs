@@ -35,7 +35,7 @@ fn publish(story: &Story, name: &str, source: &Value, edits: &Value) {
     let revision = json!({ "apiVersion": "porch.kpt.dev/v1alpha2", "kind": "PackageRevision", "metadata": { "name": name }, "spec": spec });
     story.send(Method::POST, &revisions, &revision);
     let wait = |kind: &str| {
-        story.kubectl(&["wait", &format!("{kind}/{name}"), "--for=condition=Rendered", "--timeout=2m"])
+        story.kubectl(&["wait", &format!("{kind}/{name}"), "--for=condition=Rendered", "--timeout=2m"]);
     };
     wait("packagerevision");
     let files = format!("{PORCH}/v1alpha1/namespaces/packaged/packagerevisionresources/{name}");

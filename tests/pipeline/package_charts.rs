@@ -90,6 +90,12 @@ fn each_published_revision_gets_a_chart_that_stays_while_a_release_uses_it() {
         assert_eq!(sim.server.request_count(), requests, "an idle controller sends no request");
 
         sim.delete(&format!("{REVISIONS}/a")).await;
+        let api = "/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet";
+        for binding in sim.server.objects("RenderBinding").filter(|it| it["spec"]["ownerKind"] == "Component")
+        {
+            sim.delete(&format!("{api}/renderbindings/{}", binding["metadata"]["name"].as_str().unwrap()))
+                .await;
+        }
         pass(Duration::from_hours(3)).await;
         assert_eq!((tags(&sim), has_version(&sim, "shop-v1")), (both.clone(), true));
         sim.patch(
@@ -105,7 +111,6 @@ fn each_published_revision_gets_a_chart_that_stays_while_a_release_uses_it() {
             (both[1..].to_vec(), false, true)
         );
 
-        let api = "/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet";
         for path in ["components/shop", "targets/one", "releasebindings/one-web", "releases/web"] {
             sim.delete(&format!("{api}/{path}")).await;
         }
@@ -147,5 +152,39 @@ fn a_tag_is_never_overwritten_and_a_lost_chart_is_pushed_again() {
         user.delete(&endpoint, REPOSITORY, &own.clone().into()).await.unwrap();
         pass(Duration::from_hours(3)).await;
         assert_eq!(held().await, Some(own));
+    });
+}
+
+#[test]
+fn the_stable_revision_of_a_rollout_keeps_its_chart_and_a_users_version_keeps_its_name() {
+    on_paused_time(|| async {
+        let sim = start(None);
+        let mut own = sim.server.get_object("ComponentVersion", "fleet", "web-1").unwrap()["spec"].take();
+        json_patch::merge(&mut own, &json!({ "componentRef": { "name": "shop" }, "tag": "v2" }));
+        sim.server.install(object("ComponentVersion", "fleet", "shop-v2", own)).unwrap();
+        component(&sim, "fleet");
+        publish(&sim, "a", SERVICE).await;
+        publish(&sim, "b", &format!("{SERVICE}spec: {{}}\n")).await;
+        assert_eq!((reason(&sim, "fleet"), sim.server.count("ComponentVersion")), ("Scanned".into(), 4));
+        sim.patch(
+            "releases",
+            "fleet",
+            "web",
+            json!({ "spec": { "componentVersionRef": { "name": "shop-v1" } } }),
+        )
+        .await;
+        install_target(&sim, "one", "charts");
+        sim.until("the Target is ready", Simulation::all_ready).await;
+        let rollout = json!({ "gate": "Rendered", "stages": [{ "name": "all", "approval": "Manual" }] });
+        sim.patch(
+            "releases",
+            "fleet",
+            "web",
+            json!({ "spec": { "componentVersionRef": { "name": "web-1" }, "rollout": rollout } }),
+        )
+        .await;
+        sim.delete(&format!("{REVISIONS}/a")).await;
+        pass(Duration::from_hours(3)).await;
+        assert_eq!((tags(&sim).len(), has_version(&sim, "shop-v1")), (2, true), "{}", sim.describe());
     });
 }

@@ -203,8 +203,14 @@ pub(super) async fn create_version(
             chart.map(|it| it.repository.clone()),
         )
     };
-    let is_same = |ComponentVersion { spec: existing, .. }: &ComponentVersion| {
+    let package_chart = |it: &ComponentVersion| {
+        it.metadata.annotations.as_ref()?.get(solar_api::names::PACKAGE_CHART_ANNOTATION).cloned()
+    };
+    let own_chart = package_chart(&object);
+    let is_same = |version: &ComponentVersion| {
+        let existing = &version.spec;
         (&existing.component_ref, &existing.tag) == (&spec.component_ref, &spec.tag)
+            && package_chart(version) == own_chart
             && (existing.digest.is_none() || address(existing) == address(&spec))
     };
     if create(app, object, names, is_same).await?.1 {

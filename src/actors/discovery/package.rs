@@ -239,22 +239,22 @@ async fn push(
             .await
             .map_err(|error| target.skip(&error))
     };
-    let is_there = |found: Option<Digest>| match found {
+    let refuse_other = |found: Option<Digest>| match found {
         Some(other) if other != *artifact.digest() => Err(unavailable(format!(
             "{} holds another chart, which is never overwritten: delete the tag",
             to.coordinates(&tag)
         ))),
-        found => Ok(found.is_some()),
+        _ => Ok(()),
     };
     // Before the RenderArtifact exists, because it would delete the other chart in the end.
-    is_there(head().await?)?;
+    refuse_other(head().await?)?;
     let record = bind(&app, (&component, &revision), &to, &tag).await?;
-    if !is_there(head().await?)? {
-        app.registry
-            .push(&target.endpoint, target.name, &tag, &artifact)
-            .await
-            .map_err(|error| target.skip(&error))?;
-    }
+    refuse_other(head().await?)?;
+    // Even if the tag has this chart, because the registry may have lost its layer.
+    app.registry
+        .push(&target.endpoint, target.name, &tag, &artifact)
+        .await
+        .map_err(|error| target.skip(&error))?;
     let stored = record.status.get();
     let status = solar_api::RenderArtifactStatus {
         digest: Some(artifact.digest().to_string()),

@@ -1,7 +1,8 @@
 //! Decides which revisions of a Component's package need a chart, and which charts are no longer needed.
 //!
 //! A chart is an ordinary RenderArtifact, which a RenderBinding of the Component keeps. The binding stays as long as a
-//! ComponentVersion has the chart. The version stays as long as its revision is published, or a Release uses it.
+//! ComponentVersion has the chart. The version stays as long as its revision is published, or a Release or
+//! one of its revisions uses it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -19,8 +20,10 @@ use crate::condition::Wanted;
 use crate::coordinates::Coordinates;
 use crate::discovery::Origin;
 use crate::object::{Meta, ObjectName};
+use crate::protection::Protected;
 use crate::registry::{CachedRegistry, serving};
 use crate::table::IndexKey;
+use crate::triggers::{Affected, add};
 use crate::{layout, names};
 
 /// The actors that make the charts of packages, one for each Component.
@@ -96,8 +99,18 @@ pub struct Plan {
     pub unused_bindings: Vec<Meta>,
 }
 
-/// Returns the RenderArtifact of a version whose chart has `tag`.
-fn artifact(version: &CachedComponentVersion, tag: &str) -> Option<ObjectName> {
+/// Adds the actor that keeps the chart of `version`, if that is the version of a package.
+pub(crate) fn wake(cache: &Cache, version: &ObjectName, to: &mut Affected) {
+    if let Some(version) =
+        cache.component_versions.get(version).filter(|it| matches!(it.origin, Origin::Package(_)))
+    {
+        add(to, PACKAGE_CHARTS, &version.component);
+    }
+}
+
+/// Returns the RenderArtifact of the version of a package.
+pub(crate) fn artifact(version: &CachedComponentVersion) -> Option<ObjectName> {
+    let Origin::Package(tag) = &version.origin else { return None };
     let (name, at) = (&version.meta.name, &version.descriptor);
     Some(name.sibling(names::artifact(&name.namespace, &at.registry.as_ref()?.host, at.chart.as_ref()?, tag)))
 }
@@ -141,7 +154,7 @@ pub fn plan(cache: &Cache, name: &ObjectName) -> Plan {
     let mut needed = BTreeSet::new();
     for version in cache.component_versions.by(&key) {
         let Origin::Package(tag) = &version.origin else { continue };
-        let (Some(number), Some(artifact)) = (number(tag), artifact(version, tag)) else { continue };
+        let (Some(number), Some(artifact)) = (number(tag), artifact(version)) else { continue };
         let wanted = plan.missing.get(&number);
         if wanted.is_some_and(|wanted| wanted.tag.as_ref().is_none_or(|wanted| **wanted == **tag)) {
             let is_pushed =
@@ -158,7 +171,7 @@ pub fn plan(cache: &Cache, name: &ObjectName) -> Plan {
         } else {
             plan.taken.extend(plan.missing.remove(&number).map(|_| (number, version.meta.name.clone())));
             let is_used = version.meta.has_finalizer(COMPONENT_VERSION_REF_FINALIZER)
-                || cache.releases.count(&IndexKey::ComponentVersion(version.meta.name.clone())) > 0;
+                || Protected::ComponentVersion.users(cache, &version.meta.name).count > 0;
             plan.unused_versions
                 .extend((!is_used && !version.meta.terminating).then(|| version.meta.clone()));
         }

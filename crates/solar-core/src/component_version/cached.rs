@@ -126,6 +126,7 @@ impl CachedObject for CachedComponentVersion {
             vec![IndexKey::Component(self.component.clone()), IndexKey::Namespace(namespace.clone())];
         // A version without a host of its own is found through its Component.
         keys.extend(self.descriptor.registry.iter().map(|named| IndexKey::host(namespace, &named.host)));
+        keys.extend(crate::component::package::artifact(self).map(IndexKey::Artifact));
         keys
     }
 }

@@ -3,12 +3,13 @@
 use std::sync::Arc;
 
 use crate::cache::Cache;
-use crate::component::package::PACKAGE_CHARTS;
+use crate::component::package::{self, PACKAGE_CHARTS};
 use crate::component_version::{COMPONENT_VERSION, CachedComponentVersion};
 use crate::discovery::Origin;
 use crate::protection::{COMPONENT_VERSION_PROTECTION, Protected};
 use crate::release::RELEASE;
 use crate::release::triggers::targets_of_release;
+use crate::render_artifact::RENDER_ARTIFACT;
 use crate::table::IndexKey;
 use crate::triggers::{Affected, Triggers, add, has_changed, protect};
 
@@ -21,6 +22,9 @@ impl Triggers for CachedComponentVersion {
             add(to, COMPONENT_VERSION_PROTECTION, &name);
             for version in old.into_iter().chain(new).filter(|it| matches!(it.origin, Origin::Package(_))) {
                 add(to, PACKAGE_CHARTS, &version.component);
+                if let Some(artifact) = package::artifact(version) {
+                    add(to, RENDER_ARTIFACT, &artifact);
+                }
             }
         }
         if has_changed || old.map(|v| &v.recheck) != new.map(|v| &v.recheck) {

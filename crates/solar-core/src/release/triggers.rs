@@ -4,6 +4,7 @@ use solar_api::names::RELEASE_REF_FINALIZER;
 
 use crate::actor::ActorKind;
 use crate::cache::Cache;
+use crate::component::package;
 use crate::object::ObjectName;
 use crate::profile::PROFILE;
 use crate::profile::triggers::targets_of_profile;
@@ -47,6 +48,7 @@ impl Triggers for CachedRelease {
             return;
         }
         add(to, RELEASE, &name);
+        old.iter().chain(&new).for_each(|it| package::wake(cache, &it.component_version, to));
         let waits_for_cursor =
             old.zip(new).is_some_and(|(old, new)| new.rollout.is_some() && has_same_rank(old, new));
         for binding in cache.release_bindings.by(&IndexKey::Release(name)) {

@@ -194,6 +194,10 @@ fn plan_live(
     if let Some(wait) = wait_for_writes(memory, now) {
         return wait;
     }
+    // The version of a package has lost its binding, and the files of its chart may be gone.
+    if cache.component_versions.count(&crate::table::IndexKey::Artifact(artifact.meta.name.clone())) > 0 {
+        return ArtifactStep::Wait(None);
+    }
     if let Some(until) = wait_for_owner(cache, artifact, memory, now) {
         return ArtifactStep::Wait(Some(until));
     }

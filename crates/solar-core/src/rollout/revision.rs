@@ -176,6 +176,7 @@ impl Triggers for CachedRevision {
         for revision in old.iter().chain(&new) {
             let name = revision.release_name();
             add(to, RELEASE, name);
+            crate::component::package::wake(cache, &revision.version.meta.name, to);
             if cache.releases.get(name).is_some_and(|release| is_needed(cache, release, revision)) {
                 targets_of_release(cache, name, to);
             }
