@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::package::{KPTFILE, clean_path, join};
 use crate::resource::{self, annotation, clear_annotation, clear_empty_annotations, text};
+use crate::yaml::{Kind, Node};
 use crate::{Invalid, Kptfile, Package, yaml};
 
 const LOCAL_CONFIG: &str = "config.kubernetes.io/local-config";
@@ -19,9 +20,8 @@ pub fn applied_resources(package: &Package) -> Result<Vec<(String, String)>, Inv
         let configs =
             kptfile.iter().flat_map(Kptfile::config_files).filter_map(|(_, path)| clean_path(path).ok());
         let configs: BTreeSet<_> = configs.collect();
-        for document in resource::read(package, folder, &folders)? {
-            let mut root = document.root;
-            let path = resource::path(&root).to_owned();
+        let documents = resource::read(package, folder, &folders)?.into_iter();
+        for (path, mut root) in documents.flat_map(|document| items(document.root)) {
             let is_local =
                 annotation(&root, LOCAL_CONFIG).map_or(configs.contains(&path), |value| value != "false");
             let is_kpts = text(&root, &["apiVersion"]).starts_with("kpt.dev/")
@@ -47,9 +47,30 @@ pub fn applied_resources(package: &Package) -> Result<Vec<(String, String)>, Inv
                 clear_annotation(&mut root, key);
             }
             clear_empty_annotations(&mut root);
+            make_keys_text(&mut root);
             let json = yaml::print_json(&root).map_err(|error| format!("{path}: {error}"))?;
             resources.push((path, json));
         }
     }
     Ok(resources)
+}
+
+/// Returns a resource, or the items of a List, with the path of the file.
+fn items(root: Node) -> Vec<(String, Node)> {
+    let path = resource::path(&root).to_owned();
+    let is_list =
+        text(&root, &["kind"]) == "List" && annotation(&root, LOCAL_CONFIG).is_none_or(|it| it == "false");
+    let items = root.get("items").filter(|_| is_list).map(|items| items.content.clone());
+    items.unwrap_or_else(|| vec![root]).into_iter().map(|item| (path.clone(), item)).collect()
+}
+
+/// kubectl accepts keys such as `80`, which JSON does not have.
+fn make_keys_text(node: &mut Node) {
+    let has_keys = node.kind == Kind::Mapping;
+    for (at, inner) in node.content.iter_mut().enumerate() {
+        if has_keys && at % 2 == 0 && ["!!int", "!!float", "!!bool"].contains(&&*inner.tag) {
+            inner.tag = "!!str".into();
+        }
+        make_keys_text(inner);
+    }
 }

@@ -54,6 +54,12 @@ mod tests {
                     + &resource("CustomResourceDefinition", "in-2", ""),
             ),
             ("inventory.yaml", resource("ResourceGroup", "out", "").replace("v1", "kpt.dev/v1alpha1")),
+            (
+                "list.yaml",
+                resource("List", "out", "")
+                    + "items:\n- {apiVersion: v1, kind: A, metadata: {name: a}, data: {80: in-4}}\n\
+                - {apiVersion: v1, kind: A, metadata: {name: out, annotations: {config.kubernetes.io/local-config: 'true'}}}\n",
+            ),
             ("sub/Kptfile", kptfile.to_owned()),
             ("sub/config.yaml", resource("ConfigMap", "in-3", "") + "data: {a: '{{ <no value> }}'}\n"),
         ];
@@ -63,11 +69,13 @@ mod tests {
             .map(|path| String::from_utf8_lossy(&chart.files[path]).into_owned());
         assert_eq!(
             (others.matches("---\n").count(), crds.matches("in-2").count(), &*chart.version),
-            (2, 1, "2.0.0"),
+            (3, 1, "2.0.0"),
             "{others}"
         );
         assert!(
-            ["in-1", "in-3", r"{{ \u003cno value> }}"].iter().all(|it| others.contains(it))
+            ["in-1", "in-3", r#""80": "in-4""#, r"{{ \u003cno value> }}"]
+                .iter()
+                .all(|it| others.contains(it))
                 && !others.contains("internal."),
             "{others}"
         );

@@ -22,7 +22,7 @@ pub fn render_resources(
     for (name, resource) in resources {
         let is_crd = resource.get("kind").is_some_and(|kind| kind == "CustomResourceDefinition");
         // Helm removes this text from what templates print. In JSON it can only be inside a string.
-        let json = to_json(resource, name)?.replace("<no value>", "\\u003cno value>");
+        let json = to_json(resource, &format!("{name}: resource"))?.replace("<no value>", "\\u003cno value>");
         if is_crd { &mut crds } else { &mut others }.extend(["---\n", &json, "\n"]);
     }
     let mut files = ChartFiles::from([("templates/resources.yaml", Cow::Borrowed(TEMPLATE.as_bytes()))]);
