@@ -64,7 +64,7 @@ impl Browser {
             match message["method"].as_str() {
                 None => return message["result"].take(),
                 Some("Log.entryAdded" | "Runtime.exceptionThrown") => {
-                    self.complaints.push(message["params"].to_string())
+                    self.complaints.push(message["params"].to_string());
                 }
                 Some(_) => {}
             }

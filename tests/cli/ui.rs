@@ -87,18 +87,18 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
             "/?group=label:shop",
             &["shop=fleet 4 4 ready", "without this label 4 1 ready 1 silent 2 failed"][..],
         ),
-        ("releases", "/releases", &["fleet/shop 6.7.1 1 installed 4 on the way AwaitingApproval"]),
+        ("releases", "/releases", &["fleet/shop 6.7.1 1 installed 4 not yet AwaitingApproval"]),
         (
             "release",
             "/releases/fleet/shop",
             &[
                 "6.7.0 Behind 4",
                 "6.7.1 Installed 1 fleet/shop-0",
-                "Rolling out fleet/podinfo-6.7.1",
+                "New fleet/podinfo-6.7.1",
                 "Stable fleet/podinfo-6.7.0",
             ],
         ),
-        ("catalog", "/catalog", &["example-com-greeter-1-0-0 Available", "fleet/shop (5 Targets)"]),
+        ("catalog", "/catalog", &["example-com-greeter-1-0-0 Available", "fleet/shop (5 bindings)"]),
         ("silent", "/targets/fleet/edge-1", &["Last report", "Check the agent on that cluster"]),
         (
             "target",

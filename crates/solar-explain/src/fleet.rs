@@ -168,6 +168,11 @@ impl State {
         }
     }
 
+    /// Returns whether the Target may have a cause to show: it is broken, or has been updating for longer than usual.
+    pub fn needs_explanation(&self, now: Timestamp) -> bool {
+        self.phase <= Phase::Silent || is_overdue(self.phase, self.since, now)
+    }
+
     /// Returns whether its cluster reports that it runs the current charts.
     pub fn is_installed(&self) -> bool {
         self.reason == installed::UP_TO_DATE
@@ -178,6 +183,10 @@ impl State {
         let message = unwritten.message.chars().take(MAX_MESSAGE).collect();
         Self { phase: Phase::Failed, reason: STATUS_NOT_WRITTEN.to_owned(), message, since: None }
     }
+}
+
+fn is_overdue(phase: Phase, since: Option<Timestamp>, now: Timestamp) -> bool {
+    phase == Phase::Updating && since.is_some_and(|since| now.duration_since(since) > PATIENCE)
 }
 
 /// Returns the time of the last change to a Target, without status writes. Without a status, that is its creation.
@@ -281,7 +290,7 @@ pub struct Group {
 impl Group {
     /// Returns whether a Target of the group has been updating for longer than usual.
     pub fn is_overdue(&self, now: Timestamp) -> bool {
-        self.phase == Phase::Updating && self.since.is_some_and(|since| now.duration_since(since) > PATIENCE)
+        is_overdue(self.phase, self.since, now)
     }
 
     /// Orders groups: failures first, then by age.

@@ -18,7 +18,7 @@ use solar_explain::{Explanation, Object, escape};
 use tokio::time::Instant;
 
 use self::kinds::Kind;
-pub(super) use self::kinds::State;
+pub(super) use self::kinds::{Finding, State};
 pub(super) use self::print::Help;
 pub(super) use self::tree::Node;
 use self::tree::Trace;

@@ -128,7 +128,7 @@ fn row(world: &World, version: &CachedComponentVersion, users: &BTreeSet<&Object
         tr {
             th scope="row" { (text(&version.tag)) } td { (version.meta.name.name) } td { (availability) }
             td { span.names {
-                @for release in users.iter().take(RELEASES) { span { (link("releases", release)) span.soft { " (" (counted(targets(release), "Target")) ")" } } }
+                @for release in users.iter().take(RELEASES) { span { (link("releases", release)) span.soft { " (" (counted(targets(release), "binding")) ")" } } }
                 @if users.len() > RELEASES { span.soft { "and " (counted(users.len() - RELEASES, "other Release")) } }
                 @if users.is_empty() { span.soft { "no Release" } }
             } }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
@@ -18,23 +19,25 @@ use crate::terminal::grouped;
 /// These limits keep the page small, whatever the size of the fleet.
 const ROWS: usize = 100;
 const COLUMNS: usize = 12;
-const CAUSES: usize = 5;
+const CAUSES: usize = 3;
+const MORE_CAUSES: usize = 20;
 const GROUPS: usize = 50;
 const ROLLOUTS: usize = 6;
 
 type Row<'w> = (&'w ObjectName, &'w State);
 
-pub(super) fn page(world: &World, filter: &Filter) -> Page {
+pub(super) fn page(world: &World, filter: &Filter, now: Timestamp) -> Page {
     let scope: Vec<_> = world.targets().filter(|(name, _)| is_selected(world, filter, name)).collect();
     let counts: Counts = scope.iter().map(|(_, state)| state.phase).collect();
     let mut rows: Vec<_> = scope
         .into_iter()
-        .filter(|(_, it)| filter.get("state").is_none_or(|state| state == slug(it.phase)))
+        .filter(|(_, it)| filter.get("state").is_none_or(|state| state.eq_ignore_ascii_case(slug(it.phase))))
         .collect();
-    rows.sort_by_key(|(_, state)| state.phase);
-    let broken = rows.iter().filter(|(_, state)| state.phase <= Phase::Silent);
+    rows.sort_by_key(|(_, state)| (state.phase, state.is_installed()));
+    let broken = rows.iter().filter(|(_, state)| state.needs_explanation(now));
     let causes = fleet::causes(broken.filter_map(|(name, _)| world.explain("Target", name)));
-    let (phase, title) = verdict(&counts, world.has_listed("Target"), filter.narrows());
+    let (phase, title) =
+        verdict(&counts, world.has_listed("Target") && world.warning.is_none(), filter.narrows());
     let installed = rows.iter().filter(|(_, state)| state.is_installed()).count();
     let unconfirmed = rows.iter().filter(|(_, state)| state.phase == Phase::Ready).count() - installed;
     let rollouts = world.cache.releases.by(&IndexKey::Staged).filter(|it| {
@@ -42,7 +45,7 @@ pub(super) fn page(world: &World, filter: &Filter) -> Page {
     });
     let rollouts: Vec<_> = rollouts.collect();
     let below = html! {
-        (counted(world.cache.releases.len(), "Release")) " · " (counted(rollouts.len(), "running rollout"))
+        (counted(world.cache.releases.len(), "Release")) " · " (counted(rollouts.len(), "open rollout"))
         @if unconfirmed > 0 { " · ready without a report, so nobody knows what runs there: " (counted(unconfirmed, "Target")) }
     };
     let body = html! {
@@ -52,7 +55,13 @@ pub(super) fn page(world: &World, filter: &Filter) -> Page {
             div hidden[causes.is_empty()] {
                 h2 { "Causes" }
                 @for cause in causes.iter().take(CAUSES) { (card(cause)) }
-                @if causes.len() > CAUSES { p.soft { "And " (counted(causes.len() - CAUSES, "other cause")) ". Filter the Targets to see them." } }
+                @if causes.len() > CAUSES {
+                    details {
+                        summary { (counted(causes.len() - CAUSES, "other cause")) }
+                        @for cause in causes.iter().skip(CAUSES).take(MORE_CAUSES) { (card(cause)) }
+                        @if causes.len() > CAUSES + MORE_CAUSES { p.soft { "Filter the Targets to see the rest." } }
+                    }
+                }
             }
             div hidden[rollouts.is_empty()] {
                 h2 { "Rollouts" }
@@ -62,7 +71,7 @@ pub(super) fn page(world: &World, filter: &Filter) -> Page {
                 @if rollouts.len() > ROLLOUTS { p { a href="/releases" { "And " (counted(rollouts.len() - ROLLOUTS, "other rollout")) } } }
             }
         }
-        h2 { "Targets" }
+        h2 #targets { "Targets" }
         (form(world, filter))
         div { @if let Some(by) = filter.get("group") { (groups(world, filter, by, &rows)) } }
         @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(world, filter, &rows)) }
@@ -83,6 +92,7 @@ fn verdict(counts: &Counts, is_current: bool, is_filtered: bool) -> (Phase, Stri
         }
         () if broken > 0 => (Phase::Failed, of_all(broken, "needs attention", "need attention")),
         () if updating > 0 => (Phase::Updating, of_all(updating, "is updating", "are updating")),
+        () if counts[Phase::Ready] == 0 => (Phase::Idle, of_all(total, "is idle", "are idle")),
         () => (Phase::Ready, of_all(counts[Phase::Ready], "is ready", "are ready")),
     }
 }
@@ -103,7 +113,7 @@ fn is_selected(world: &World, filter: &Filter, target: &ObjectName) -> bool {
             .any(|it| is_named(&it.release, name))
     };
     filter.get("namespace").is_none_or(|it| *it == *target.namespace)
-        && filter.get("name").is_none_or(|it| target.name.contains(it))
+        && filter.get("name").is_none_or(|it| target.name.contains(&it.to_lowercase()))
         && filter.has_labels(world.cache.targets.get(target).map(|it| &it.labels))
         && filter.get("release").is_none_or(has_release)
 }
@@ -155,7 +165,7 @@ fn form(world: &World, filter: &Filter) -> Markup {
         }
     };
     html! {
-        form role="search" {
+        form role="search" action="#targets" {
             (field(filter, "name", "Name", "contains", []))
             (field(filter, "namespace", "Namespace", "all", namespaces.iter().map(ToString::to_string)))
             (field(filter, "label", "Labels", "key=value", keys.iter().map(|key| format!("{key}="))))
@@ -240,7 +250,7 @@ fn table(world: &World, filter: &Filter, rows: &[Row<'_>]) -> Markup {
             tbody { @for (name, state, bindings) in &rows {
                 tr {
                     th scope="row" { (link("targets", name)) }
-                    td { (badge(state.phase, &state.reason)) }
+                    td { (parts::state(state)) }
                     @for (release, column) in &columns {
                         td { @if let Some(cell) = bindings.get(release).and_then(|it| grid::cell(world, it, column)) { (parts::cell(&cell)) } }
                     }
@@ -263,6 +273,7 @@ mod tests {
         for (phases, is_current, expected) in [
             (&[Ready, Idle][..], true, (Ready, "1 of 2 Targets is ready")),
             (&[Ready], false, (Idle, "The state of the fleet is not known")),
+            (&[Idle], true, (Idle, "1 of 1 Target is idle")),
             (&[], true, (Idle, "There are no Targets")),
             (&[Updating, Ready], true, (Updating, "1 of 2 Targets is updating")),
             (&[Silent, Failed, Updating], true, (Failed, "2 of 3 Targets need attention")),

@@ -8,6 +8,7 @@ use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::table::{CachedObject as _, IndexKey};
+use solar_core::target_report::is_shown_as_silent;
 use solar_explain::fleet::Phase;
 
 use super::world::World;
@@ -38,6 +39,8 @@ enum Reported<'a> {
     NoReport,
     /// The report does not list it.
     Absent,
+    /// The cluster cannot install its bootstrap chart, so no change arrives.
+    Blocked,
     Chart(ChartState, Option<&'a str>),
 }
 
@@ -60,13 +63,18 @@ fn judge(target: Phase, reported: Reported<'_>, wanted: Option<&str>) -> (Phase,
         (Reported::Refused, _) => (Phase::Idle, "Not accepted"),
         (_, Phase::Silent) => (Phase::Silent, "Silent"),
         (Reported::NoReport, Phase::Ready) => (Phase::Idle, "Rendered, no report"),
-        (Reported::NoReport | Reported::Absent, Phase::Failed) => (Phase::Failed, "Blocked"),
+        (Reported::Blocked, _) | (Reported::NoReport | Reported::Absent, Phase::Failed) => {
+            (Phase::Failed, "Blocked")
+        }
         (Reported::NoReport | Reported::Absent, Phase::Idle) => (Phase::Idle, "Suspended"),
         (Reported::NoReport | Reported::Absent, _) => (Phase::Updating, "Pending"),
         (Reported::Chart(ChartState::Installed, Some(version)), _)
             if wanted.is_some_and(|it| plain(it) != plain(version)) =>
         {
             (Phase::Updating, "Behind")
+        }
+        (Reported::Chart(ChartState::Installed, _), _) if wanted.is_none() => {
+            (Phase::Idle, "Wanted version unknown")
         }
         (Reported::Chart(ChartState::Installed, _), _) => (Phase::Ready, "Installed"),
         (Reported::Chart(ChartState::Installing, _), _) => (Phase::Updating, "Installing"),
@@ -97,10 +105,15 @@ pub(super) fn cell<'w>(
     let reported = match (refusal, report, found) {
         (Some(_), ..) => Reported::Refused,
         (_, None, _) => Reported::NoReport,
+        (_, Some(report), _) if state.phase == Phase::Failed && report.bootstrap.state.is_problem() => {
+            Reported::Blocked
+        }
         (.., None) => Reported::Absent,
         (.., Some((chart, _))) => Reported::Chart(chart.state, version),
     };
-    let (phase, word) = judge(state.phase, reported, column.wanted.as_deref());
+    // The state of a Target that is not ready does not show a silence.
+    let phase = if is_shown_as_silent(target) == Some(true) { Phase::Silent } else { state.phase };
+    let (phase, word) = judge(phase, reported, column.wanted.as_deref());
     let message =
         refusal.map(|it| it.message.clone()).or_else(|| Some(found?.0.message.as_deref()?.to_owned()));
     Some(Cell { phase, word, version, message })
@@ -142,9 +155,11 @@ mod tests {
             (Phase::Ready, Reported::NoReport, (Phase::Idle, "Rendered, no report")),
             (Phase::Updating, Reported::Absent, (Phase::Updating, "Pending")),
             (Phase::Failed, Reported::Absent, (Phase::Failed, "Blocked")),
+            (Phase::Failed, Reported::Blocked, (Phase::Failed, "Blocked")),
             (Phase::Silent, Reported::Refused, (Phase::Idle, "Not accepted")),
         ] {
             assert_eq!(judge(target, reported, Some("2.0.0")), expected, "{target:?} {reported:?}");
         }
+        assert_eq!(judge(Phase::Ready, installed("1.0.0"), None).0, Phase::Idle);
     }
 }

@@ -17,7 +17,8 @@ function update(old, wanted) {
     return;
   }
   for (const name of old.getAttributeNames()) {
-    if (!wanted.hasAttribute(name)) old.removeAttribute(name);
+    // The user opens details.
+    if (name !== "open" && !wanted.hasAttribute(name)) old.removeAttribute(name);
   }
   for (const { name, value } of wanted.attributes) {
     if (old.getAttribute(name) !== value) old.setAttribute(name, value);
@@ -45,7 +46,8 @@ async function refresh(tag) {
   // A row may have moved, and Enter must still open the same object.
   if (focused && document.activeElement?.getAttribute("href") !== focused) {
     const link = [...old.querySelectorAll("a")].find((it) => it.getAttribute("href") === focused);
-    link?.focus({ preventScroll: true });
+    if (link) link.focus({ preventScroll: true });
+    else if (document.activeElement instanceof HTMLElement) document.activeElement.blur();
   }
   return response.headers.get("ETag") ?? "";
 }

@@ -6,9 +6,8 @@ use http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 use solar_core::condition::fit_text;
 use solar_core::object::ObjectName;
-use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::escape;
-use solar_explain::fleet::{Counts, Phase};
+use solar_explain::fleet::{Counts, Phase, State};
 
 use super::filter::Filter;
 use super::grid::Cell;
@@ -61,7 +60,7 @@ pub(super) fn frame(page: &Page, path: &str, world: &World, cluster: &str) -> Ma
                     span.cluster { (cluster) @if let Some(namespace) = &world.namespace { " · " (namespace) } }
                 }
                 p #lost .note.failed role="alert" hidden { "The connection is lost, so this page is out of date. It keeps trying. Is solar-controller still running?" }
-                main #main { div { (notes(world)) } (page.body) }
+                main #main { div.notes { (notes(world)) } (page.body) }
             }
         }
     }
@@ -79,7 +78,7 @@ fn notes(world: &World) -> Markup {
     }
     html! {
         @for (why, kinds) in kinds {
-            @let kinds = if kinds.len() == world.listings.len() { "all kinds".to_owned() } else { kinds.join(", ") };
+            @let kinds = if kinds.len() == world.listings.len() { "everything".to_owned() } else { kinds.join(", ") };
             @if let Some(why) = why {
                 p.note.failed role="status" { b { "Missing or out of date: " (kinds) ". " } "Cause: " (text(why)) "." }
             } @else {
@@ -87,7 +86,12 @@ fn notes(world: &World) -> Markup {
             }
         }
         @if let Some(warning) = &world.warning {
-            p.note.failed role="status" { b { "Warning: " } (warning) ". " code { (CHECK_CONTROLLER) } }
+            p.note.failed role="status" { b { "Warning: " } (warning) }
+        }
+        @for kind in world.listings.keys() {
+            @if let Some(sentence) = world.cache.unreadable.names(kind).next().and_then(|name| world.cache.unreadable.sentence(kind, name)) {
+                p.note.failed role="status" { (text(&sentence)) }
+            }
         }
     }
 }
@@ -122,9 +126,18 @@ pub(super) fn badge(phase: Phase, word: &str) -> Markup {
     html! { span class={ "state " (slug(phase)) } { (text(word)) } }
 }
 
+/// The state of a Target. Without a report, it must not look as if its workloads ran.
+pub(super) fn state(state: &State) -> Markup {
+    if state.phase == Phase::Ready && !state.is_installed() {
+        badge(Phase::Idle, "Ready, no report")
+    } else {
+        badge(state.phase, &state.reason)
+    }
+}
+
 /// A link to the page of an object. `section` is `targets` or `releases`.
 pub(super) fn link(section: &str, name: &ObjectName) -> Markup {
-    html! { a href=(href(section, name)) { span.soft { (text(&name.namespace)) "/" } (text(&name.name)) } }
+    html! { a href=(href(section, name)) title=(text(&name.to_string())) { span.soft { (text(&name.namespace)) "/" } (text(&name.name)) } }
 }
 
 pub(super) fn href(section: &str, name: &ObjectName) -> String {

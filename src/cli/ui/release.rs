@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use maud::{Markup, html};
 use solar_api::StageStatus;
-use solar_api::conditions::{STALLED, installed, rolled_out};
+use solar_api::conditions::{STALLED, rolled_out};
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::release::CachedRelease;
@@ -81,9 +81,10 @@ fn stage(stage: &StageStatus) -> Markup {
 fn word(phase: Phase) -> &'static str {
     match phase {
         Phase::Ready => "installed",
-        Phase::Updating => "on the way",
+        Phase::Updating => "not yet",
         Phase::Idle => "other",
-        Phase::Failed | Phase::Silent => parts::slug(phase),
+        Phase::Failed => "failed or blocked",
+        Phase::Silent => "silent",
     }
 }
 
@@ -97,7 +98,7 @@ pub(super) fn list(world: &World, filter: &Filter) -> Page {
     releases.sort_by_cached_key(|it| (!is_rolling(it), it.meta.name.clone()));
     let (page, title) = (filter.page(releases.len(), ROWS), counted(releases.len(), "Release"));
     let body = html! {
-        (parts::headline(Phase::Idle, &title, html! { "Running rollouts come first." }))
+        (parts::headline(Phase::Idle, &title, html! { "Open rollouts come first." }))
         form role="search" { (field(filter, "name", "Name", "contains", [])) button { "Apply" } }
         div.table { table.wide.groups {
             thead { tr { th { "Release" } th { "Wants" } th colspan="2" { "Targets" } th { "Rollout" } } }
@@ -140,7 +141,6 @@ pub(super) fn page(world: &World, name: &ObjectName, now: Timestamp) -> Page {
         world.cache.component_versions.get(version).map(|it| it.component.to_string()).unwrap_or_default();
     let below = html! {
         "Wants " a href={ "/catalog" (Filter::default().link("component", &component)) } { (text(&version.to_string())) }
-        @if let Some(it) = condition::find(&release.status.get().conditions, installed::TYPE) { " · " (text(&it.message)) }
     };
     let body = html! {
         (parts::headline(phase, &title, below))
@@ -156,7 +156,7 @@ pub(super) fn page(world: &World, name: &ObjectName, now: Timestamp) -> Page {
             thead { tr { th { "Installed version" } th { "State" } th { "Count" } th { "Targets" } } }
             tbody { @for ((phase, word, version), targets) in versions.iter().take(VERSIONS) {
                 tr {
-                    th scope="row" { (text(version.unwrap_or("none"))) } td { (badge(*phase, word)) } td { (grouped(targets.len())) }
+                    th scope="row" { (text(version.unwrap_or("not reported"))) } td { (badge(*phase, word)) } td { (grouped(targets.len())) }
                     td {
                         (parts::some_targets(targets.iter().copied(), targets.len(), TARGETS))
                         @if let Some(message) = targets.iter().find_map(|it| cells[it].message.as_ref()) { small { (text(message)) } }
@@ -177,7 +177,7 @@ fn revisions(world: &World, release: &CachedRelease, now: Timestamp) -> Markup {
     revisions.sort_by_key(|it| std::cmp::Reverse(it.created));
     let role = |id: &str| match id {
         _ if id == state.stable => badge(Phase::Ready, "Stable"),
-        _ if id == state.revision => badge(Phase::Updating, "Rolling out"),
+        _ if id == state.revision => badge(Phase::Updating, "New"),
         _ if Some(id) == state.previous.as_deref() => badge(Phase::Idle, "Previous"),
         _ => badge(Phase::Idle, "Earlier"),
     };

@@ -35,8 +35,7 @@ pub(in crate::cli) async fn serve(
         move |request: Request| {
             let (source, (head, _)) = (source.clone(), request.into_parts());
             async move {
-                let tag =
-                    format!("\"{}-{}\"", source.world().changes, source.clock.wall().as_second() / RENEWAL);
+                let tag = tag(&source, head.uri.path());
                 let (status, content_type, body) = respond(&source, &head, &tag).await;
                 Response::builder()
                     .status(status)
@@ -53,6 +52,22 @@ pub(in crate::cli) async fn serve(
     };
     let limits = Limits { connections: 64, ..Limits::default() };
     tokio::join!(biased; source.follow(), http_server::serve(listener, limits, connect, std::future::pending()));
+}
+
+/// Returns the segments of a path, and the object that it names.
+fn split(path: &str) -> (Vec<&str>, Option<ObjectName>) {
+    let segments: Vec<_> = path.split('/').filter(|it| !it.is_empty()).collect();
+    let [_, namespace, name] = *segments else { return (segments, None) };
+    (segments, Some(ObjectName::new(namespace, name)).filter(ObjectName::is_possible))
+}
+
+/// Returns a text that changes with the page at `path`.
+fn tag(source: &Source, path: &str) -> String {
+    let (world, (segments, name)) = (source.world(), split(path));
+    // The page of a Target reads from the API server, so changes of other Targets must not renew it.
+    let version =
+        name.filter(|_| segments[0] == "targets").map_or(world.changes, |name| world.version_of(&name));
+    format!("\"{version}-{}\"", source.clock.wall().as_second() / RENEWAL)
 }
 
 async fn respond(source: &Source, head: &Parts, tag: &str) -> (StatusCode, &'static str, String) {
@@ -85,14 +100,10 @@ async fn respond(source: &Source, head: &Parts, tag: &str) -> (StatusCode, &'sta
 }
 
 async fn page(source: &Source, path: &str, filter: &Filter) -> Page {
-    let segments: Vec<_> = path.split('/').filter(|it| !it.is_empty()).collect();
-    let name = match *segments {
-        [_, namespace, name] => Some(ObjectName::new(namespace, name)).filter(ObjectName::is_possible),
-        _ => None,
-    };
+    let (segments, name) = split(path);
     let now = source.clock.wall();
     match (&*segments, name) {
-        ([], _) => fleet::page(&source.world(), filter),
+        ([], _) => fleet::page(&source.world(), filter, now),
         (["catalog"], _) => catalog::page(&source.world(), filter),
         (["releases"], _) => release::list(&source.world(), filter),
         (["releases", ..], Some(name)) => release::page(&source.world(), &name, now),

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use maud::{Markup, html};
+use solar_api::conditions::installed;
 use solar_core::object::ObjectName;
 use solar_explain::fleet::Phase;
 
@@ -9,13 +10,13 @@ use super::filter::Filter;
 use super::grid::{self, Column};
 use super::parts::{self, Page, badge, text};
 use super::world::World;
-use crate::cli::trace::{Help, Node, State};
+use crate::cli::trace::{Finding, Help, Node, State};
 use crate::terminal::age;
 
+/// Returns how a finding looks.
 fn phase(state: State) -> Phase {
     match state {
-        State::Ready => Phase::Ready,
-        State::Notice => Phase::Idle,
+        State::Ready | State::Notice => Phase::Idle,
         State::Waiting => Phase::Updating,
         State::Failed => Phase::Failed,
     }
@@ -26,11 +27,11 @@ pub(super) fn page(world: &World, name: &ObjectName, tree: &Node, now: Timestamp
     let report = target.and_then(|target| world.cache.reports.get(name)?.of_target(target).ok());
     let below = html! {
         @if let Some(state) = state {
-            (badge(state.phase, &state.reason)) @if let Some(since) = state.since { " for " (age(since, now)) } " · "
+            (parts::state(state)) @if let Some(since) = state.since { " for " (age(since, now)) } " · "
         }
         @if let Some(report) = report {
             "Last report " (age(report.time(), now)) " ago"
-        } @else if world.has_listed("TargetReport") {
+        } @else if target.is_some() && world.has_listed("TargetReport") {
             "No report, so nobody knows what runs there"
         } @else {
             "Its report cannot be shown"
@@ -83,10 +84,11 @@ impl Tree<'_> {
         let name = ObjectName::new(&*node.namespace, &*node.name);
         let shown =
             text(&if name.namespace == self.target.namespace { node.name.clone() } else { name.to_string() });
-        // The others say the same, or only matter to the controller.
-        let finding = node.worst().filter(|it| it.state > State::Ready);
+        // `Installed` of a Release is about all its Targets.
+        let is_about_others = |it: &&Finding| node.kind == "Release" && it.type_ == installed::TYPE;
+        let finding = node.worst().filter(|it| !is_about_others(it));
         html! {
-            div class={ "node " (parts::slug(phase(node.state))) @if node.is_cause { " cause" } } {
+            div class={ "node " (parts::slug(finding.map_or(Phase::Ready, |it| phase(it.state)))) @if node.is_cause { " cause" } } {
                 small { (node.kind) @if node.is_cause { b { "Cause" } } }
                 @if node.kind == "Release" { a href=(parts::href("releases", &name)) { (shown) } } @else { span.name title=(shown) { (shown) } }
                 @if let Some(finding) = finding {

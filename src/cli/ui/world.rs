@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::pin::pin;
 use std::sync::{PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
@@ -23,9 +24,11 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_task::CachedRenderTask;
 use solar_core::rollout::CachedRevision;
+use solar_core::table::IndexKey;
 use solar_core::target::CachedTarget;
 use solar_core::target_report::CachedReport;
 use solar_core::unreadable::Unreadable;
+use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::fleet::{Fleet, State};
 use solar_explain::{Explanation, Facts, Object, Unwritten};
 
@@ -37,6 +40,8 @@ use crate::cli::{connect, status, unwritten};
 const PAGE: u32 = 500;
 /// How often the Lease and the events are read.
 const DETAILS_INTERVAL: Duration = Duration::from_secs(10);
+/// How long the API server may take to say its version.
+const PATIENCE: Duration = Duration::from_secs(5);
 /// The longest wait before a list is tried again.
 const MAX_RETRY: Duration = Duration::from_secs(8);
 
@@ -60,7 +65,9 @@ pub(super) struct World {
     pub offered: BTreeMap<ObjectName, Box<str>>,
     pub listings: BTreeMap<&'static str, Listing>,
     unwritten: BTreeMap<Object, Unwritten>,
-    /// Says that no controller is working.
+    /// The states that replace those of Targets with an `unwritten` status.
+    refused: Fleet,
+    /// Says that no controller is working, or that the API server does not respond.
     pub warning: Option<String>,
     /// The only namespace that is followed.
     pub namespace: Option<String>,
@@ -75,11 +82,26 @@ impl World {
 
     /// Returns the Targets with their states, as `status` counts them.
     pub fn targets(&self) -> impl Iterator<Item = (&ObjectName, &State)> {
-        self.states.iter()
+        self.states.iter().map(|(name, state)| (name, self.refused.get(name).unwrap_or(state)))
     }
 
     pub fn state(&self, target: &ObjectName) -> Option<&State> {
-        self.states.get(target)
+        self.refused.get(target).or_else(|| self.states.get(target))
+    }
+
+    /// Returns a number that changes with a Target, its report, its bindings and their Releases.
+    pub fn version_of(&self, target: &ObjectName) -> u64 {
+        let (cache, mut hasher) = (&self.cache, DefaultHasher::new());
+        cache.targets.get(target).map(|it| &it.meta.resource_version).hash(&mut hasher);
+        cache.reports.get(target).map(|it| &it.meta.resource_version).hash(&mut hasher);
+        for binding in cache.release_bindings.by(&IndexKey::Target(target.clone())) {
+            (
+                &binding.meta.resource_version,
+                cache.releases.get(&binding.release).map(|it| &it.meta.resource_version),
+            )
+                .hash(&mut hasher);
+        }
+        hasher.finish()
     }
 
     pub fn explain(&self, kind: &'static str, name: &ObjectName) -> Option<Explanation> {
@@ -93,6 +115,7 @@ impl World {
 
     /// Marks the Targets whose status the controller cannot write. Their next change removes the mark.
     fn set_unwritten(&mut self, unwritten: BTreeMap<Object, Unwritten>) {
+        self.refused.clear();
         for (object, refused) in unwritten.iter().filter(|(object, _)| object.kind == "Target") {
             if self
                 .cache
@@ -100,7 +123,7 @@ impl World {
                 .get(&object.name)
                 .is_some_and(|it| it.meta.resource_version == refused.resource_version)
             {
-                self.states.insert(object.name.clone(), State::unwritten(refused));
+                self.refused.insert(object.name.clone(), State::unwritten(refused));
             }
         }
         self.unwritten = unwritten;
@@ -194,6 +217,7 @@ impl Source {
     pub async fn follow(&self) {
         join_all([
             self.watch::<api::Target, _>(|world, name, it: Option<With<CachedTarget, _>>| {
+                world.refused.remove(name);
                 with(world, name, it, |it| &mut it.states);
             })
             .boxed(),
@@ -218,7 +242,7 @@ impl Source {
             })
             .boxed(),
             self.watch::<api::RenderArtifact, CachedRenderArtifact>(|world, name, it| {
-                plain(world, name, it.filter(|it| it.meta.terminating));
+                plain(world, name, it.filter(|it| it.meta.terminating || it.status.get().digest.is_none()));
             })
             .boxed(),
             self.read_details().boxed(),
@@ -234,8 +258,14 @@ impl Source {
                 status::read_lease(client, clock),
                 unwritten::read(client, namespace.as_deref(), clock)
             );
+            // The watches only notice after minutes that packets are dropped.
+            let is_silent = tokio::time::timeout(PATIENCE, client.apiserver_version()).await.is_err();
             self.change(|world| {
-                world.warning = warning;
+                world.warning = if is_silent {
+                    Some(format!("the API server {} does not respond, so this page is out of date", self.url))
+                } else {
+                    warning.map(|warning| format!("{warning}. Check it with: {CHECK_CONTROLLER}"))
+                };
                 world.set_unwritten(unwritten);
             });
             tokio::time::sleep(DETAILS_INTERVAL).await;
@@ -318,7 +348,10 @@ impl Source {
             Problem::Forbidden(_) => {
                 "you may not list and watch them in all namespaces: choose one with --namespace".to_owned()
             }
-            problem => connect::explain("them", &self.url, problem),
+            problem => {
+                connect::explain("them", &self.url, problem)
+                    + ". After a change of the kubeconfig, start this command again"
+            }
         }
     }
 }
