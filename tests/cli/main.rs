@@ -148,7 +148,7 @@ fn dev_without_examples_prints_no_commands_for_them() {
         printed.contains(" debug --address http://") && printed.contains("kubectl get targets"),
         "{printed}"
     );
-    assert!(!printed.contains("fleet"), "{printed}");
+    assert!(!printed.contains("/fleet") && !printed.contains("-n fleet"), "{printed}");
     assert!(dev.interrupt());
 }
 

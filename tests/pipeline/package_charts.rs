@@ -183,6 +183,7 @@ fn the_stable_revision_of_a_rollout_keeps_its_chart_and_a_users_version_keeps_it
             json!({ "spec": { "componentVersionRef": { "name": "web-1" }, "rollout": rollout } }),
         )
         .await;
+        sim.until("the Release has two revisions", |sim| sim.server.count("ReleaseRevision") == 2).await;
         sim.delete(&format!("{REVISIONS}/a")).await;
         pass(Duration::from_hours(3)).await;
         assert_eq!((tags(&sim).len(), has_version(&sim, "shop-v1")), (2, true), "{}", sim.describe());

@@ -497,6 +497,9 @@ fn explain_lists_the_next_steps_of_every_actor() {
             ("PackageRevision/fleet/new", write),
             ("Package/fleet/shop/web", "None: the object waits for a change."),
             ("Registry/platform/charts", write),
+            ("RegistryDiscovery/platform/charts", "None: the object waits for a change."),
+            ("ComponentDiscovery/fleet/new", "None: the object waits for a change."),
+            ("PackageCharts/fleet/new", "None: the object waits for a change."),
             ("RegistryProtection/platform/charts", "None: the object waits for a change."),
         ];
         for (object, expected) in cases {
