@@ -180,7 +180,7 @@ fn the_stable_revision_of_a_rollout_keeps_its_chart_and_a_users_version_keeps_it
             "releases",
             "fleet",
             "web",
-            json!({ "spec": { "componentVersionRef": { "name": "web-1" }, "rollout": rollout } }),
+            json!({ "spec": { "componentVersionRef": { "name": "shop-v2" }, "rollout": rollout } }),
         )
         .await;
         sim.until("the Release has two revisions", |sim| sim.server.count("ReleaseRevision") == 2).await;
