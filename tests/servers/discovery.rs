@@ -79,7 +79,7 @@ pub fn the_webhooks_of_distribution_reach_the_leader_through_a_standby(kind: Ser
         "web",
         json!({ "registry": registry.host(), "repository": "charts/web", "semver": "*" }),
     );
-    says("components/web", "Discovered", "Scanned");
+    says("components/web", "Discovered", "NoVersions");
     cluster.runtime.block_on(user.chart("1.0.0", ""));
     says("componentversions/web-1-0-0", "Available", "DescriptorAvailable");
     let digest = cluster.runtime.block_on(user.simple("a.io/web", "1.0.0"));

@@ -59,7 +59,8 @@ fn a_broken_descriptor_is_refused_with_its_cause() {
     for (layer, cause) in [
         (Vec::new(), "neither"),
         (vec![0xff, 0xfe, 0], "not UTF-8"),
-        ("[".repeat(100_000).into(), "neither JSON nor YAML"),
+        ("[".repeat(40_000).into(), "neither JSON nor YAML"),
+        ("[".repeat(100_000).into(), "more than 50000 values"),
         (format!("a0: &a0 x\n{laughs}").into(), "neither JSON nor YAML"),
         (V2.replace("schemaVersion: v2", "schemaVersion: v9").into(), "neither the schema"),
         (V2.replace("name: acme.example/web", "name: []").into(), "no name"),

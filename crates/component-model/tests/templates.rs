@@ -46,7 +46,7 @@ fn references_are_parsed_and_files_may_be_empty_or_come_from_windows() {
     assert_eq!(rendered("").unwrap(), "");
     assert_eq!(rendered("a: {").unwrap(), "a: {");
     assert_eq!(
-        rendered(&format!("{{{{if 0}}}}{}{{{{else}}}}a{{{{end}}}}", "{{else if 0}}".repeat(200))).unwrap(),
+        rendered(&format!("{{{{if 0}}}}{}{{{{else}}}}a{{{{end}}}}", "{{else if 0}}".repeat(90))).unwrap(),
         "a"
     );
 }

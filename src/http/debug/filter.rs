@@ -236,7 +236,7 @@ mod tests {
                 "colour=red",
                 "there is no parameter \"colour\": use one of kind, namespace, name, state, older, ",
             ),
-            ("kind=Pod", "there is no kind \"Pod\": use one of ComponentProtection, "),
+            ("kind=Pod", "there is no kind \"Pod\": use one of ComponentDiscovery, "),
             (
                 "state=busy",
                 "there is no state \"busy\": use one of idle, queued, running, background, passivated",

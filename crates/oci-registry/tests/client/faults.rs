@@ -270,7 +270,7 @@ async fn the_status_of_an_error_is_reported_although_its_body_exceeds_the_limit(
     }
 }
 
-/// Answers each request with a page of tags that links to a further page.
+/// Answers each request with a page that links to a further page.
 struct EndlessPages;
 
 #[async_trait::async_trait]
@@ -281,9 +281,10 @@ impl oci_registry::Transport for EndlessPages {
         _: usize,
     ) -> Result<http::Response<bytes::Bytes>, oci_registry::TransportError> {
         let next = format!("<{}0>; rel=\"next\"", request.uri());
+        let field = if request.uri().path().ends_with("_catalog") { "repositories" } else { "tags" };
         Ok(http::Response::builder()
             .header("link", next)
-            .body(r#"{"tags":["x"],"repositories":["x"]}"#.into())
+            .body(format!(r#"{{"{field}":["x"]}}"#).into())
             .expect("a response"))
     }
 }
