@@ -10,7 +10,7 @@ use krm::{Package, Upstream};
 use solar_core::escape;
 
 use super::package::{check_output, tell, write_files};
-use super::say;
+use super::{connect, say};
 
 /// Flags of `package get`.
 #[derive(Args)]
@@ -79,12 +79,7 @@ pub(super) fn get(args: &GetArgs) -> Result<(), String> {
         .folder
         .clone()
         .unwrap_or_else(|| place.rsplit('/').find(|it| !it.is_empty()).unwrap_or_default().into());
-    let _ = rustls::crypto::ring::default_provider().install_default();
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .map_err(|error| format!("cannot start: {error}"))?;
-    let fetched = runtime
+    let fetched = connect::runtime()?
         .block_on(async { Client::new(options)?.fetch(&source, login.as_ref()).await })
         .map_err(|error| error.to_string())?;
     check_output(&folder, Path::new("-"))?;

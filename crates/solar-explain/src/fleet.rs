@@ -173,9 +173,9 @@ impl State {
         self.phase <= Phase::Silent || is_overdue(self.phase, self.since, now)
     }
 
-    /// Returns whether its cluster reports that it runs the current charts.
-    pub fn is_installed(&self) -> bool {
-        self.reason == installed::UP_TO_DATE
+    /// Returns whether the Target is ready, but no report confirms that its charts run.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.phase == Phase::Ready && self.reason != installed::UP_TO_DATE
     }
 
     /// Returns the state of a Target whose status cannot be written.
@@ -310,7 +310,7 @@ pub fn summary(fleet: &Fleet) -> Summary {
         match state.phase {
             Phase::Ready => {
                 summary.ready += 1;
-                summary.installed += usize::from(state.is_installed());
+                summary.installed += usize::from(!state.is_unconfirmed());
                 namespace.ready += 1;
                 continue;
             }

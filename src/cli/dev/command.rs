@@ -16,7 +16,7 @@ use super::clusters;
 use super::examples::{self, Example, REGISTRY_PASSWORD, REGISTRY_USER};
 use super::folder::Folder;
 use super::progress;
-use crate::actors::app::Ports;
+use crate::actors::app::{App, Ports};
 use crate::actors::root::{self, Running};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Api, bounded};
@@ -237,13 +237,13 @@ async fn apply_examples(
     args: &DevArgs,
     folder: &Folder,
     server: &Server,
-    app: &crate::actors::app::App,
+    app: &App,
     registry: &str,
 ) -> Result<(Vec<ObjectName>, Vec<ObjectName>), Failure> {
     let mut objects = examples::examples(registry)?;
     objects.extend(examples::descriptor_examples(registry)?);
     objects.extend(examples::discovery_examples(registry)?);
-    // The first bootstrap chart of each Target then has all its Releases.
+    // Targets come after their Releases, so that their first bootstrap chart is complete.
     objects.sort_by_key(|example| example.resource.kind == "Target");
     objects.extend(examples::package_examples()?);
     if folder.wants_examples() {

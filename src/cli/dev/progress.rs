@@ -73,11 +73,11 @@ pub(super) async fn until(
 pub(super) async fn until_versions_exist(shared: &App) {
     let version = ObjectName::new("fleet", "example-com-greeter-1-0-0");
     let found = async {
-        while shared.options.discovery && shared.cache.read().component_versions.get(&version).is_none() {
+        while shared.cache.read().component_versions.get(&version).is_none() {
             tokio::time::sleep(INTERVAL).await;
         }
     };
-    // After that, the Target says what is missing.
+    // After a timeout, the Target reports the missing version.
     let _ = tokio::time::timeout(Duration::from_secs(5), found).await;
 }
 

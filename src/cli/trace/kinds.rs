@@ -313,7 +313,7 @@ impl Traced for Component {
     }
 
     fn is_reconciled(&self) -> bool {
-        // Only those whose versions the controller creates have a status.
+        // A Component without `spec.semver` or `spec.package` never gets a status.
         true
     }
 }

@@ -33,20 +33,19 @@ pub(super) fn page(world: &World, filter: &Filter, now: Timestamp) -> Page {
         .into_iter()
         .filter(|(_, it)| filter.get("state").is_none_or(|state| state.eq_ignore_ascii_case(slug(it.phase))))
         .collect();
-    rows.sort_by_key(|(_, state)| (state.phase, state.is_installed()));
+    rows.sort_by_key(|(_, state)| (state.phase, !state.is_unconfirmed()));
     let broken = rows.iter().filter(|(_, state)| state.needs_explanation(now));
     let causes = fleet::causes(broken.filter_map(|(name, _)| world.explain("Target", name)));
     let (phase, title) =
         verdict(&counts, world.has_listed("Target") && world.warning.is_none(), filter.narrows());
-    let installed = rows.iter().filter(|(_, state)| state.is_installed()).count();
-    let unconfirmed = rows.iter().filter(|(_, state)| state.phase == Phase::Ready).count() - installed;
+    let unconfirmed = rows.iter().filter(|(_, state)| state.is_unconfirmed()).count();
     let rollouts = world.cache.releases.by(&IndexKey::Staged).filter(|it| {
         release::is_rolling(it) && filter.get("release").is_none_or(|name| is_named(&it.meta.name, name))
     });
     let rollouts: Vec<_> = rollouts.collect();
     let below = html! {
         (counted(world.cache.releases.len(), "Release")) " · " (counted(rollouts.len(), "open rollout"))
-        @if unconfirmed > 0 { " · ready without a report, so nobody knows what runs there: " (counted(unconfirmed, "Target")) }
+        @if unconfirmed > 0 { " · " (counted(unconfirmed, "ready Target")) " without a report" }
     };
     let body = html! {
         (parts::headline(phase, &title, below))

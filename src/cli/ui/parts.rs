@@ -66,7 +66,7 @@ pub(super) fn frame(page: &Page, path: &str, world: &World, cluster: &str) -> Ma
     }
 }
 
-/// Says what is missing from the pages, and why.
+/// Returns a note for each kind that is missing or out of date, and for each warning.
 fn notes(world: &World) -> Markup {
     let mut kinds: BTreeMap<Option<&str>, Vec<&str>> = BTreeMap::new();
     for (kind, listing) in &world.listings {
@@ -128,7 +128,7 @@ pub(super) fn badge(phase: Phase, word: &str) -> Markup {
 
 /// The state of a Target. Without a report, it must not look as if its workloads ran.
 pub(super) fn state(state: &State) -> Markup {
-    if state.phase == Phase::Ready && !state.is_installed() {
+    if state.is_unconfirmed() {
         badge(Phase::Idle, "Ready, no report")
     } else {
         badge(state.phase, &state.reason)

@@ -1,9 +1,12 @@
 //! The page of a Target: the tree of `trace` as a picture.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::conditions::installed;
 use solar_core::object::ObjectName;
+use solar_core::release_binding::CachedReleaseBinding;
 use solar_explain::fleet::Phase;
 
 use super::filter::Filter;
@@ -32,7 +35,7 @@ pub(super) fn page(world: &World, name: &ObjectName, tree: &Node, now: Timestamp
         @if let Some(report) = report {
             "Last report " (age(report.time(), now)) " ago"
         } @else if target.is_some() && world.has_listed("TargetReport") {
-            "No report, so nobody knows what runs there"
+            "The cluster has sent no report"
         } @else {
             "Its report cannot be shown"
         }
@@ -51,7 +54,7 @@ pub(super) fn page(world: &World, name: &ObjectName, tree: &Node, now: Timestamp
             }
         } }
         h2 { "From the bindings to the workloads" }
-        div.table tabindex="0" role="region" aria-label="Tree" { ul.tree { (Tree { world, target: name, now }.branch(tree)) } }
+        div.table tabindex="0" role="region" aria-label="Tree" { ul.tree { (Tree { world, target: name, bindings: grid::bindings_of(world, name), now }.branch(tree)) } }
     };
     Page::new(title, body)
 }
@@ -59,6 +62,8 @@ pub(super) fn page(world: &World, name: &ObjectName, tree: &Node, now: Timestamp
 struct Tree<'a> {
     world: &'a World,
     target: &'a ObjectName,
+    /// The Target's bindings by Release.
+    bindings: BTreeMap<&'a ObjectName, &'a CachedReleaseBinding>,
     now: Timestamp,
 }
 
@@ -103,8 +108,7 @@ impl Tree<'_> {
     }
 
     fn workload(&self, release: &ObjectName) -> Option<Markup> {
-        let (binding, column) =
-            (grid::bindings_of(self.world, self.target).remove(release)?, Column::of(self.world, release));
+        let (binding, column) = (self.bindings.get(release)?, Column::of(self.world, release));
         let cell = grid::cell(self.world, binding, &column)?;
         Some(html! {
             div class={ "node " (parts::slug(cell.phase)) } {

@@ -56,7 +56,7 @@ pub(super) enum Listing {
 
 #[derive(Default)]
 pub(super) struct World {
-    /// Of RenderTasks and RenderArtifacts, it only has those that can be the cause of a problem.
+    /// Finished RenderTasks and pushed RenderArtifacts are left out, unless an artifact is being deleted.
     pub cache: Cache,
     states: Fleet,
     /// The chart version of each release in a report, in the report's order.

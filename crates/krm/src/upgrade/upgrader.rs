@@ -51,7 +51,7 @@ impl Upgrader<'_> {
         Ok(())
     }
 
-    /// Returns whether a subpackage now has another upstream version than the one that its parent came with.
+    /// Returns whether the user has changed the upstream version of a subpackage.
     fn was_upgraded_locally(&self, folder: &str) -> Result<bool, String> {
         if folder.is_empty() {
             return Ok(false);
