@@ -37,8 +37,20 @@ pub fn page(page: &Page) -> String {
         _ => Some(event),
     });
     let mut html = String::new();
-    pulldown_cmark::html::push_html(&mut html, events);
+    pulldown_cmark::html::push_html(&mut html, events.flat_map(|event| with_old_anchors(page, event)));
     html
+}
+
+/// Puts the old anchors of a heading before it. A browser does not send the anchor, so no redirect could translate it.
+fn with_old_anchors<'a>(page: &Page, event: Event<'a>) -> Vec<Event<'a>> {
+    let Event::Start(Tag::Heading { id: Some(id), .. }) = &event else {
+        return vec![event];
+    };
+    let moved = page.moved.iter().filter(|(old, new)| !old.is_empty() && *new == id.as_ref());
+    let mut events: Vec<_> =
+        moved.map(|(old, _)| Event::Html(format!("<span id=\"{old}\"></span>\n").into())).collect();
+    events.push(event);
+    events
 }
 
 /// Returns where a link on the page `from` leads on the debug port.
@@ -68,7 +80,7 @@ mod tests {
     fn links_lead_to_carried_pages_or_become_text() {
         let text = "<!-- generated -->\n\n## A <b>\n\n[1](target.md#ready) [2](../CHANGELOG.md) [3](../src/lib.rs) [4](#a-b)";
         assert_eq!(
-            page(&Page { name: "a", path: "docs/a.md", text }),
+            page(&Page { name: "a", path: "docs/a.md", text, moved: &[] }),
             "<h2 id=\"a-\">A &lt;b&gt;</h2>\n<p><a href=\"/debug/docs/target#ready\">1</a> \
              <a href=\"/debug/docs/changelog\">2</a> 3 <a href=\"#a-b\">4</a></p>\n"
         );

@@ -6,6 +6,8 @@ use std::ops::Range;
 
 use pulldown_cmark::{Event, HeadingLevel, Options, Parser, Tag, TagEnd};
 
+use self::aliases::ALIASES;
+
 /// A page of the manual.
 #[derive(Debug)]
 pub struct Page {
@@ -15,6 +17,8 @@ pub struct Page {
     pub path: &'static str,
     /// Its Markdown.
     pub text: &'static str,
+    /// The anchors that old links use, each with its current one. The empty anchor stands for the whole page.
+    moved: &'static [(&'static str, &'static str)],
 }
 
 macro_rules! page {
@@ -22,9 +26,11 @@ macro_rules! page {
         page!($name, concat!("docs/", $name, ".md"))
     };
     ($name:literal, $path:expr) => {
-        Page { name: $name, path: $path, text: include_str!(concat!("../../", $path)) }
+        Page { name: $name, path: $path, text: include_str!(concat!("../../", $path)), moved: &[] }
     };
 }
+
+mod aliases;
 
 /// The pages in the order of reading: concepts, tasks, reference.
 pub const PAGES: &[Page] = &[
@@ -34,9 +40,8 @@ pub const PAGES: &[Page] = &[
     page!("discovery"),
     page!("reports"),
     page!("ui"),
-    page!("values"),
+    page!("changes"),
     page!("rollouts"),
-    page!("plan"),
     page!("dev"),
     page!("tasks"),
     page!("operate"),
@@ -46,16 +51,13 @@ pub const PAGES: &[Page] = &[
     page!("functions"),
     page!("conditions"),
     page!("target"),
-    page!("targetreport"),
     page!("release"),
     page!("componentversion"),
     page!("registry"),
     page!("bindings"),
     page!("profile"),
     page!("grants"),
-    page!("rendertask"),
-    page!("renderartifact"),
-    page!("protection"),
+    page!("rendering"),
     page!("clusters"),
     page!("flags"),
     page!("metrics"),
@@ -84,7 +86,7 @@ impl Heading {
 }
 
 impl Page {
-    /// Finds a page by its name or its file, in any case.
+    /// Finds a page by its name or its file, in any case. A former name finds the page that has its content.
     pub fn find(name: &str) -> Option<&'static Self> {
         // As links in the pages spell it.
         let name = name.trim_start_matches("../");
@@ -92,7 +94,11 @@ impl Page {
             let file = page.path.strip_prefix("docs/").unwrap_or(page.path);
             [page.name, file, page.path].iter().any(|known| known.eq_ignore_ascii_case(name))
         };
-        PAGES.iter().find(is_named)
+        let was_named = |alias: &&Self| {
+            let file = format!("{}.md", alias.name);
+            [alias.name, &file, &format!("docs/{file}")].iter().any(|known| known.eq_ignore_ascii_case(name))
+        };
+        PAGES.iter().find(is_named).or_else(|| ALIASES.iter().find(was_named))
     }
 
     /// Returns the first heading.
@@ -105,8 +111,12 @@ impl Page {
         self.headings().iter().skip(1).map(Heading::anchor).collect()
     }
 
-    /// Returns a section with its subsections.
+    /// Returns a section with its subsections, or the whole page if `anchor` is empty.
     pub fn section(&self, anchor: &str) -> Option<&'static str> {
+        let anchor = self.moved.iter().find(|(old, _)| *old == anchor).map_or(anchor, |(_, new)| new);
+        if anchor.is_empty() {
+            return Some(self.text);
+        }
         let headings = self.headings();
         let mut from_there = headings.iter().skip_while(|heading| heading.anchor() != anchor);
         let first = from_there.next()?;
@@ -144,8 +154,7 @@ pub fn read(address: &str) -> Result<String, String> {
         let names: Vec<_> = PAGES.iter().map(|page| page.name).collect();
         return Err(format!("the manual has no page {name:?}. Its pages are: {}", names.join(", ")));
     };
-    let text = if anchor.is_empty() { Some(page.text) } else { page.section(&anchor.to_lowercase()) };
-    let text = text.ok_or_else(|| {
+    let text = page.section(&anchor.to_lowercase()).ok_or_else(|| {
         let anchors = page.anchors().join(", ");
         format!("the page {} has no section {anchor:?}. Its sections are: {anchors}", page.name)
     })?;
@@ -167,7 +176,7 @@ mod tests {
     #[test]
     fn a_section_ends_before_the_next_heading_of_its_level() {
         let text = "# Title\n\n## `Ready`: what's it?\n\n```sh\n# no heading\n```\n\n### Inner\n\nx\n\n## Last\n\ny\n";
-        let page = Page { name: "a", path: "docs/a.md", text };
+        let page = Page { name: "a", path: "docs/a.md", text, moved: &[] };
         assert_eq!(page.title(), "Title");
         assert_eq!(page.anchors(), ["ready-whats-it", "inner", "last"]);
         for (anchor, expected) in [

@@ -98,10 +98,55 @@ fn docs_prints_the_pages_a_page_or_a_section() {
     assert!(!page.contains("<!--"), "{page}");
     let section = text(&run(&["docs", "tasks#roll-back"]).stdout);
     assert!(section.starts_with("## Roll back\n") && !section.contains("\n## "), "{section}");
-    for (address, named) in [("targets", "target, targetreport"), ("tasks#rollback", "roll-back")] {
+    for (address, named) in [("targets", "target, release"), ("tasks#rollback", "roll-back")] {
         let refused = run(&["docs", address]);
         assert_eq!(refused.status.code(), Some(1));
         assert!(text(&refused.stderr).contains(named), "{refused:?}");
+    }
+}
+
+#[test]
+fn links_to_merged_pages_lead_to_their_sections() {
+    for (address, heading) in [
+        ("plan", "Preview a change"),
+        ("plan#input", "Input"),
+        ("plan#what-it-does-not-show", "What it does not show"),
+        ("values", "Give each cluster its own values"),
+        ("values#overrides", "Overrides"),
+        ("values#values-from-the-target", "Values from the Target"),
+        ("values#limits", "Limits"),
+        ("targetreport", "TargetReport"),
+        ("targetreport#fields", "Fields"),
+        ("targetreport#states", "States"),
+        ("targetreport#conditions", "Conditions"),
+        ("targetreport#charts-that-a-report-keeps", "Charts that a report keeps"),
+        ("protection", "Finalizers"),
+        ("docs/protection.md", "Finalizers"),
+        ("protection#find-out-what-blocks-a-deletion", "Find out what blocks a deletion"),
+        ("protection#the-secret-was-deleted-first", "The Secret was deleted first"),
+        ("RenderTask", "RenderTask"),
+        ("rendertask#fields", "Fields of a RenderTask"),
+        ("rendertask.md#conditions", "Conditions of a RenderTask"),
+        ("rendertask#failed-attempts", "Failed attempts"),
+        ("rendertask#events", "Events of a RenderTask"),
+        ("rendertask#credentials", "Credentials"),
+        ("renderartifact", "RenderArtifact and RenderBinding"),
+        ("renderartifact#fields", "Fields of a RenderArtifact"),
+        ("renderartifact#renderartifact", "Fields of a RenderArtifact"),
+        ("renderartifact#renderbinding", "Fields of a RenderBinding"),
+        ("renderartifact#conditions", "Conditions of a RenderArtifact"),
+        ("renderartifact#events", "Events of a RenderArtifact"),
+        ("renderartifact#lifecycle-of-tags", "Lifecycle of tags"),
+        ("renderartifact#registries-with-several-hostnames", "Registries with several hostnames"),
+    ] {
+        let section = manual::read(address).unwrap();
+        assert_eq!(section.lines().next().unwrap().trim_start_matches(['#', ' ']), heading, "{address}");
+        // In a browser, the same heading follows the only element with this anchor.
+        let Some((name, anchor)) = address.split_once('#') else { continue };
+        let html = manual::html::page(manual::Page::find(name).unwrap());
+        let parts: Vec<_> = html.split(&format!(" id=\"{anchor}\"")).collect();
+        let [_, after] = parts[..] else { panic!("{address}: {} anchors", parts.len() - 1) };
+        assert!(after.split("</h").next().unwrap().ends_with(&format!(">{heading}")), "{address}");
     }
 }
 
