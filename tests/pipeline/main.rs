@@ -42,6 +42,7 @@ mod request_counts;
 mod restore;
 mod rollouts;
 mod scene;
+mod settings;
 #[path = "../support/status_edits.rs"]
 mod status_edits;
 #[path = "../support/mod.rs"]

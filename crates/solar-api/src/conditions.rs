@@ -20,6 +20,7 @@ pub const STALLED: &[&str] = &[
     rolled_out::BUDGET_EXCEEDED,
     rolled_out::INVALID,
     values_valid::INVALID,
+    settings_valid::INVALID,
     available::DESCRIPTOR_MISSING,
     profile_ready::INVALID_SELECTOR,
     profile_ready::NO_TARGET_SELECTED,
@@ -39,6 +40,7 @@ pub const REQUIRED: &[&str] = &[
     releases_rendered::TYPE,
     releases_resolved::TYPE,
     rolled_out::TYPE,
+    settings_valid::TYPE,
     target_resolved::TYPE,
     values_valid::TYPE,
 ];
@@ -112,11 +114,11 @@ pub mod releases_rendered {
     pub const ALL_RELEASE_BINDINGS_FILTERED: &str = "AllReleaseBindingsFiltered";
     /// Two RegistryBindings define different pull secrets for one host.
     pub const REGISTRY_BINDING_CONFLICT: &str = "RegistryBindingConflict";
-    /// A Release, ComponentVersion or Registry is missing, or its use is not granted.
+    /// A Release, dependency, ComponentVersion or Registry is missing, or its use is not granted.
     pub const MISSING_DEPENDENCIES: &str = "MissingDependencies";
     /// In strict mode: a host has no RegistryBinding.
     pub const MISSING_REGISTRY_BINDING: &str = "MissingRegistryBinding";
-    /// A change would make Flux uninstall a workload that is still bound.
+    /// A change would make Flux uninstall a workload that is still bound, or Releases contradict each other.
     pub const HELD_BACK: &str = "HeldBack";
     /// A release's RenderTask failed.
     pub const RELEASE_FAILED: &str = "ReleaseFailed";
@@ -175,6 +177,18 @@ pub mod ready {
         super::bootstrap_ready::RENDERING,
         super::bootstrap_ready::WAITING,
     ];
+}
+
+/// `Removing` of a Target. It is only present while the bootstrap chart contains an unbound Release.
+pub mod removing {
+    /// The condition's type.
+    pub const TYPE: &str = "Removing";
+    /// The Releases that depend on it go first.
+    pub const AWAITING_DEPENDENTS: &str = "AwaitingDependents";
+    /// No report shows yet that the workload stays.
+    pub const AWAITING_REPORT: &str = "AwaitingReport";
+    /// The cluster sends no reports, so a person must confirm that the workload stays.
+    pub const AWAITING_CONFIRMATION: &str = "AwaitingConfirmation";
 }
 
 /// `Installed` of a Target with a report, and of the Releases of such Targets.
@@ -359,6 +373,16 @@ pub mod values_valid {
     pub const VALID: &str = "Valid";
     /// A selector or a path is wrong.
     pub const INVALID: &str = "InvalidValues";
+}
+
+/// `SettingsValid` of a Release with `helm`, `valuesFrom`, `dependsOn` or `deletionPolicy`.
+pub mod settings_valid {
+    /// The condition's type.
+    pub const TYPE: &str = "SettingsValid";
+    /// All of these fields can be used.
+    pub const VALID: &str = "Valid";
+    /// A name, a duration, a patch or a selector is wrong.
+    pub const INVALID: &str = "InvalidSettings";
 }
 
 /// `RolledOut` of a Release with `spec.rollout`.

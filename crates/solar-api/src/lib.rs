@@ -28,6 +28,7 @@ mod shared;
 mod target;
 mod target_report;
 mod values;
+mod workload;
 mod yaml;
 
 pub mod conditions;
@@ -59,13 +60,18 @@ pub use render_artifact::{RenderArtifact, RenderArtifactSpec, RenderArtifactStat
 pub use render_binding::{RenderBinding, RenderBindingSpec};
 pub use render_task::{
     BootstrapConfig, BootstrapInput, BootstrapRelease, ChartConfig, PullOptions, ReleaseConfig, ReleaseInput,
-    RenderTask, RenderTaskSpec, RenderTaskStatus, RenderTaskType, ResolvedResourceAccess,
+    Removal, RemovalStep, RenderTask, RenderTaskSpec, RenderTaskStatus, RenderTaskType,
+    ResolvedResourceAccess,
 };
 pub use rollout::{Approval, Gate, Rollout, RolloutPhase, RolloutStatus, Stage, StageApproval, StageStatus};
 pub use shared::{JsonObject, LocalReference, ObjectReference};
 pub use target::{Target, TargetSpec, TargetStatus};
 pub use target_report::{ChartState, ReportedChart, TargetReport, TargetReportSpec, TargetReportStatus};
 pub use values::{Override, TargetValues, ValueFromTarget};
+pub use workload::{
+    CrdPolicy, DeletionPolicy, Dependency, DriftDetection, DriftMode, HelmPatch, HelmSettings, IgnoreRule,
+    ObjectSelector, ValuesKind, ValuesReference, WorkloadSettings,
+};
 pub use yaml::{crd_files, package_crd_files};
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{

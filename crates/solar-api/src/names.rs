@@ -31,6 +31,8 @@ pub const RECONCILE_ANNOTATION: &str = "solar.opendefense.cloud/reconcile";
 pub const RENDER_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/render-request";
 /// On a Target, followed by a unique name: the identity with which the cluster runs that workload. Empty if it runs none.
 pub const IDENTITY_ANNOTATION_PREFIX: &str = "identity.solar.opendefense.cloud/";
+/// On a Target: a bootstrap version that its cluster has installed. It replaces the report that a removal waits for.
+pub const CONFIRM_REMOVAL_ANNOTATION: &str = "solar.opendefense.cloud/confirm-removal";
 /// A new value on a ComponentVersion requests a check at once.
 pub const AVAILABILITY_RECHECK_ANNOTATION: &str = "solar.opendefense.cloud/availability-recheck";
 /// The span that caused the latest change of a RenderTask or another object, in the W3C format `traceparent`.

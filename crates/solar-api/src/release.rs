@@ -8,6 +8,7 @@ use crate::rollout::{Rollout, RolloutStatus};
 use crate::schema;
 use crate::shared::{JsonObject, ObjectReference};
 use crate::values::{Override, ValueFromTarget};
+use crate::workload::{DeletionPolicy, Dependency, HelmSettings, ValuesReference, WorkloadSettings};
 
 /// A ComponentVersion with the values for its installation.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -73,10 +74,24 @@ pub struct ReleaseSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub overrides: Vec<Override>,
-    /// Values that are copied from each Target. They are applied last.
+    /// Values that are copied from each Target, over `values` and `overrides`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub values_from_target: Vec<ValueFromTarget>,
+    /// Values from Secrets and ConfigMaps on each cluster, in the namespace of Flux. They are applied last.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub values_from: Vec<ValuesReference>,
+    /// The Releases on the same Target that are installed and upgraded before this one, and uninstalled after it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub depends_on: Vec<Dependency>,
+    /// What happens to the workload when the Release is unbound: `Uninstall`, the default, or `Keep`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub deletion_policy: Option<DeletionPolicy>,
+    /// Settings of the workload's Helm release.
+    #[serde(default, skip_serializing_if = "HelmSettings::is_empty")]
+    pub helm: HelmSettings,
     /// The stages in which a change reaches the Targets. Without it, all get a change at once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<Rollout>,
@@ -88,6 +103,25 @@ pub struct ReleaseSpec {
     pub priority: i32,
 }
 
+impl ReleaseSpec {
+    /// Returns the fields that say how the workload is installed and removed.
+    pub fn settings(&self) -> WorkloadSettings {
+        WorkloadSettings {
+            depends_on: self.depends_on.clone(),
+            values_from: self.values_from.clone(),
+            deletion_policy: self.deletion_policy,
+            helm: self.helm.clone(),
+        }
+    }
+
+    /// Returns the spec with these settings.
+    #[must_use]
+    pub fn with_settings(self, settings: WorkloadSettings) -> Self {
+        let WorkloadSettings { depends_on, values_from, deletion_policy, helm } = settings;
+        Self { values_from, depends_on, deletion_policy, helm, ..self }
+    }
+}
+
 /// The resolved references of the Release.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
@@ -95,7 +129,7 @@ pub struct ReleaseStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `RolledOut` and `Installed`.
+    /// The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `SettingsValid`, `RolledOut` and `Installed`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

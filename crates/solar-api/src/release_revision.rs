@@ -10,9 +10,10 @@ use crate::release::ReleaseSpec;
 use crate::schema;
 use crate::shared::{JsonObject, LocalReference, ObjectReference};
 use crate::values::{Override, ValueFromTarget};
+use crate::workload::WorkloadSettings;
 
 /// Everything that determines the charts of a Release at one time.
-#[derive(CustomResource, Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[kube(
     group = "solar.opendefense.cloud",
     version = "v1alpha1",
@@ -51,6 +52,9 @@ pub struct ReleaseRevisionSpec {
     /// As in the Release.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub values_from_target: Vec<ValueFromTarget>,
+    /// As in the Release.
+    #[serde(flatten)]
+    pub settings: WorkloadSettings,
     /// As in the ComponentVersion.
     pub component_ref: LocalReference,
     /// As in the ComponentVersion.
@@ -70,6 +74,7 @@ impl ReleaseRevisionSpec {
             values: release.values.clone(),
             overrides: release.overrides.clone(),
             values_from_target: release.values_from_target.clone(),
+            settings: release.settings(),
             component_ref: version.component_ref.clone(),
             resources: version.resources.clone(),
             entrypoint: version.entrypoint.clone(),
@@ -84,7 +89,7 @@ impl ReleaseRevisionSpec {
             values: self.values.clone(),
             overrides: self.overrides.clone(),
             values_from_target: self.values_from_target.clone(),
-            ..release
+            ..release.with_settings(self.settings.clone())
         }
     }
 

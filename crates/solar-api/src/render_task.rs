@@ -11,6 +11,7 @@ use crate::component_version::{Entrypoint, HelmResource, ResourceAccess};
 use crate::schema;
 use crate::shared::{JsonObject, LocalReference, ObjectReference};
 use crate::values::TargetValues;
+use crate::workload::WorkloadSettings;
 
 /// Renders and pushes one chart.
 #[derive(CustomResource, Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -121,7 +122,7 @@ pub struct ChartConfig {
 }
 
 /// The input of a release chart.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReleaseConfig {
     /// The content of Chart.yaml.
@@ -136,10 +137,13 @@ pub struct ReleaseConfig {
     #[serde(default)]
     #[schemars(schema_with = "schema::any_object")]
     pub values: JsonObject,
+    /// How the workload is installed and removed.
+    #[serde(default, skip_serializing_if = "WorkloadSettings::is_empty")]
+    pub settings: WorkloadSettings,
 }
 
 /// The component of a release with its resources.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ReleaseInput {
     /// The component that names the workload's HelmRelease. It does not change while the workload runs.
@@ -282,8 +286,9 @@ pub struct BootstrapRelease {
     /// Digest of the chart's manifest (`sha256:...`).
     #[schemars(length(max = 256))]
     pub digest: String,
-    /// The names that must not change while the workload runs: `NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART`. `NAME` is
-    /// part of the names of the HelmReleases, and defaults to the unique name.
+    /// The names that must not change while the workload runs: `NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART`, followed by
+    /// `/RELEASE NAME/STORAGE NAMESPACE` if the Release sets one of them. `NAME` is part of the names of the HelmReleases,
+    /// and defaults to the unique name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub identity: Option<String>,
@@ -296,6 +301,42 @@ pub struct BootstrapRelease {
     /// What the Release takes from the Target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target_values: Option<TargetValues>,
+    /// The unique names of its dependencies.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub depends_on: Vec<String>,
+    /// The labels that all Releases of the Target set on its namespace, if they are more than its own.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub namespace_labels: BTreeMap<String, String>,
+    /// Whether the workload stays when the Release is unbound.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep: bool,
+    /// Present if the Release is unbound, and cannot be dropped yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub removal: Option<Removal>,
+}
+
+/// Why a bootstrap chart still contains an unbound Release.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Removal {
+    /// What must happen on the cluster first.
+    pub step: RemovalStep,
+    /// The last bootstrap version before this step.
+    pub after_version: i64,
+    /// The names of the dependents' HelmReleases, by unique name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub dependents: BTreeMap<String, String>,
+}
+
+/// A step of a removal.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum RemovalStep {
+    /// The workloads that depend on it are being removed.
+    #[default]
+    Dependents,
+    /// The HelmRelease of its workload is being suspended, so that Flux does not uninstall it.
+    HandOver,
 }
 
 /// The progress of the chart.

@@ -55,7 +55,7 @@ use crate::shared::{JsonObject, ObjectReference};
 pub struct TargetSpec {
     /// The Registry to which charts are pushed. Another namespace needs a ReferenceGrant there.
     pub render_registry_ref: ObjectReference,
-    /// Free-form data that is passed to each release chart. Workloads do not receive it.
+    /// Free-form data about the cluster. A workload gets the parts that its Release names in `spec.valuesFromTarget`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::any_object")]
     pub userdata: Option<JsonObject>,
@@ -94,8 +94,8 @@ pub struct TargetStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub report_time: Option<Time>,
-    /// The conditions `RegistryResolved`, `ReleasesResolved`, `ReleasesRendered`, `BootstrapReady`, `Ready` and
-    /// `Installed`.
+    /// The conditions `RegistryResolved`, `ReleasesResolved`, `ReleasesRendered`, `BootstrapReady`, `Ready`,
+    /// `Removing` and `Installed`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

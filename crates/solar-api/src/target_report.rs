@@ -38,7 +38,7 @@ pub struct TargetReportSpec {
     #[serde(default, rename = "targetUID", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub target_uid: Option<String>,
-    /// Version of the installed bootstrap chart; 0 if there is none. It is only shown: digests decide what is current.
+    /// Version of the installed bootstrap chart; 0 if there is none. Digests decide what is current.
     #[serde(default)]
     pub bootstrap_version: i64,
     /// The bootstrap chart.
@@ -89,6 +89,13 @@ pub struct ReportedChart {
     /// Whether it has values from its Target, which only the current bootstrap chart can bring up to date.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_target_values: bool,
+    /// The unique name of the dependency that it waits for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = ReportedChart::MAX_NAME))]
+    pub waits_for: Option<String>,
+    /// Whether the workload stays if the next bootstrap chart drops the Release.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_handed_over: bool,
     /// Why it is not installed, usually in Flux's words. At most 1024 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]

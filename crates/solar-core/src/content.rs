@@ -17,7 +17,7 @@ use crate::pull_access::PullAccess;
 ///
 /// Increase it whenever the bytes change. It is part of the tags of release charts, so every chart is then rendered
 /// again.
-pub const TEMPLATE_VERSION: u32 = 3;
+pub const TEMPLATE_VERSION: u32 = 4;
 
 /// The input of a release chart, without the chart's version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,6 +34,8 @@ pub struct ReleaseContent<'a> {
     pub values: PayloadHash,
     /// Namespace on the target cluster; empty if the Release names none.
     pub target_namespace: &'a str,
+    /// Hash of the Release's settings, if it has any.
+    pub settings: Option<PayloadHash>,
     /// The pull secret for the [address](hostname::address) of each resource.
     pub pull_secrets: &'a BTreeMap<Box<str>, Option<PullAccess>>,
 }
@@ -47,8 +49,16 @@ impl ReleaseContent<'_> {
 
     fn hash_with(&self, secrets: impl Iterator<Item = (String, Option<PullAccess>)>) -> PayloadHash {
         // No `..` here and below: a new field must be hashed, or be ignored by name.
-        let Self { chart, component, resources, entrypoint, values, target_namespace, pull_secrets: _ } =
-            self;
+        let Self {
+            chart,
+            component,
+            resources,
+            entrypoint,
+            values,
+            target_namespace,
+            settings,
+            pull_secrets: _,
+        } = self;
         let api::Entrypoint { type_, resource_name } = entrypoint;
         let mut lines = Lines::default();
         lines.text("release", &TEMPLATE_VERSION.to_string());
@@ -59,6 +69,9 @@ impl ReleaseContent<'_> {
         lines.text("target namespace", &quoted(target_namespace));
         lines.text("resources", &resources.to_hex());
         lines.text("values", &values.to_hex());
+        if let Some(settings) = settings {
+            lines.text("settings", &settings.to_hex());
+        }
         for (host, pull) in secrets {
             let pull = pull.map(|PullAccess { secret, options }| (secret, options));
             lines.text("pull", &format!("{} {}", quoted(&host), PayloadHash::of(&pull).to_hex()));
@@ -69,7 +82,7 @@ impl ReleaseContent<'_> {
 
 /// Returns the content hash of a release chart. The chart's version is not part of it.
 pub fn of_release(config: &api::ReleaseConfig) -> PayloadHash {
-    let api::ReleaseConfig { chart, input, target_namespace, values } = config;
+    let api::ReleaseConfig { chart, input, target_namespace, values, settings } = config;
     let api::ReleaseInput { component, resources, entrypoint } = input;
     let accesses: BTreeMap<&String, api::ResourceAccess> =
         resources.iter().map(|(name, resource)| (name, resource.access())).collect();
@@ -80,6 +93,7 @@ pub fn of_release(config: &api::ReleaseConfig) -> PayloadHash {
         entrypoint,
         values: PayloadHash::of_object(Some(values)),
         target_namespace,
+        settings: (!settings.is_empty()).then(|| PayloadHash::of(settings)),
         pull_secrets: &BTreeMap::new(),
     };
     content.hash_with(secrets_of(resources).into_iter())

@@ -1,18 +1,26 @@
 //! The names by which Flux recognises a workload.
 //!
-//! helm-controller uninstalls a Helm release if its name, the name of its chart or its namespace changes. A workload has two
-//! Helm releases: that of its release chart, and its own.
+//! helm-controller uninstalls a Helm release if its name, the name of its chart or one of its namespaces changes. A workload
+//! has two Helm releases: that of its release chart, and its own.
 
 use std::fmt;
 
 use solar_api as api;
 
-use crate::hash::hash8;
+use crate::hash::{hash8, sha256_hex};
 use crate::{host, layout};
+
+/// The Helm release of the bootstrap chart. The names of all HelmReleases begin with it.
+pub const BOOTSTRAP: &str = "bootstrap";
+/// The usual namespace of Flux. The controller does not know the actual one.
+pub const FLUX_NAMESPACE: &str = "flux-system";
+/// The longest name of a Helm release.
+const MAX_RELEASE_NAME: usize = 53;
 
 /// The names that must not change while a workload runs.
 ///
 /// RenderTasks, charts and annotations contain it as `NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART`.
+/// `/RELEASE NAME/STORAGE NAMESPACE` follows if the Release sets one of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity<'a> {
     /// The part after `bootstrap-` in the name of the release chart's HelmRelease.
@@ -24,7 +32,7 @@ pub struct Identity<'a> {
 }
 
 /// The part of an [`Identity`] that the release chart contains.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Workload<'a> {
     /// The last part in the name of the workload's HelmRelease.
     pub component: &'a str,
@@ -32,6 +40,10 @@ pub struct Workload<'a> {
     pub namespace: &'a str,
     /// The name of the workload's chart; empty if it is unknown.
     pub chart: &'a str,
+    /// The name of its Helm release; empty for that of its HelmRelease.
+    pub release_name: &'a str,
+    /// The namespace in which Helm stores that release; empty for that of Flux.
+    pub storage_namespace: &'a str,
 }
 
 impl<'a> Identity<'a> {
@@ -57,15 +69,56 @@ impl<'a> Identity<'a> {
         let own = self.workload.map(|workload| format!("{}-{}", self.name, workload.component));
         [self.name.to_owned()].into_iter().chain(own)
     }
+
+    /// Returns the name of the release chart's HelmRelease, which is also that of its Helm release.
+    pub fn release_chart_object(&self) -> String {
+        object_name(BOOTSTRAP, self.name)
+    }
+
+    /// Returns the name of the workload's HelmRelease.
+    pub fn workload_object(&self) -> String {
+        object_name(&self.release_chart_object(), self.workload.unwrap_or_default().component)
+    }
+
+    /// Returns the name of the workload's Helm release.
+    pub fn release_name(&self) -> String {
+        let stated = self.workload.map(|it| it.release_name).filter(|name| !name.is_empty());
+        stated.map_or_else(|| self.workload_object(), ToOwned::to_owned)
+    }
+}
+
+/// Returns the name that the template `solar.name` gives to a part of a Helm release.
+fn object_name(release: &str, part: &str) -> String {
+    let full = format!("{release}-{part}");
+    match full.get(..42).filter(|_| full.len() > MAX_RELEASE_NAME) {
+        Some(start) => format!("{}-{}", start.trim_matches(['-', '.']), &sha256_hex(full.as_bytes())[..10]),
+        None => full,
+    }
 }
 
 impl<'a> Workload<'a> {
-    /// Parses `COMPONENT/NAMESPACE/CHART`.
+    /// Returns a workload with the names in `helm`.
+    pub fn new(component: &'a str, namespace: &'a str, chart: &'a str, helm: &'a api::HelmSettings) -> Self {
+        let [release_name, storage_namespace] =
+            [&helm.release_name, &helm.storage_namespace].map(|it| it.as_deref().unwrap_or_default());
+        Self { component, namespace, chart, release_name, storage_namespace }
+    }
+
+    /// Returns the namespace in which Helm probably stores its release.
+    pub fn storage(&self) -> &'a str {
+        if self.storage_namespace.is_empty() { FLUX_NAMESPACE } else { self.storage_namespace }
+    }
+
+    /// Parses `COMPONENT/NAMESPACE/CHART`, with or without `/RELEASE NAME/STORAGE NAMESPACE`.
     pub fn parse(text: &'a str) -> Option<Self> {
-        let mut parts = text.split('/');
-        let (component, namespace, chart) = (parts.next()?, parts.next()?, parts.next()?);
-        let is_valid = is_word(component) && [namespace, chart].iter().all(|it| it.is_empty() || is_word(it));
-        (is_valid && parts.next().is_none()).then_some(Self { component, namespace, chart })
+        let parts: Vec<&str> = text.split('/').collect();
+        let ([component, namespace, chart], [release_name, storage_namespace]) = match parts[..] {
+            [component, namespace, chart] => ([component, namespace, chart], ["", ""]),
+            [component, namespace, chart, name, storage] => ([component, namespace, chart], [name, storage]),
+            _ => return None,
+        };
+        let is_valid = is_word(component) && parts.iter().all(|it| it.is_empty() || is_word(it));
+        is_valid.then_some(Self { component, namespace, chart, release_name, storage_namespace })
     }
 }
 
@@ -78,7 +131,11 @@ impl fmt::Display for Identity<'_> {
 
 impl fmt::Display for Workload<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}/{}", self.component, self.namespace, self.chart)
+        write!(f, "{}/{}/{}", self.component, self.namespace, self.chart)?;
+        match (self.release_name, self.storage_namespace) {
+            ("", "") => Ok(()),
+            (name, storage) => write!(f, "/{name}/{storage}"),
+        }
     }
 }
 

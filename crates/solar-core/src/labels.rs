@@ -16,9 +16,17 @@ pub fn inherited(keys: &[String], labels: &BTreeMap<String, String>) -> Option<B
 /// Returns whether Kubernetes accepts `key` as the key of a label.
 pub fn is_key(key: &str) -> bool {
     let (prefix, name) = key.split_once('/').map_or((None, key), |(prefix, name)| (Some(prefix), name));
+    prefix.is_none_or(is_domain_name) && is_name(name)
+}
+
+/// Returns whether Kubernetes accepts `value` as the value of a label.
+pub fn is_value(value: &str) -> bool {
+    value.is_empty() || is_name(value)
+}
+
+fn is_name(name: &str) -> bool {
     let is_edge = |c: char| c.is_ascii_alphanumeric();
-    prefix.is_none_or(is_domain_name)
-        && name.len() <= MAX_NAME
+    name.len() <= MAX_NAME
         && name.starts_with(is_edge)
         && name.ends_with(is_edge)
         && name.chars().all(|c| is_edge(c) || matches!(c, '-' | '_' | '.'))

@@ -17,6 +17,7 @@
 //! | --- | --- |
 //! | [`cache`], [`table`], [`pending`] | the cache of watched objects, with indexes, and writes that the watch has not shown yet |
 //! | [`triggers`], [`actor`] | the actors that a change affects |
+//! | [`delivery`], [`values`], [`settings`] | what a Release installs on a Target |
 //! | [`protection`] | finalizers that protect objects while others refer to them |
 //! | [`object`], [`names`], [`labels`], [`hash`], [`fit`] | names and metadata of objects |
 //! | [`unreadable`], [`payload`] | objects that cannot be parsed, and values that are too large for a chart |
@@ -40,6 +41,7 @@ pub mod condition;
 pub mod content;
 pub mod coordinates;
 pub mod credential;
+pub mod delivery;
 pub mod discovery;
 pub mod duration;
 pub mod escape;
@@ -82,6 +84,7 @@ pub mod retry;
 pub mod rollout;
 pub mod schedule;
 pub mod selector;
+pub mod settings;
 pub mod summary;
 pub mod table;
 pub mod target;

@@ -31,7 +31,7 @@ pub const COMPONENT_PROTECTION: ActorKind = ActorKind("ComponentProtection");
 pub enum Protected {
     /// Used by Targets, RegistryBindings and RenderArtifacts.
     Registry,
-    /// Used by ReleaseBindings and Profiles.
+    /// Used by ReleaseBindings and Profiles, and by RenderTasks if it keeps its workload.
     Release,
     /// Used by Releases and ReleaseRevisions.
     ComponentVersion,
@@ -157,6 +157,13 @@ impl Protected {
                 let key = IndexKey::Release(name.clone());
                 users.add("ReleaseBinding", &cache.release_bindings, &key, counts);
                 users.add("Profile", &cache.profiles, &key, counts);
+                // The policy may not have reached a Target yet. It must see the Release until it has replaced its task.
+                if cache.releases.get(name).is_some_and(|it| it.content.settings().keeps_workload()) {
+                    for artifact in cache.render_artifacts.by(&key) {
+                        let key = IndexKey::Artifact(artifact.meta.name.clone());
+                        users.add("RenderTask", &cache.render_tasks, &key, |_, _| true);
+                    }
+                }
             }
             Self::ComponentVersion => {
                 let key = IndexKey::ComponentVersion(name.clone());

@@ -21,6 +21,9 @@ const TEMPLATES: [(&str, &str); 5] = [
     ("templates/releases.yaml", include_str!("../templates/bootstrap/releases.yaml")),
 ];
 
+/// The fields of an entry that the chart contains as JSON text. The templates read some, and later charts copy all.
+const SETTINGS: [&str; 5] = ["dependsOn", "namespaceLabels", "keep", "removal", "targetValues"];
+
 /// Renders the chart that installs the release charts of a Target.
 pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, RenderError> {
     let releases = &config.input.releases;
@@ -28,6 +31,14 @@ pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, Rende
         .iter()
         .map(|(name, release)| Entry::new(name, release, &config.input.userdata))
         .collect::<Result<Vec<_>, _>>()?;
+    for (name, release) in releases {
+        let is_nameless = |it: &&String| releases.get(*it).is_some_and(|it| it.identity.is_none());
+        if let Some(dependency) = release.depends_on.iter().find(is_nameless) {
+            return Err(RenderError(format!(
+                "spec.bootstrap.input.releases[{dependency:?}] needs an identity, because {name} depends on it"
+            )));
+        }
+    }
     let userdata = values_json::to_json(&config.input.userdata, "spec.bootstrap.input.userdata")?;
 
     let mut file = DataFile::new();
@@ -58,6 +69,8 @@ struct Entry<'a> {
     identity: Option<Identity<'a>>,
     /// The values from the Target, as JSON text.
     values: Option<String>,
+    /// Its [`SETTINGS`], as JSON text.
+    settings: String,
 }
 
 impl<'a> Entry<'a> {
@@ -84,6 +97,7 @@ impl<'a> Entry<'a> {
             source,
             identity: identity.transpose()?,
             values: values.transpose()?,
+            settings: values_json::of_fields(release, |key| SETTINGS.contains(&key))?,
         })
     }
 
@@ -95,6 +109,7 @@ impl<'a> Entry<'a> {
             file.text("identity", &identity.to_string());
             file.flag("assumed", self.release.identity_assumed);
         }
+        file.text_if_any("settingsJSON", &self.settings);
         for (key, text) in [("revision", &self.release.revision), ("targetValuesJSON", &self.values)] {
             if let Some(text) = text {
                 file.text(key, text);

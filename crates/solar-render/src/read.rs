@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use solar_api::BootstrapRelease;
+use solar_api::{BootstrapRelease, JsonObject, PullOptions};
 
 use crate::package::{self, CHART_YAML};
 
@@ -13,7 +13,7 @@ use crate::package::{self, CHART_YAML};
 pub struct BootstrapContent {
     /// The name in Chart.yaml.
     pub name: String,
-    /// The address and identity of each release by its unique name. Pull settings are left out.
+    /// The releases by their unique names.
     pub releases: BTreeMap<String, BootstrapRelease>,
 }
 
@@ -38,8 +38,18 @@ pub fn read_bootstrap(tgz: &[u8]) -> Option<BootstrapContent> {
         releases: BTreeMap<String, Release>,
     }
     #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
     struct Release {
         url: String,
+        #[serde(default)]
+        insecure: bool,
+        pull_secret_name: Option<String>,
+        cert_secret_name: Option<String>,
+        proxy_secret_name: Option<String>,
+        provider: Option<String>,
+        service_account_name: Option<String>,
+        #[serde(rename = "settingsJSON")]
+        settings: Option<String>,
         r#ref: Reference,
         identity: Option<String>,
         revision: Option<String>,
@@ -53,18 +63,25 @@ pub fn read_bootstrap(tgz: &[u8]) -> Option<BootstrapContent> {
     }
     let (name, values) = read::<Values>(tgz)?;
     let releases = values.releases.into_iter().map(|(name, release)| {
+        let Release { cert_secret_name, proxy_secret_name, provider, service_account_name, .. } = release;
+        let options = PullOptions { cert_secret_name, proxy_secret_name, provider, service_account_name };
+        let mut fields: JsonObject =
+            serde_json::from_str(release.settings.as_deref().unwrap_or("{}")).ok()?;
+        fields.insert("repository".to_owned(), release.url.trim_start_matches("oci://").into());
+        fields.insert("tag".to_owned(), release.r#ref.tag.into());
+        fields.insert("digest".to_owned(), release.r#ref.digest.into());
         let release = BootstrapRelease {
-            repository: release.url.trim_start_matches("oci://").to_owned(),
-            tag: release.r#ref.tag,
-            digest: release.r#ref.digest,
+            insecure: release.insecure,
+            pull_secret_name: release.pull_secret_name,
+            pull_options: Some(options).filter(|options| *options != PullOptions::default()),
             identity: release.identity,
             revision: release.revision,
             identity_assumed: release.assumed,
-            ..BootstrapRelease::default()
+            ..serde_json::from_value(fields.into()).ok()?
         };
-        (name, release)
+        Some((name, release))
     });
-    Some(BootstrapContent { name, releases: releases.collect() })
+    Some(BootstrapContent { name, releases: releases.collect::<Option<_>>()? })
 }
 
 /// Reads a release chart. Returns `None` for anything else.

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use solar_api::{EntrypointType, ReleaseConfig, ResolvedResourceAccess};
 use solar_core::fit::fit;
+use solar_core::settings;
 
 use crate::chart::{self, RenderedChart};
 use crate::check;
@@ -14,10 +15,11 @@ use crate::source::Source;
 use crate::values_json;
 use crate::values_template;
 
-const TEMPLATES: [(&str, &str); 4] = [
+const TEMPLATES: [(&str, &str); 5] = [
     ("templates/_failure.tpl", include_str!("../templates/shared/_failure.tpl")),
     ("templates/_fields.tpl", include_str!("../templates/shared/_fields.tpl")),
     ("templates/_name.tpl", include_str!("../templates/shared/_name.tpl")),
+    ("templates/_workload.tpl", include_str!("../templates/release/_workload.tpl")),
     ("templates/release.yaml", include_str!("../templates/release/release.yaml")),
 ];
 
@@ -36,6 +38,14 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
     }
     let entrypoint = Entrypoint::of(config)?;
     let values = values_json::to_json(&config.values, "values")?;
+    let is_inline = values.len() + entrypoint.values_template.map_or(0, str::len) > MAX_CONFIG_MAP;
+    if is_inline && !config.settings.values_from.is_empty() {
+        return Err(RenderError(format!(
+            "with spec.valuesFrom, the values may have {MAX_CONFIG_MAP} bytes, because larger ones would be applied \
+             after it: make them smaller"
+        )));
+    }
+    settings::check(&config.settings, &config.target_namespace).map_err(RenderError)?;
 
     let mut file = DataFile::new();
     file.comment("What the templates of this chart read. The templates are the same in every release chart.");
@@ -47,7 +57,8 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
     file.text_if_any("targetNamespace", &config.target_namespace);
     file.comment("Values of the release as JSON text, handed on as it stands.");
     file.text("valuesJSON", &values);
-    file.flag("inlineValues", values.len() + entrypoint.values_template.map_or(0, str::len) > MAX_CONFIG_MAP);
+    file.flag("inlineValues", is_inline);
+    file.text_if_any("settingsJSON", &values_json::of_fields(&config.settings, |_| true)?);
     if let Some(template) = entrypoint.values_template {
         file.comment("Values of the component as YAML text, handed on as it stands.");
         file.text("valuesTemplate", template);

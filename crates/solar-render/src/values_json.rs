@@ -25,6 +25,16 @@ pub(crate) fn to_json(object: &Map<String, Value>, path: &str) -> Result<String,
     Ok(writer.out)
 }
 
+/// Returns the `wanted` fields of an API type as JSON text; empty if it has none.
+pub(crate) fn of_fields(
+    object: &impl serde::Serialize,
+    wanted: impl Fn(&str) -> bool,
+) -> Result<String, RenderError> {
+    let Ok(Value::Object(mut fields)) = serde_json::to_value(object) else { return Ok(String::new()) };
+    fields.retain(|key, _| wanted(key));
+    if fields.is_empty() { Ok(String::new()) } else { to_json(&fields, "settings") }
+}
+
 #[derive(Clone, Copy)]
 enum Step<'a> {
     Key(&'a str),

@@ -114,6 +114,21 @@ fn what_a_chart_installs_can_be_read_from_its_package() {
     assert_eq!(content.releases["on"].identity, release.identity);
     assert!(content.releases["on"].identity_assumed);
 
+    // The entry of an unbound Release is copied from the last chart, so nothing of it may be lost.
+    let whole = serde_json::json!({
+        "repository": "registry.example/edge/apps/release-db", "tag": "v0.0.1-a1b2c3d4", "digest": release.digest,
+        "insecure": true, "pullSecretName": "pull", "pullOptions": { "certSecretName": "ca", "provider": "aws" },
+        "identity": "db/release-db/db/apps/db/db/apps", "revision": "apps/db-r123456789",
+        "targetValues": { "release": "apps/db", "rules": [{ "from": "name", "to": "a" }], "metadata": { "name": "x" } },
+        "dependsOn": ["on"], "namespaceLabels": { "a": "b" }, "keep": true,
+        "removal": { "step": "Dependents", "afterVersion": 3, "dependents": { "shop": "bootstrap-shop-app" } },
+    });
+    let mut config = common::bootstrap();
+    config.input.releases.insert("db".to_owned(), serde_json::from_value(whole).expect("an entry"));
+    let content =
+        read_bootstrap(&render_bootstrap(&config).expect("a chart").tgz).expect("a bootstrap chart");
+    assert_eq!(content.releases["db"], config.input.releases["db"]);
+
     let release = render_release(&common::release()).expect("a chart").tgz;
     let expected = ReleaseContent { component: "podinfo".into(), target_namespace: "podinfo".into() };
     assert_eq!(read_release(&release), Some(expected));

@@ -49,6 +49,14 @@ impl Helm {
         self.template_with(&[], name, chart)
     }
 
+    /// Like [`Self::template`], with these values on Flux 2.7.
+    fn template_with_values(&self, values: &Value, name: &str, chart: &RenderedChart) -> Vec<Value> {
+        let file = self.folder.path().join("values.json");
+        fs::write(&file, values.to_string()).expect("a writable folder");
+        let kind = "source.toolkit.fluxcd.io/v1/ExternalArtifact";
+        self.template_with(&["--values", file.to_str().expect("UTF-8"), "--api-versions", kind], name, chart)
+    }
+
     /// Like [`Self::template`], with further flags.
     fn template_with(&self, flags: &[&str], name: &str, chart: &RenderedChart) -> Vec<Value> {
         let path = self.package(chart);
@@ -74,6 +82,10 @@ fn values_files(objects: &[Value]) -> Vec<(String, String)> {
     keys.map(|key| (key.to_owned(), objects[0]["data"][key].as_str().expect("a text").to_owned())).collect()
 }
 
+fn remediation(retries: u8) -> Value {
+    json!({"retries": retries, "ignoreTestFailures": true})
+}
+
 fn layer_selector() -> Value {
     json!({"mediaType": "application/vnd.cncf.helm.chart.content.v1.tar+gzip", "operation": "copy"})
 }
@@ -97,6 +109,11 @@ fn a_release_chart_creates_these_objects() {
     metadata["annotations"]["solar.opendefense.cloud/release-chart"] = json!("v0.0.1-a1b2c3d4");
     let mut config_map_metadata = metadata.clone();
     config_map_metadata["name"] = json!("edge-podinfo-values");
+    let mut release_metadata = metadata.clone();
+    // The stamp is from `printf '0.0.1-a1b2c3d4 ' | sha256sum`.
+    release_metadata["annotations"]["solar.opendefense.cloud/stamp"] = json!("e47f3bc56f5ab9fe");
+    release_metadata["annotations"]["solar.opendefense.cloud/chart"] =
+        json!("6.7.1 v6.7.1 6.7.1.0 6.7.1.0.0");
     let (key, text) = values_files(&objects).remove(1);
     assert_eq!(serde_json::from_str::<Value>(&text).expect("JSON"), Value::Object(config.values));
     let values_from =
@@ -114,14 +131,14 @@ fn a_release_chart_creates_these_objects() {
         json!({
             "apiVersion": "helm.toolkit.fluxcd.io/v2",
             "kind": "HelmRelease",
-            "metadata": metadata,
+            "metadata": release_metadata,
             "spec": {
                 "interval": "10m",
                 "chartRef": {"kind": "OCIRepository", "name": "edge-podinfo"},
                 "releaseName": "edge-podinfo",
                 "targetNamespace": "podinfo",
-                "install": {"createNamespace": true, "remediation": {"retries": 3}},
-                "upgrade": {"crds": "CreateReplace", "remediation": {"retries": 3}},
+                "install": {"createNamespace": true, "disableTakeOwnership": true, "remediation": remediation(0)},
+                "upgrade": {"crds": "CreateReplace", "disableTakeOwnership": true, "remediation": remediation(3)},
                 "test": {"enable": true},
                 "driftDetection": {"mode": "enabled"},
                 "valuesFrom": [values_from("values.yaml"), values_from(&key)],
@@ -158,7 +175,7 @@ fn optional_fields_of_a_release_are_left_out() {
     resource.insecure = true;
     let objects = helm.template("edge", &render_release(&config).expect("a chart"));
     let release = &objects[1]["spec"];
-    assert_eq!(release["install"], json!({"remediation": {"retries": 3}}));
+    assert_eq!(release["install"], json!({"disableTakeOwnership": true, "remediation": remediation(0)}));
     assert_eq!(values_files(&objects).into_iter().map(|(_, text)| text).collect::<Vec<_>>(), ["{}"]);
     assert!(release.get("targetNamespace").is_none() && release.get("values").is_none(), "{release}");
     let repository = &objects[2]["spec"];
@@ -182,8 +199,8 @@ fn a_bootstrap_chart_creates_two_objects_for_each_release() {
                 "interval": "10m",
                 "chartRef": {"kind": "OCIRepository", "name": name},
                 "releaseName": name,
-                "install": {"disableWait": true, "remediation": {"retries": 3}},
-                "upgrade": {"disableWait": true, "remediation": {"retries": 3}},
+                "install": {"disableWait": true, "remediation": remediation(0)},
+                "upgrade": {"disableWait": true, "remediation": remediation(3)},
                 "rollback": {"disableWait": true},
                 "uninstall": {"disableWait": true},
                 "test": {"enable": true},
@@ -239,8 +256,9 @@ fn failed_releases_are_retried_with_the_fields_that_the_flux_version_supports() 
         render_release(&common::release()).expect("a chart"),
         render_bootstrap(&common::bootstrap()).expect("a chart"),
     ];
-    let (old, new) =
-        (json!({"remediation": {"retries": 3}}), json!({"strategy": {"name": "RetryOnFailure"}}));
+    // Flux 2.6 would uninstall before it repeats an installation.
+    let old = [0, 3].map(|retries| json!({"remediation": remediation(retries)}));
+    let new = [(); 2].map(|()| json!({"strategy": {"name": "RetryOnFailure"}}));
     for (kinds, expected) in [
         (vec![], &old),
         (vec!["source.toolkit.fluxcd.io/v1/OCIRepository", "helm.toolkit.fluxcd.io/v2/HelmRelease"], &old),
@@ -251,7 +269,7 @@ fn failed_releases_are_retried_with_the_fields_that_the_flux_version_supports() 
         let releases: Vec<Value> = objects.filter(|object| object["kind"] == "HelmRelease").collect();
         assert_eq!(releases.len(), 3);
         for release in releases {
-            for action in ["install", "upgrade"] {
+            for (action, expected) in ["install", "upgrade"].into_iter().zip(expected) {
                 let mut fields = common::object(release["spec"][action].clone());
                 fields.retain(|key, _| ["remediation", "strategy"].contains(&key.as_str()));
                 assert_eq!(&Value::Object(fields), expected, "{kinds:?}");
@@ -320,16 +338,106 @@ fn every_change_of_values_changes_the_helm_release_of_the_workload() {
 fn values_for_one_cluster_pass_through_the_bootstrap_chart_and_come_last() {
     let Some(helm) = Helm::find() else { return };
     let text = r#"{"a": null, "b": "<no value>"}"#;
-    let with_values = |chart: &RenderedChart, values: &Value| {
-        let file = helm.folder.path().join("values.json");
-        fs::write(&file, values.to_string()).expect("a writable folder");
-        helm.template_with(&["--values", file.to_str().expect("UTF-8")], "edge", chart)
-    };
+    let with_values =
+        |chart: &RenderedChart, values: &Value| helm.template_with_values(values, "edge", chart);
     let bootstrap = render_bootstrap(&common::bootstrap()).expect("a chart");
     let objects = with_values(&bootstrap, &json!({"releases": {"on": {"targetValuesJSON": text}}}));
     let release = render_release(&common::release()).expect("a chart");
     let files = values_files(&with_values(&release, &objects[0]["spec"]["values"]));
     assert_eq!((files.len(), files[2].1.as_str()), (3, text));
+}
+
+fn of_kind<'a>(objects: &'a [Value], kind: &str) -> Vec<&'a Value> {
+    objects.iter().filter(|object| object["kind"] == kind).collect()
+}
+
+#[test]
+fn settings_reach_the_helm_release_and_their_text_stays_text() {
+    let Some(helm) = Helm::find() else { return };
+    let patches = json!([
+        {"patch": "- {op: add, path: /a, value: \"{{ fail }} <no value> \\\\ ü\"}\n# ---\n", "target": {"name": "a\\.b|no"}},
+        {"patch": "kind: Service\nmetadata: {name: web}"},
+        {"patch": "[]", "target": {}},
+    ]);
+    let drift = json!({"mode": "warn", "ignore": [{"paths": ["", "/a,b"], "target": {"kind": "Job"}}, {"paths": ["/c"]}]});
+    let secret = json!({"kind": "Secret", "name": "login", "valuesKey": "1", "targetPath": "a\\.b[0]", "optional": true});
+    let mut config = common::release();
+    config.settings = serde_json::from_value(json!({
+        "valuesFrom": [secret],
+        "deletionPolicy": "Keep",
+        "helm": {
+            "releaseName": "007", "storageNamespace": "no", "timeout": "20m", "test": false, "crds": "Skip",
+            "takeOwnership": true, "serviceAccountName": "null", "namespaceLabels": {"on": "1e3"},
+            "driftDetection": drift, "patches": patches,
+        },
+    }))
+    .expect("settings");
+    let chart = render_release(&config).expect("a chart");
+    let objects = helm.template_with_values(&json!({"targetValuesJSON": "{}"}), "edge", &chart);
+    let mut spec = of_kind(&objects, "HelmRelease")[0]["spec"].clone();
+    assert_eq!(spec["valuesFrom"].take()[3], secret, "it comes last");
+    let action =
+        json!({"crds": "Skip", "disableTakeOwnership": false, "strategy": {"name": "RetryOnFailure"}});
+    let expected = json!({
+        "interval": "10m", "chartRef": {"kind": "OCIRepository", "name": "edge-podinfo"}, "valuesFrom": null,
+        "releaseName": "007", "storageNamespace": "no", "targetNamespace": "podinfo", "timeout": "20m",
+        "serviceAccountName": "null", "install": action, "upgrade": action, "test": {"enable": false},
+        "driftDetection": drift, "postRenderers": [{"kustomize": {"patches": patches}}],
+    });
+    assert_eq!(spec, expected);
+    assert_eq!(of_kind(&objects, "Namespace")[0]["metadata"]["labels"], json!({"on": "1e3"}));
+    let is_kept = |object: &&Value| object["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep";
+    assert_eq!(objects.iter().filter(is_kept).count(), 4);
+
+    let objects = helm.template_with_values(&json!({"handOver": true}), "edge", &chart);
+    assert_eq!(of_kind(&objects, "HelmRelease")[0]["spec"]["suspend"], true);
+    assert_eq!(objects.iter().filter(is_kept).collect::<Vec<_>>(), of_kind(&objects, "Namespace"));
+}
+
+#[test]
+fn a_dependent_waits_for_the_helm_release_and_the_stamp_of_its_dependency() {
+    let Some(helm) = Helm::find() else { return };
+    let mut config = common::bootstrap();
+    let identity = format!("{}/release-on/podinfo/apps/podinfo", "n".repeat(40));
+    let dependency = config.input.releases.get_mut("on").expect("a release");
+    (dependency.identity, dependency.tag) = (Some(identity.clone()), "v0.0.1-a1b2c3d4".to_owned());
+    config.input.releases.get_mut("podinfo").expect("a release").depends_on =
+        vec!["on".into(), "gone".into()];
+    let objects = helm.template("bootstrap", &render_bootstrap(&config).expect("a chart"));
+    let release = render_release(&common::release()).expect("a chart");
+    let workloads = of_kind(&objects, "HelmRelease").into_iter().map(|middle| {
+        let name = middle["metadata"]["name"].as_str().expect("a name");
+        helm.template_with_values(&middle["spec"]["values"], name, &release).remove(1)
+    });
+    let [dependency, dependent] = workloads.collect::<Vec<_>>().try_into().expect("two workloads");
+    let [awaited] = &dependent["spec"]["dependsOn"].as_array().expect("a list")[..] else {
+        panic!("{dependent}")
+    };
+    assert_eq!(awaited["name"], dependency["metadata"]["name"]);
+    let identity = solar_core::identity::Identity::parse(&identity).expect("an identity");
+    assert_eq!(awaited["name"], identity.workload_object(), "the controller computes the same name");
+    let stamp =
+        dependency["metadata"]["annotations"]["solar.opendefense.cloud/stamp"].as_str().expect("a stamp");
+    assert!(awaited["readyExpr"].as_str().expect("CEL").contains(&format!("== '{stamp}'")));
+}
+
+#[test]
+fn a_mirror_replaces_the_address_and_the_pull_settings_of_both_charts() {
+    let Some(helm) = Helm::find() else { return };
+    let mirror = json!({"mirror": {"url": "oci://site.example/solar", "certSecretName": "ca"}});
+    let objects =
+        helm.template_with_values(&mirror, "edge", &render_bootstrap(&common::bootstrap()).expect("a chart"));
+    let release = render_release(&common::release()).expect("a chart");
+    let inner = helm.template_with_values(&objects[0]["spec"]["values"], "edge", &release);
+    for (objects, path) in
+        [(objects, "registry_5000/edge/apps/release-on"), (inner, "ghcr.io/stefanprodan/charts/podinfo")]
+    {
+        let spec = &of_kind(&objects, "OCIRepository")[0]["spec"];
+        assert_eq!(
+            json!([spec["url"], spec["insecure"], spec["secretRef"], spec["certSecretRef"]]),
+            json!([format!("oci://site.example/solar/{path}"), false, null, {"name": "ca"}])
+        );
+    }
 }
 
 #[test]

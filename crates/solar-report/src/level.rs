@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use solar_api::ChartState;
 
+use crate::advice;
 use crate::objects::{Common, Condition, HelmRelease, OciRepository};
 
 /// How the reasons begin that report the result of a Helm action. Other failures keep Flux from trying one.
@@ -12,6 +13,13 @@ const ACTIONS: [&str; 5] = ["Install", "Upgrade", "Test", "Rollback", "Uninstall
 fn waits_for_source(ready: &Condition) -> bool {
     ready.reason == "SourceNotReady"
         || ready.reason == "ArtifactFailed" && !ready.message.starts_with("Could not load chart")
+}
+
+/// Returns the name of the HelmRelease in `dependsOn` that `release` waits for.
+pub(crate) fn awaited(release: &HelmRelease) -> Option<&str> {
+    let ready = release.common.ready.as_ref().filter(|ready| ready.reason == "DependencyNotReady")?;
+    // Flux writes it as 'NAMESPACE/NAME'.
+    Some(ready.message.split('\'').nth(1).and_then(|name| name.rsplit('/').next()).unwrap_or_default())
 }
 
 /// A state with its cause.
@@ -29,6 +37,10 @@ impl Finding {
 
     pub fn waits_for(kind: &str, name: &str) -> Self {
         Self::new(ChartState::Installing, format!("Waits for {kind} {name}"))
+    }
+
+    fn failed(release: &HelmRelease, condition: &Condition) -> Self {
+        Self { message: Some(advice::message(release, condition)), ..Self::of(ChartState::Failed, condition) }
     }
 
     fn of(state: ChartState, condition: &Condition) -> Self {
@@ -61,7 +73,10 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
     if release.common.is_deleting {
         let uninstalls =
             || Finding::new(ChartState::Installing, format!("HelmRelease {name} is being uninstalled"));
-        return failure(ready).map_or_else(uninstalls, |failed| Finding::of(ChartState::Failed, failed));
+        return failure(ready).map_or_else(uninstalls, |failed| Finding::failed(release, failed));
+    }
+    if let Some(failed) = &release.failed_hook {
+        return Finding::failed(release, failed);
     }
     if let Some(source) = source {
         match &source.common.ready {
@@ -74,6 +89,9 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
                     && source.pinned.as_deref().is_none_or(|it| source.digest() == Some(it)) => {}
             _ => return Finding::waits_for("OCIRepository", &source.common.name),
         }
+    }
+    if let Some(dependency) = awaited(release) {
+        return Finding::waits_for("HelmRelease", dependency);
     }
     let wanted = source.map_or(release.attempted_digest.as_deref(), OciRepository::digest);
     let has_tried = release.has_tried_spec && release.attempted_digest.as_deref() == wanted;
@@ -94,7 +112,7 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
         (Some(ready), _) if ready.holds == Some(true) && is_deployed => {
             Finding::of(ChartState::Installed, ready)
         }
-        (Some(ready), Some(failed)) if ready.holds != Some(true) => Finding::of(ChartState::Failed, failed),
+        (Some(ready), Some(failed)) if ready.holds != Some(true) => Finding::failed(release, failed),
         (Some(ready), _) if ready.holds.is_none() => Finding::of(ChartState::Installing, ready),
         _ => Finding::waits_for("HelmRelease", name),
     }

@@ -4,6 +4,7 @@
 //! middle), and one for each workload (the inner). A release is installed if both of its levels are Ready with the chart
 //! of their source, and the inner one belongs to the release chart that the middle one has deployed.
 
+mod advice;
 mod level;
 mod objects;
 mod report;

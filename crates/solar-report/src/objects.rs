@@ -21,7 +21,7 @@ fn annotation(object: &Value, name: &str) -> Option<String> {
     text(&object["metadata"]["annotations"][name])
 }
 
-/// A condition that describes the current generation of its object.
+/// A condition of an object.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Condition {
     /// `None` stands for Unknown.
@@ -31,16 +31,24 @@ pub(crate) struct Condition {
     pub since: Option<Timestamp>,
 }
 
+fn condition<'a>(object: &'a Value, type_: &str) -> Option<&'a Value> {
+    object["status"]["conditions"].as_array()?.iter().find(|it| it["type"] == type_)
+}
+
 impl Condition {
     fn current(object: &Value, type_: &str) -> Option<Self> {
-        let found = object["status"]["conditions"].as_array()?.iter().find(|it| it["type"] == type_)?;
+        let found = condition(object, type_)?;
         let generation = found.get("observedGeneration").unwrap_or(&object["status"]["observedGeneration"]);
-        (*generation == object["metadata"]["generation"]).then(|| Self {
+        (*generation == object["metadata"]["generation"]).then(|| Self::of(found))
+    }
+
+    fn of(found: &Value) -> Self {
+        Self {
             holds: found["status"].as_str().and_then(|status| status.to_lowercase().parse().ok()),
             reason: text(&found["reason"]).unwrap_or_default(),
             message: text(&found["message"]).unwrap_or_default(),
             since: found["lastTransitionTime"].as_str().and_then(|time| time.parse().ok()),
-        })
+        }
     }
 }
 
@@ -115,6 +123,14 @@ pub struct HelmRelease {
     pub(crate) unique_name: Option<String>,
     pub(crate) is_workload: bool,
     pub(crate) has_target_values: bool,
+    /// Whether it suspends its workload's HelmRelease on purpose, on the middle level.
+    pub(crate) hands_over: bool,
+    /// Whether it outlives its release chart on purpose.
+    pub(crate) is_kept: bool,
+    /// Whether Helm gets values from a Secret.
+    pub(crate) has_secret_values: bool,
+    /// The failed install hook that keeps Flux from going on.
+    pub(crate) failed_hook: Option<Condition>,
     /// The name of its OCIRepository.
     pub(crate) source: Option<String>,
     /// Whether Flux has tried the current spec, and whether it has finished. The generation in a condition is not enough: Flux
@@ -138,12 +154,17 @@ impl From<&Value> for HelmRelease {
                 app_version: text(&it["appVersion"]),
                 is_latest: at == 0 && it["configDigest"] == status["lastAttemptedConfigDigest"],
             });
+        let mut references = object["spec"]["valuesFrom"].as_array().into_iter().flatten();
         Self {
             common: Common::of(object),
             owner: annotation(object, "meta.helm.sh/release-name"),
             unique_name: annotation(object, "solar.opendefense.cloud/release"),
             is_workload: annotation(object, "solar.opendefense.cloud/component").is_some(),
             has_target_values: object["spec"]["values"]["targetValuesJSON"].is_string(),
+            hands_over: object["spec"]["values"]["handOver"] == true,
+            is_kept: annotation(object, "helm.sh/resource-policy").as_deref() == Some("keep"),
+            has_secret_values: references.any(|it| it["kind"] == "Secret"),
+            failed_hook: failed_hook(object),
             source: text(&object["spec"]["chartRef"]["name"]),
             has_tried_spec: status["lastAttemptedGeneration"] == object["metadata"]["generation"],
             has_finished_spec: status["observedGeneration"] == object["metadata"]["generation"],
@@ -153,6 +174,18 @@ impl From<&Value> for HelmRelease {
             attempted_digest: text(&status["lastAttemptedRevisionDigest"]),
         }
     }
+}
+
+/// Returns the failure of an install hook, unless the release chart has prepared another installation since.
+fn failed_hook(object: &Value) -> Option<Condition> {
+    let (released, attempt) =
+        (Condition::of(condition(object, "Released")?), &object["status"]["history"][0]);
+    let is_hook =
+        ["failed pre-install", "failed post-install"].iter().any(|it| released.message.contains(it));
+    let is_repeated = annotation(object, "solar.opendefense.cloud/repeats-install")
+        .is_some_and(|repeated| attempt["digest"] == repeated);
+    (released.reason == "InstallFailed" && is_hook && attempt["status"] == "failed" && !is_repeated)
+        .then_some(released)
 }
 
 /// An OCIRepository.

@@ -37,7 +37,7 @@ pub fn report(flux: Flux<'_>) -> TargetReportSpec {
     }
     // A workload outlives its release chart until it is uninstalled, or for good if that was suspended.
     workloads.retain(|owner, _| owner.strip_prefix(BOOTSTRAP).is_some_and(|rest| rest.starts_with('-')));
-    for inner in workloads.into_values().flatten() {
+    for inner in workloads.into_values().flatten().filter(|it| !it.is_kept || it.common.is_deleting) {
         let name = &inner.common.name;
         let finding = if inner.common.is_deleting {
             level::of(inner, None)
@@ -91,6 +91,11 @@ impl<'a> Flux<'a> {
 
     /// Returns the entry of a release chart and its workload.
     fn release(self, middle: &HelmRelease, inners: &[&HelmRelease]) -> ReportedChart {
+        let name = middle.unique_name.as_ref().unwrap_or(&middle.common.name);
+        if middle.hands_over && !inners.is_empty() && inners.iter().all(|it| it.common.is_suspended) {
+            let finding = Finding::new(ChartState::Installing, "The workload is handed over".to_owned());
+            return ReportedChart { is_handed_over: true, ..self.with_digests(chart(name, finding), middle) };
+        }
         let own = self.level(middle);
         let of_workloads = inners.iter().map(|inner| self.workload(middle, inner));
         let workload =
@@ -104,10 +109,18 @@ impl<'a> Flux<'a> {
             (ChartState::Failed, Some(workload)) if workload.state.is_problem() => workload,
             _ => own,
         };
-        let name = middle.unique_name.as_ref().unwrap_or(&middle.common.name);
-        inners
-            .iter()
-            .fold(self.with_digests(chart(name, finding), middle), |it, inner| with_versions(it, inner))
+        let waits_for = inners.iter().find_map(|inner| self.dependency(inner));
+        let waits_for = waits_for.filter(|_| finding.state == ChartState::Installing);
+        let entry = ReportedChart { waits_for, ..self.with_digests(chart(name, finding), middle) };
+        inners.iter().fold(entry, |it, inner| with_versions(it, inner))
+    }
+
+    /// Returns the unique name of the Release that a workload waits for, or else the name of its HelmRelease.
+    fn dependency(self, inner: &HelmRelease) -> Option<String> {
+        let awaited = level::awaited(inner).filter(|name| inner.owner.as_deref() != Some(name))?;
+        let unique_name =
+            || self.releases.get(self.releases.get(awaited)?.owner.as_ref()?)?.unique_name.as_deref();
+        Some(fit(unique_name().unwrap_or(awaited), ReportedChart::MAX_NAME))
     }
 
     /// Returns the state of a workload. A success or failure with an earlier release chart does not count.

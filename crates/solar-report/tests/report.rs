@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use solar_api::ChartState::{self, Edited, Failed, FetchFailed, Installed, Installing, Suspended};
-use solar_api::TargetReportSpec;
+use solar_api::{ReportedChart, TargetReportSpec};
 use solar_report::{Flux, report};
 
 fn report_of(objects: &[Value]) -> TargetReportSpec {
@@ -221,4 +221,102 @@ fn a_message_is_escaped_and_fits_the_schema() {
     )]);
     let message = report.releases[0].message.as_ref().unwrap();
     assert!(message.starts_with("\\u001b[2J üü") && message.len() <= 1_024, "{message}");
+}
+
+/// The entry of `web` if its workload has these conditions, after a further merge patch of its HelmRelease.
+fn entry_with(conditions: &[Value], patch: Value) -> ReportedChart {
+    after(&[(INNER, json!({ "status": { "conditions": conditions } })), (INNER, patch)]).releases.remove(0)
+}
+
+#[test]
+fn a_failure_names_the_field_that_helps() {
+    let foreign = "Helm install failed: Unable to continue with install: IngressClass \"proxy\" in namespace \"\" exists \
+                   and cannot be imported into the current release: invalid ownership metadata";
+    for (reason, message, said) in [
+        (
+            "InstallFailed",
+            foreign,
+            "IngressClass \"proxy\" has another owner: rename it in the values, or set spec.helm.takeOwnership",
+        ),
+        ("TestFailed", "pod failed", "A test of the chart failed, and the workload stays: spec.helm.test"),
+        ("UpgradeFailed", "why", "why"),
+    ] {
+        let entry = entry_with(&[condition("Ready", "False", reason, message)], json!({}));
+        assert!(entry.message.as_ref().unwrap().starts_with(said) && entry.state == Failed, "{entry:?}");
+    }
+}
+
+#[test]
+fn with_values_from_a_secret_no_message_quotes_a_value() {
+    let reference = "could not resolve Secret chart values reference 'flux-system/login' with key 'password'";
+    for (reason, message, said) in [
+        (
+            "ValuesError",
+            format!("{reference}: secrets \"login\" not found"),
+            "login' with key 'password': the object does not",
+        ),
+        ("ValuesError", format!("{reference}: key not found"), "'password': the key does not exist"),
+        (
+            "ValuesError",
+            format!("{reference}: key \"hunter2': x\" has no value"),
+            "'password': its content cannot be used",
+        ),
+        (
+            "UpgradeFailed",
+            "Invalid value: \"hunter2\"".to_owned(),
+            "UpgradeFailed. Flux's message may quote a Secret",
+        ),
+        ("UpgradeFailed", "hunter2: timeout waiting for".to_owned(), "UpgradeFailed after the timeout"),
+    ] {
+        let secret = json!({ "spec": { "valuesFrom": [{ "kind": "ConfigMap" }, { "kind": "Secret" }] } });
+        let message = entry_with(&[condition("Ready", "False", reason, &message)], secret).message.unwrap();
+        assert!(message.contains(said) && !message.contains("hunter2"), "{message}");
+    }
+}
+
+#[test]
+fn a_failed_install_hook_is_a_failure_until_the_release_chart_repeats_it() {
+    let conditions = [
+        condition(
+            "Ready",
+            "False",
+            "DependencyNotReady",
+            "dependency 'flux-system/bootstrap-web' is not ready",
+        ),
+        condition("Released", "False", "InstallFailed", "failed pre-install: job setup failed"),
+    ];
+    for (repeats, expected) in [(None, Failed), (Some("earlier"), Failed), (Some("this"), Installing)] {
+        let patch = json!({
+            "metadata": { "annotations": { "solar.opendefense.cloud/repeats-install": repeats } },
+            "status": { "history": [{ "status": "failed", "digest": "this" }] },
+        });
+        let entry = entry_with(&conditions, patch);
+        assert_eq!((entry.state, &entry.waits_for), (expected, &None));
+        assert_eq!(entry.message.unwrap().contains("helmrelease bootstrap-web --force"), expected == Failed);
+    }
+}
+
+#[test]
+fn a_dependent_is_installing_and_says_what_it_waits_for() {
+    for (awaited, named) in [("bootstrap-web-app", "web"), ("bootstrap-db-db", "bootstrap-db-db")] {
+        let message = format!("unable to get 'flux-system/{awaited}' dependency");
+        let entry = entry_with(&[condition("Ready", "False", "DependencyNotReady", &message)], json!({}));
+        assert_eq!((entry.state, entry.waits_for.as_deref()), (Installing, Some(named)));
+    }
+}
+
+#[test]
+fn a_workload_is_handed_over_once_its_helm_release_is_suspended() {
+    let hands_over = || (MIDDLE, json!({ "spec": { "values": { "handOver": true } } }));
+    let suspended = || (INNER, json!({ "spec": { "suspend": true } }));
+    for (changes, expected) in [
+        (vec![hands_over()], false),
+        (vec![suspended()], false),
+        (vec![hands_over(), (INNER, json!({ "kind": "gone" }))], false),
+        (vec![hands_over(), suspended()], true),
+    ] {
+        assert_eq!(after(&changes).releases[0].is_handed_over, expected, "{changes:?}");
+    }
+    let kept = json!({ "metadata": { "annotations": { "helm.sh/resource-policy": "keep" } } });
+    assert_eq!(after(&[(MIDDLE, json!({ "kind": "gone" })), (INNER, kept)]).releases, []);
 }

@@ -65,7 +65,7 @@ impl Reconciler for ReleaseKind {
         let watched = app.options.target.watched.as_deref();
         let (resolved, version) = {
             let cache = app.cache.read();
-            let version = cache.component_versions.get(&release.component_version);
+            let version = cache.component_versions.get(&release.content.component_version);
             (release::resolve(&cache, &release, watched), version.map(|version| version.meta.clone()))
         };
         if !release.meta.terminating

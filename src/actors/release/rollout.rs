@@ -108,17 +108,17 @@ async fn advance(
     state: Option<RolloutStatus>,
 ) -> Result<Decision, Halt> {
     let stages = rollout.stages.as_ref().map_err(|why| Halt::Waits(INVALID, why.clone()))?;
-    if let Some(fault) = release.fault() {
+    if let Some(fault) = release.content.fault() {
         return Err(Halt::Waits(INVALID, fault));
     }
-    let version = app.cache.read().component_versions.get(&release.component_version).cloned();
+    let version = app.cache.read().component_versions.get(&release.content.component_version).cloned();
     let Some(version) = version.filter(|_| matches!(resolved, Resolved::Found { .. })) else {
         return Err(Halt::Waits(
             PROGRESSING,
-            format!("Waits for ComponentVersion {}", release.component_version),
+            format!("Waits for ComponentVersion {}", release.content.component_version),
         ));
     };
-    let (name, wanted) = (&release.meta.name, rollout::id(release, &version));
+    let (name, wanted) = (&release.meta.name, release.content.id(&version));
     if !is_stored(app, release, &wanted) {
         store(app, release, live(app, release, &version).await?).await?;
     }
@@ -164,10 +164,8 @@ async fn live(
     let whole = payloads.get::<Release>(&app.api, name, &release.meta.revision()).await?;
     let whole_version =
         payloads.get::<ComponentVersion>(&app.api, &version.meta.name, &version.meta.revision()).await?;
-    let (spec, wanted) = (
-        ReleaseRevisionSpec::of(&name.name, &whole.spec, &whole_version.spec),
-        rollout::id(release, version),
-    );
+    let (spec, wanted) =
+        (ReleaseRevisionSpec::of(&name.name, &whole.spec, &whole_version.spec), release.content.id(version));
     // Otherwise one of them has changed again, which wakes this actor.
     if rollout::id_of_spec(&name.namespace, &spec) == wanted { Ok(spec) } else { Err(awaited(&wanted)) }
 }
@@ -253,9 +251,11 @@ pub(super) async fn delete_unused(app: &App, release: &CachedRelease) -> Result<
     }
     let (unused, wanted) = {
         let cache = app.cache.read();
-        let version =
-            cache.component_versions.get(&release.component_version).filter(|_| release.rollout.is_some());
-        (rollout::unused(&cache, release), version.map(|version| rollout::id(release, version)))
+        let version = cache
+            .component_versions
+            .get(&release.content.component_version)
+            .filter(|_| release.rollout.is_some());
+        (rollout::unused(&cache, release), version.map(|version| release.content.id(version)))
     };
     for revision in unused.iter().filter(|it| Some(rollout::id_in(&it.name.name)) != wanted.as_deref()) {
         let expect = Expect { uid: &revision.uid, resource_version: None };

@@ -19,6 +19,8 @@ use super::world::{Outcome, TargetOutcome};
 #[serde(rename_all = "lowercase")]
 pub(super) enum Action {
     Uninstall,
+    /// The workload stays as a plain Helm release.
+    Keep,
     /// The Target keeps its last chart.
     Blocked,
     /// The Target gets a new chart again, with the changes that were held back.
@@ -104,7 +106,7 @@ pub(super) fn between(before: &Outcome, after: &Outcome) -> Groups {
 }
 
 fn wanted(outcome: &TargetOutcome, accepted: &Accepted) -> Option<TargetValues> {
-    accepted.release.per_cluster.as_ref()?.wanted_from(&accepted.release.meta.name, &outcome.target)
+    accepted.release.content.per_cluster.as_ref()?.wanted_from(&accepted.release.meta.name, &outcome.target)
 }
 
 fn obstacle(outcome: &TargetOutcome) -> Option<String> {
@@ -166,7 +168,12 @@ impl Comparison<'_> {
                 )
             });
         }
-        changes.extend(left.into_iter().map(|gone| Change::new(Action::Uninstall, Some(gone))));
+        changes.extend(left.into_iter().map(|gone| {
+            let live = self.after.releases.get(&gone.release.meta.name);
+            let is_kept = gone.release.content.settings().keeps_workload()
+                || live.is_some_and(|it| it.spec.settings().keeps_workload());
+            Change::new(if is_kept { Action::Keep } else { Action::Uninstall }, Some(gone))
+        }));
         changes
     }
 
@@ -188,10 +195,10 @@ impl Comparison<'_> {
         let name = &new.release.meta.name;
         let release = &self.after.releases[name];
         let find = || {
-            let id = rollout::id(&new.release, &new.version);
+            let id = new.release.content.id(&new.version);
             let state = release.status.as_ref().and_then(|status| status.rollout.as_ref());
             let is_staged =
-                id != rollout::id(&old.release, &old.version) && state.is_none_or(|it| it.stable != id);
+                id != old.release.content.id(&old.version) && state.is_none_or(|it| it.stable != id);
             Stages::parse(release.spec.rollout.as_ref().filter(|_| is_staged)?).ok()
         };
         self.stages.entry(name.clone()).or_insert_with(find).as_ref()
@@ -203,7 +210,7 @@ impl Comparison<'_> {
         new: (&TargetOutcome, &Accepted),
     ) -> Vec<Difference> {
         let variant = |(outcome, it): (&TargetOutcome, &Accepted)| {
-            (it.release.meta.name.clone(), it.release.values_for(&outcome.target.labels).0)
+            (it.release.meta.name.clone(), it.release.content.values_for(&outcome.target.labels).0)
         };
         let (before, after) = (self.before, self.after);
         let shared = self.diffs.entry((old.map(variant), variant(new))).or_insert_with(|| {
@@ -222,21 +229,10 @@ impl Comparison<'_> {
 fn settings(world: &Outcome, (outcome, accepted): (&TargetOutcome, &Accepted)) -> Settings {
     let Accepted { release, version, .. } = accepted;
     let mut settings = Settings::new();
-    let texts = [
-        ("release", release.meta.name.to_string()),
-        ("componentVersion", version.meta.name.to_string()),
-        (
-            "resources",
-            PayloadHash::of(&(version.resources.to_hex(), &version.entrypoint)).to_hex()[..8].to_owned(),
-        ),
-        ("targetNamespace", release.target_namespace.to_string()),
-    ];
-    settings.extend(
-        texts
-            .into_iter()
-            .filter(|it| !it.1.is_empty())
-            .map(|(path, text)| (path.to_owned(), Value::from(text).to_string())),
-    );
+    settings.insert("release".to_owned(), Value::from(release.meta.name.to_string()).to_string());
+    if let Value::Object(fields) = release.content.describe(version) {
+        flatten("", &fields, &mut settings);
+    }
     flatten(
         "values",
         &values::merged(&world.releases[&release.meta.name].spec, &outcome.target.labels),
@@ -267,7 +263,8 @@ fn taken(outcome: &TargetOutcome, accepted: &Accepted, is_literal: bool) -> Sett
 
 fn flatten(path: &str, object: &JsonObject, to: &mut Settings) {
     for (key, value) in object {
-        let path = format!("{path}.{}", key.replace('\\', r"\\").replace('.', r"\."));
+        let key = key.replace('\\', r"\\").replace('.', r"\.");
+        let path = if path.is_empty() { key } else { format!("{path}.{key}") };
         match value {
             Value::Object(inner) if !inner.is_empty() => flatten(&path, inner, to),
             value => drop(to.insert(path, solar_core::hash::canonical_json(value.clone()))),

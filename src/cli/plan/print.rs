@@ -16,6 +16,7 @@ const MAX_NAMED: usize = 5;
 struct Summary {
     targets: usize,
     uninstall: usize,
+    keep: usize,
     blocked: usize,
     unblocked: usize,
     install: usize,
@@ -30,6 +31,7 @@ impl Summary {
         Self {
             targets: groups.values().flatten().collect::<BTreeSet<_>>().len(),
             uninstall: count(Action::Uninstall),
+            keep: count(Action::Keep),
             blocked: count(Action::Blocked),
             unblocked: count(Action::Unblocked),
             install: count(Action::Install),
@@ -69,6 +71,7 @@ pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
         };
         lines.push(match change.action {
             Action::Uninstall => paint(Color::Bad, format!("!!! UNINSTALL {what} from {on}")),
+            Action::Keep => paint(Color::Waiting, format!("Keep {what} as a plain Helm release on {on}")),
             Action::Blocked => paint(
                 Color::Bad,
                 format!("No new chart for {on}: {}", change.cause.as_deref().unwrap_or_default()),
@@ -92,9 +95,11 @@ pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
         }
         lines.push(String::new());
     }
-    let Summary { targets: affected, uninstall, blocked, unblocked, install, upgrade } = Summary::of(groups);
+    let Summary { targets: affected, uninstall, keep, blocked, unblocked, install, upgrade } =
+        Summary::of(groups);
     let parts = [
         (uninstall, "to UNINSTALL"),
+        (keep, "to keep"),
         (install, "to install"),
         (upgrade, "to upgrade"),
         (blocked, "blocked"),

@@ -96,20 +96,11 @@ fn component(world: &World, filter: &Filter, name: &ObjectName) -> Markup {
 fn users<'w>(world: &'w World, version: &CachedComponentVersion) -> BTreeSet<&'w ObjectName> {
     let key = IndexKey::ComponentVersion(version.meta.name.clone());
     let revisions = world.cache.revisions.by(&key).filter(|revision| {
-        let state = world
-            .cache
-            .releases
-            .get(revision.release_name())
-            .and_then(|it| it.rollout.as_ref()?.state.as_ref());
+        let state =
+            world.cache.releases.get(&revision.release).and_then(|it| it.rollout.as_ref()?.state.as_ref());
         state.is_some_and(|it| it.stable == solar_core::rollout::id_in(&revision.meta.name.name))
     });
-    world
-        .cache
-        .releases
-        .by(&key)
-        .map(|it| &it.meta.name)
-        .chain(revisions.map(|it| it.release_name()))
-        .collect()
+    world.cache.releases.by(&key).map(|it| &it.meta.name).chain(revisions.map(|it| &it.release)).collect()
 }
 
 fn row(world: &World, version: &CachedComponentVersion, users: &BTreeSet<&ObjectName>) -> Markup {

@@ -26,7 +26,7 @@ impl Column {
         let Some(release) = world.cache.releases.get(release) else { return Self::default() };
         Self {
             unique_name: release.status.get().effective_unique_name,
-            wanted: world.offered.get(&release.component_version).cloned(),
+            wanted: world.offered.get(&release.content.component_version).cloned(),
         }
     }
 }

@@ -136,7 +136,7 @@ pub(super) fn page(world: &World, name: &ObjectName, now: Timestamp) -> Page {
     let counts: Counts = cells.values().map(|it| it.phase).collect();
     let phases = versions.keys().map(|(phase, ..)| *phase).chain(rollout(release).as_ref().map(phase_of));
     let phase = phases.chain(problem.as_ref().map(|_| Phase::Failed)).min().unwrap_or(Phase::Idle);
-    let version = &release.component_version;
+    let version = &release.content.component_version;
     let component =
         world.cache.component_versions.get(version).map(|it| it.component.to_string()).unwrap_or_default();
     let below = html! {

@@ -1,6 +1,6 @@
 //! Values per cluster, staged rollouts and `plan`, with simulated clusters.
 
-mod fleet;
+pub mod fleet;
 mod plan;
 mod stages;
 mod values;

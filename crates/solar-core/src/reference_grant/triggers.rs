@@ -74,12 +74,12 @@ pub(crate) fn granted(
         ("Release", "ComponentVersion") => {
             for release in cache.releases.by(&into).filter(|release| theirs(&release.meta.name)) {
                 add(to, RELEASE, &release.meta.name);
-                blocked_deletion(cache, Protected::ComponentVersion, &release.component_version, to);
+                blocked_deletion(cache, Protected::ComponentVersion, &release.content.component_version, to);
                 targets_of_release(cache, &release.meta.name, to);
             }
             for revision in cache.revisions.by(&into).filter(|revision| theirs(&revision.meta.name)) {
                 blocked_deletion(cache, Protected::ComponentVersion, &revision.version.meta.name, to);
-                targets_of_release(cache, revision.release_name(), to);
+                targets_of_release(cache, &revision.release, to);
             }
         }
         ("ReleaseBinding", "Target") => {

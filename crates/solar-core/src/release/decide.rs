@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use solar_api::ReleaseStatus;
-use solar_api::conditions::{component_version_resolved as reason, installed, rolled_out, values_valid};
+use solar_api::conditions::{
+    component_version_resolved as reason, installed, rolled_out, settings_valid, values_valid,
+};
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::tally::{self, Tally};
@@ -36,7 +38,7 @@ pub enum Resolved {
 
 /// Resolves the ComponentVersion of `release`. `watched` are the watched namespaces; `None` means all.
 pub fn resolve(cache: &Cache, release: &CachedRelease, watched: Option<&[Arc<str>]>) -> Resolved {
-    let wanted = &release.component_version;
+    let wanted = &release.content.component_version;
     // ReferenceGrants in an unwatched namespace are not seen either, so this check comes first.
     if watched.is_some_and(|watched| !watched.contains(&wanted.namespace)) {
         return Resolved::NotWatched;
@@ -74,9 +76,13 @@ pub fn status(
     let generation = release.meta.generation;
     let mut status = stored.clone();
     condition::set(&mut status.conditions, &wanted(release, resolved), generation, now);
-    match release.per_cluster.as_ref().map(|it| it.fault.as_deref()) {
+    match release.content.per_cluster.as_ref().map(|it| it.fault.as_deref()) {
         None => status.conditions.retain(|condition| condition.type_ != values_valid::TYPE),
         Some(fault) => condition::set(&mut status.conditions, &validity(fault), generation, now),
+    }
+    match release.content.settings.as_ref().map(|it| it.fault.as_deref()) {
+        None => status.conditions.retain(|condition| condition.type_ != settings_valid::TYPE),
+        Some(fault) => condition::set(&mut status.conditions, &validity_of_settings(fault), generation, now),
     }
     if release.rollout.is_none() {
         status.rollout = None;
@@ -109,6 +115,13 @@ fn validity(fault: Option<&str>) -> Wanted {
     }
 }
 
+fn validity_of_settings(fault: Option<&str>) -> Wanted {
+    match fault {
+        None => Wanted::yes(settings_valid::TYPE, settings_valid::VALID, "The settings can be used"),
+        Some(fault) => Wanted::no(settings_valid::TYPE, settings_valid::INVALID, fault),
+    }
+}
+
 /// Returns the Release's own unique name, or that of its component if the ComponentVersion can be used.
 fn effective_unique_name(cache: &Cache, release: &CachedRelease, resolved: &Resolved) -> Option<String> {
     if let Some(name) = release.unique_name.as_deref().filter(|name| !name.is_empty()) {
@@ -117,12 +130,12 @@ fn effective_unique_name(cache: &Cache, release: &CachedRelease, resolved: &Reso
     if !matches!(resolved, Resolved::Found { .. }) {
         return None;
     }
-    let version = cache.component_versions.get(&release.component_version)?;
+    let version = cache.component_versions.get(&release.content.component_version)?;
     Some(version.component.name.to_string())
 }
 
 fn wanted(release: &CachedRelease, resolved: &Resolved) -> Wanted {
-    let version: &ObjectName = &release.component_version;
+    let version: &ObjectName = &release.content.component_version;
     match resolved {
         Resolved::Found { .. } => {
             Wanted::yes(reason::TYPE, reason::RESOLVED, format!("ComponentVersion {version} was found"))

@@ -15,7 +15,6 @@ use crate::journal::Bookmark;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
-use crate::rollout;
 use crate::table::IndexKey;
 use crate::target_report::Progress;
 
@@ -41,7 +40,7 @@ fn input(release: &CachedRelease, version: &CachedComponentVersion) -> u64 {
     let mut hasher = DefaultHasher::new();
     if release.rollout.is_some() {
         // The Target may have an earlier revision, and does not see edits that only steer the rollout.
-        rollout::id(release, version).hash(&mut hasher);
+        release.content.id(version).hash(&mut hasher);
     } else {
         (&release.meta.uid, release.meta.generation, &version.meta.uid, version.meta.generation)
             .hash(&mut hasher);
@@ -135,8 +134,10 @@ pub fn tally(cache: &Cache, release: &CachedRelease, verdicts: &mut Verdicts) ->
         *verdicts = Verdicts::default();
         return Tally::default();
     }
-    let basis =
-        (cache.component_versions.get(&release.component_version).map(|it| input(release, it)), is_hidden);
+    let basis = (
+        cache.component_versions.get(&release.content.component_version).map(|it| input(release, it)),
+        is_hidden,
+    );
     if std::mem::replace(&mut verdicts.basis, basis) != basis {
         verdicts.bookmark = Bookmark::default();
     }

@@ -26,7 +26,9 @@ impl Triggers for CachedRelease {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         let Some(name) = old.or(new).map(|release| release.meta.name.clone()) else { return };
         let metas = (old.map(|r| &r.meta), new.map(|r| &r.meta));
-        protect(to, Protected::ComponentVersion, old, new, |release| Some(release.component_version.clone()));
+        protect(to, Protected::ComponentVersion, old, new, |release| {
+            Some(release.content.component_version.clone())
+        });
         let protection_changed = has_changed(metas.0, metas.1)
             || new.map(|r| r.meta.finalizers.len()) != old.map(|r| r.meta.finalizers.len());
         if protection_changed {
@@ -48,7 +50,7 @@ impl Triggers for CachedRelease {
             return;
         }
         add(to, RELEASE, &name);
-        old.iter().chain(&new).for_each(|it| package::wake(cache, &it.component_version, to));
+        old.iter().chain(&new).for_each(|it| package::wake(cache, &it.content.component_version, to));
         let waits_for_cursor =
             old.zip(new).is_some_and(|(old, new)| new.rollout.is_some() && has_same_rank(old, new));
         for binding in cache.release_bindings.by(&IndexKey::Release(name)) {

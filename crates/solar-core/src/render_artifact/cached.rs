@@ -164,6 +164,7 @@ impl CachedObject for CachedRenderArtifact {
             IndexKey::Repository(Box::new((namespace.clone(), shared))),
             IndexKey::tag(namespace, &path, tag),
         ];
+        keys.extend(crate::layout::parse_release_repository(&path).map(IndexKey::Release));
         keys.extend(self.registry.clone().map(IndexKey::Registry));
         keys.extend(IndexKey::into_another(&self.meta.name, self.registry.as_ref()));
         if self.meta.terminating {

@@ -35,6 +35,10 @@ pub struct InstalledRelease {
     pub incomplete: Option<Arc<str>>,
     /// Its revision, if the Release has a rollout.
     pub revision: Option<Arc<InstalledRevision>>,
+    /// Whether its Release is unbound, and its removal has begun.
+    pub is_unbound: bool,
+    /// Its entry in the chart, as JSON. Most Targets share this text.
+    entry: Arc<str>,
 }
 
 impl InstalledRelease {
@@ -52,6 +56,17 @@ impl InstalledRelease {
             is_assumed: release.identity_assumed || recorded.is_none(),
             incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
             revision: InstalledRevision::of(release).map(Arc::new),
+            is_unbound: release.removal.is_some(),
+            entry: serde_json::to_string(release).unwrap_or_default().into(),
+        }
+    }
+
+    /// Returns its entry in the chart. Later charts copy it while the Release is unbound, and may be deleted.
+    pub fn entry(&self) -> api::BootstrapRelease {
+        api::BootstrapRelease {
+            identity: self.incomplete.is_none().then(|| self.identity.to_string()),
+            identity_assumed: self.is_assumed,
+            ..serde_json::from_str(&self.entry).unwrap_or_default()
         }
     }
 
@@ -158,11 +173,9 @@ impl From<&api::RenderTask> for CachedRenderTask {
 
 fn workload(config: &api::ReleaseConfig) -> Option<Arc<str>> {
     let resource = config.input.resources.get(&config.input.entrypoint.resource_name)?;
-    let workload = Workload {
-        component: &config.input.component.name,
-        namespace: &config.target_namespace,
-        chart: &identity::chart_name(&resource.repository, resource.helm.as_ref()),
-    };
+    let chart = identity::chart_name(&resource.repository, resource.helm.as_ref());
+    let workload =
+        Workload::new(&config.input.component.name, &config.target_namespace, &chart, &config.settings.helm);
     Some(workload.to_string().into())
 }
 
@@ -181,6 +194,7 @@ impl CachedObject for CachedRenderTask {
             with.text(&mut release.name);
             with.text(&mut release.repository);
             with.text(&mut release.identity);
+            with.text(&mut release.entry);
         }
         self.workload.iter_mut().for_each(|workload| with.text(workload));
         with.pull_secrets(&mut self.pull_secrets);

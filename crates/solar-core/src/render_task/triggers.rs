@@ -2,6 +2,8 @@
 
 use crate::actor::ActorKind;
 use crate::cache::Cache;
+use crate::layout;
+use crate::protection::RELEASE_PROTECTION;
 use crate::render_task::{CachedRenderTask, RENDER_TASK};
 use crate::target::TARGET;
 use crate::triggers::{Affected, Triggers, add, has_changed};
@@ -13,11 +15,17 @@ impl Triggers for CachedRenderTask {
         self.status == other.status
     }
 
-    fn affected(_: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
+    fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         let metas = (old.map(|t| &t.meta), new.map(|t| &t.meta));
         let has_changed =
             has_changed(metas.0, metas.1) || old.map(|t| &t.controller) != new.map(|t| &t.controller);
         let asked = old.map(|t| &t.render_request) != new.map(|t| &t.render_request);
+        if let (Some(gone), None) = (old, new)
+            && let Some(release) = layout::parse_release_repository(&gone.coordinates.chart_path())
+            && cache.releases.get(&release).is_some_and(|it| it.content.settings().keeps_workload())
+        {
+            add(to, RELEASE_PROTECTION, &release);
+        }
         for task in old.iter().chain(&new) {
             if has_changed || asked {
                 add(to, RENDER_TASK, &task.meta.name);

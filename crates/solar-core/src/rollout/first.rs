@@ -55,7 +55,7 @@ pub fn running(cache: &Cache, release: &CachedRelease, wanted: &str) -> Running 
         let tasks = tasks.filter(|task| task.coordinates.chart_path() == repository);
         let newest = tasks.max_by_key(|task| layout::parse_release_tag(&task.coordinates.tag).map(|it| it.0));
         if let Some(task) = newest {
-            let wanted = release.values_for(&target.labels).0;
+            let wanted = release.content.values_for(&target.labels).0;
             let sample = || Sample { release: task.meta.clone(), bootstrap: bootstrap.meta.clone(), wanted };
             samples.entry((task.content, wanted)).or_insert_with(sample);
         }
@@ -93,8 +93,8 @@ pub fn recover(
                 .values()
                 .filter_map(|it| it.target_values.as_ref());
             let rules = taken.filter(|it| it.release == name.to_string()).flat_map(|it| it.rules.clone());
-            let rest =
-                (resources, &config.input.entrypoint, &config.target_namespace, rules.collect::<Vec<_>>());
+            let api::ReleaseConfig { input, target_namespace, settings, values: _, chart: _ } = config;
+            let rest = (resources, &input.entrypoint, target_namespace, settings, rules.collect::<Vec<_>>());
             Some((PayloadHash::of_object(Some(&config.values)) == *wanted, &config.values, rest))
         })
         .collect();
@@ -109,9 +109,10 @@ pub fn recover(
     if !has_live_values {
         (live.values, live.overrides) = (Some((*values).clone()), Vec::new());
     }
-    let (resources, entrypoint, namespace, rules) = rest.clone();
+    let (resources, entrypoint, namespace, settings, rules) = rest.clone();
     if (&resources, entrypoint) != (&live.resources, &live.entrypoint) {
-        let component = IndexKey::Component(release.component_version.sibling(&*live.component_ref.name));
+        let component =
+            IndexKey::Component(release.content.component_version.sibling(&*live.component_ref.name));
         let hash = PayloadHash::of(&resources);
         let mut versions = cache.component_versions.by(&component);
         let found: Option<&ObjectName> =
@@ -122,6 +123,7 @@ pub fn recover(
     Ok(ReleaseRevisionSpec {
         target_namespace: Some(namespace.clone()).filter(|it| !it.is_empty()),
         values_from_target: rules,
+        settings: settings.clone(),
         resources,
         entrypoint: entrypoint.clone(),
         ..live

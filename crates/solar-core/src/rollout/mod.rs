@@ -24,5 +24,5 @@ pub(crate) use cursor::{wake_passed, wake_rollouts_of};
 pub use events::events;
 pub use first::{Running, Sample, recover, running};
 pub use members::{Roster, Standing};
-pub use revision::{CachedRevision, InstalledRevision, find, id, id_in, id_of_spec, name, objects, unused};
+pub use revision::{CachedRevision, InstalledRevision, find, id_in, id_of_spec, name, objects, unused};
 pub use stages::Stages;

@@ -8,6 +8,7 @@ use solar_api as api;
 
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
+use crate::delivery::Content;
 use crate::fit::fit;
 use crate::hash::PayloadHash;
 use crate::object::{Meta, ObjectName};
@@ -29,10 +30,12 @@ pub struct CachedRevision {
     pub meta: Meta,
     /// When it was created, in seconds since 1970.
     pub created: i64,
-    /// The [`id`] of its content.
+    /// Its Release.
+    pub release: ObjectName,
+    /// The [id](Content::id) of its content.
     id: String,
-    /// A Release with its content, and no other fields.
-    content: CachedRelease,
+    /// What the Release installed at that time.
+    pub content: Content,
     /// The ComponentVersion as it was.
     pub version: Arc<CachedComponentVersion>,
 }
@@ -59,24 +62,10 @@ impl InstalledRevision {
     }
 }
 
-/// Identifies the content of a Release and its ComponentVersion. The letter keeps YAML from reading it as a number.
-pub fn id(release: &CachedRelease, version: &CachedComponentVersion) -> String {
-    let content = (
-        release.component_version.to_string(),
-        &*release.target_namespace,
-        release.values.to_hex(),
-        release.per_cluster.as_ref().map(|it| it.hash.to_hex()),
-        &*version.component.name,
-        version.resources.to_hex(),
-        &version.entrypoint,
-    );
-    format!("r{}", &PayloadHash::of(&content).to_hex()[..9])
-}
-
-/// Returns the [`id`] of a revision in `namespace`.
+/// Returns the [id](Content::id) of a revision in `namespace`.
 pub fn id_of_spec(namespace: &str, spec: &api::ReleaseRevisionSpec) -> String {
     let (release, version) = objects(namespace, spec);
-    id(&CachedRelease::from(&release), &CachedComponentVersion::from(&version))
+    Content::of(&release.spec, &namespace.into()).id(&CachedComponentVersion::from(&version))
 }
 
 /// Returns the name of the revision `id` of `release`.
@@ -91,7 +80,7 @@ pub fn id_in(name: &str) -> &str {
 
 /// Returns the revision with this name, unless it has another content than its name says.
 pub fn find<'a>(cache: &'a Cache, revision: &ObjectName) -> Option<&'a Arc<CachedRevision>> {
-    cache.revisions.get(revision).filter(|it| name(&it.content.meta.name, &it.id) == *revision)
+    cache.revisions.get(revision).filter(|it| name(&it.release, &it.id) == *revision)
 }
 
 /// Returns the Release and the ComponentVersion that a revision in `namespace` stands for.
@@ -125,28 +114,16 @@ fn is_needed(cache: &Cache, release: &CachedRelease, revision: &CachedRevision) 
         || cache.render_tasks.count(&IndexKey::Revision(revision.meta.name.clone())) > 0
 }
 
-impl CachedRevision {
-    /// Returns `live` with the content of this revision.
-    pub fn release(&self, live: &CachedRelease) -> CachedRelease {
-        let CachedRelease { component_version, target_namespace, values, excess, per_cluster, .. } =
-            self.content.clone();
-        CachedRelease { component_version, target_namespace, values, excess, per_cluster, ..live.clone() }
-    }
-
-    /// Returns the name of its Release.
-    pub fn release_name(&self) -> &ObjectName {
-        &self.content.meta.name
-    }
-}
-
 impl From<&api::ReleaseRevision> for CachedRevision {
     fn from(revision: &api::ReleaseRevision) -> Self {
         let meta = Meta::of(&revision.metadata);
         let (release, version) = objects(&meta.name.namespace, &revision.spec);
-        let (content, version) = (CachedRelease::from(&release), CachedComponentVersion::from(&version));
+        let content = Content::of(&release.spec, &meta.name.namespace);
+        let version = CachedComponentVersion::from(&version);
         Self {
             created: revision.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
-            id: id(&content, &version),
+            release: meta.name.sibling(revision.spec.release_ref.name.as_str()),
+            id: content.id(&version),
             content,
             version: Arc::new(version),
             meta,
@@ -159,8 +136,8 @@ impl CachedObject for CachedRevision {
         Vec::new()
     }
     fn index(&self) -> Vec<IndexKey> {
-        let mut keys = self.content.index();
-        keys.push(IndexKey::Release(self.release_name().clone()));
+        let mut keys = self.content.index(&self.release);
+        keys.push(IndexKey::Release(self.release.clone()));
         keys
     }
 }
@@ -174,7 +151,7 @@ impl Triggers for CachedRevision {
             return;
         }
         for revision in old.iter().chain(&new) {
-            let name = revision.release_name();
+            let name = &revision.release;
             add(to, RELEASE, name);
             crate::component::package::wake(cache, &revision.version.meta.name, to);
             if cache.releases.get(name).is_some_and(|release| is_needed(cache, release, revision)) {

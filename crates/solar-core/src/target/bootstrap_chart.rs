@@ -14,8 +14,10 @@ use super::owned::Owned;
 use super::plan::{AssignedVersion, Missing, NewBootstrapTask, TargetStep};
 use super::release_charts::{self, ReleaseChart, ReleaseCharts};
 use super::releases::Releases;
+use super::removal::Removals;
 use super::version::{self, Version};
 use super::view::View;
+use super::workloads::Workloads;
 use crate::content;
 use crate::hash::PayloadHash;
 use crate::layout;
@@ -66,7 +68,7 @@ pub(super) enum BootstrapState {
 pub(super) struct Bootstrap {
     pub(super) version: i64,
     pub(super) state: ChartState,
-    releases: BTreeMap<String, api::BootstrapRelease>,
+    pub(super) releases: BTreeMap<String, api::BootstrapRelease>,
     name: String,
     description: String,
     /// What the cluster runs so far.
@@ -196,6 +198,15 @@ impl Bootstrap {
     }
 }
 
+/// The results of the earlier stages, from which the chart is made.
+#[derive(Clone, Copy)]
+pub(super) struct Parts<'a> {
+    pub(super) releases: &'a Releases,
+    pub(super) workloads: &'a Workloads,
+    pub(super) release_charts: &'a ReleaseCharts,
+    pub(super) removals: &'a Removals,
+}
+
 /// Determines the state of the bootstrap chart. It is needed once all release charts can be pulled, or after the last
 /// release was unbound.
 pub(super) fn plan(
@@ -203,10 +214,10 @@ pub(super) fn plan(
     owned: &Owned,
     registry: Option<&CachedRegistry>,
     record: &Record,
-    releases: &Releases,
-    release_charts: &ReleaseCharts,
+    parts: Parts<'_>,
     all_rendered: bool,
 ) -> BootstrapState {
+    let releases = parts.releases;
     let was_emptied = releases.was_emptied(view);
     let Some(registry) = registry.filter(|_| all_rendered || was_emptied) else {
         return BootstrapState::Unknown;
@@ -218,7 +229,7 @@ pub(super) fn plan(
         let releases = if was_emptied { Vec::new() } else { releases.removed.clone() };
         return BootstrapState::Removes { releases, after };
     }
-    let with = |userdata| with_userdata(view, owned, registry, record, releases, release_charts, userdata);
+    let with = |userdata| with_userdata(view, owned, registry, record, parts, userdata);
     let begun = view.memory.begun.userdata.filter(|begun| *begun != view.target.userdata).map(with);
     let begun =
         begun.filter(|begun| begun.wanted().is_some_and(|bootstrap| bootstrap.state.stage.is_begun()));
@@ -231,12 +242,11 @@ fn with_userdata(
     owned: &Owned,
     registry: &CachedRegistry,
     record: &Record,
-    releases: &Releases,
-    release_charts: &ReleaseCharts,
+    parts: Parts<'_>,
     userdata: PayloadHash,
 ) -> BootstrapState {
-    let uninstalls = !releases.removed.is_empty();
-    let releases = input(view, registry, release_charts);
+    let uninstalls = !parts.releases.removed.is_empty() || parts.removals.drops;
+    let releases = input(view, registry, parts);
     // The two names only differ for an empty chart, because the change is held back otherwise.
     let name =
         record.installation.as_ref().map_or_else(|| view.target.bootstrap_name(), |it| it.chart.to_string());
@@ -271,7 +281,7 @@ fn with_userdata(
         skipped,
         uninstalls,
         userdata,
-        is_superseded: userdata != view.target.userdata || release_charts.is_superseded(),
+        is_superseded: userdata != view.target.userdata || parts.release_charts.is_superseded(),
     }))
 }
 
@@ -313,7 +323,7 @@ fn free_version(
 fn input(
     view: &View<'_>,
     registry: &CachedRegistry,
-    release_charts: &ReleaseCharts,
+    Parts { workloads, release_charts, removals, releases: _ }: Parts<'_>,
 ) -> BTreeMap<String, api::BootstrapRelease> {
     let rendered = release_charts.charts.iter().filter_map(|chart| match &chart.state.stage {
         Stage::Rendered { digest } => Some((chart, digest)),
@@ -322,6 +332,9 @@ fn input(
     let pull = registry.pull.as_ref();
     let entry = |chart: &ReleaseChart, digest: &str| {
         let (coordinates, release) = (&chart.state.chart.coordinates, &chart.bound.release);
+        let settings = release.content.settings();
+        let labels = workloads.namespace_labels.get(&*release.content.target_namespace);
+        let labels = labels.filter(|labels| **labels != settings.helm.namespace_labels);
         api::BootstrapRelease {
             repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
             insecure: registry.plain_http,
@@ -333,11 +346,17 @@ fn input(
             identity: Some(chart.assigned.identity.clone()),
             identity_assumed: chart.assigned.is_assumed,
             revision: chart.bound.revision.as_ref().map(|revision| revision.meta.name.to_string()),
+            depends_on: settings.depends_on.iter().map(|it| it.name.clone()).collect(),
+            namespace_labels: labels.cloned().unwrap_or_default(),
+            keep: settings.keeps_workload(),
+            removal: None,
             target_values: release
+                .content
                 .per_cluster
                 .as_ref()
                 .and_then(|it| it.wanted_from(&release.meta.name, view.target)),
         }
     };
-    rendered.map(|(chart, digest)| (chart.bound.unique_name().to_owned(), entry(chart, digest))).collect()
+    let bound = rendered.map(|(chart, digest)| (chart.bound.unique_name().to_owned(), entry(chart, digest)));
+    bound.chain(removals.staying.clone()).collect()
 }

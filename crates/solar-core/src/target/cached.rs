@@ -40,6 +40,8 @@ pub struct CachedTarget {
     pub report_interval: Duration,
     /// The identities that annotations state, by unique name.
     pub stated_identities: Box<[(Box<str>, Box<str>)]>,
+    /// The bootstrap version that a person has seen on the cluster.
+    pub confirmed_version: Option<i64>,
     /// Whether the suspend annotation is `"true"`.
     pub suspended: bool,
     /// Value of the reconcile annotation.
@@ -79,6 +81,8 @@ impl From<&api::Target> for CachedTarget {
                 .collect(),
             report_interval: target_report::interval(target.spec.report_interval.as_deref()),
             stated_identities: stated.collect(),
+            confirmed_version: annotation(&target.metadata, api::names::CONFIRM_REMOVAL_ANNOTATION)
+                .and_then(|version| version.trim().parse().ok()),
             labels: target.metadata.labels.clone().unwrap_or_default(),
             registry: ObjectName::referred(&target.spec.render_registry_ref, &meta.name.namespace),
             userdata: PayloadHash::of_object(target.spec.userdata.as_ref()),

@@ -163,7 +163,7 @@ pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
         BootstrapState::Removes { releases, .. } => {
             let names = releases.iter().filter_map(|missing| match missing {
                 Missing::Release(name) => Some(&**name),
-                Missing::UnknownReleases | Missing::PullSecret(_) => None,
+                Missing::Dependents(_) | Missing::UnknownReleases | Missing::PullSecret(_) => None,
             });
             let message = match &releases[..] {
                 [] => "The next bootstrap chart is empty, unless a ReleaseBinding follows soon".to_owned(),

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use super::bootstrap_chart::Parts;
 use super::cached::CachedTarget;
 use super::installation::Record;
 use super::installed::{self, Installed};
@@ -12,7 +13,7 @@ use super::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::view::View;
 use super::{
     bootstrap_chart, condition_events, conditions, deletion, outdated, registry, release_charts, releases,
-    status, workloads,
+    removal, status, workloads,
 };
 use crate::cache::Cache;
 use crate::object::ObjectName;
@@ -62,13 +63,19 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let workloads = workloads::plan(view, owned, &record, &releases);
     let release_charts = release_charts::plan(view, owned, registry.usable.as_deref(), &releases, &workloads);
     let rendered = conditions::releases_rendered(view, &registry, &releases, &workloads, &release_charts);
+    let removals = removal::plan(view, owned, &record, &releases, &workloads);
+    let parts = Parts {
+        releases: &releases,
+        workloads: &workloads,
+        release_charts: &release_charts,
+        removals: &removals,
+    };
     let bootstrap_chart = bootstrap_chart::plan(
         view,
         owned,
         registry.usable.as_deref(),
         &record,
-        &releases,
-        &release_charts,
+        parts,
         rendered.all_rendered(),
     );
     let installed = Installed::of(view, owned, &releases, &release_charts, &bootstrap_chart);
@@ -79,6 +86,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     } else {
         status::of(view, owned, &registry, &releases, &rendered, &bootstrap_chart)
     };
+    removals.set(view, &mut status);
     installed::set(&mut status, installed.as_ref());
     if view.target.suspended {
         let steps = status::write(view, &status).into_iter().collect();
@@ -119,6 +127,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         release_charts.ask_again(),
         bootstrap_chart.ask_again(),
         outdated.due_in,
+        removals.due_in,
         ask_for_report,
         conditions::next_check(view, &status),
     ];
@@ -127,7 +136,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let is_faulty = registry.usable.is_none()
         || !workloads.holds.is_empty()
         || !(releases.missing.is_empty() && releases.invalid.is_empty() && releases.ungranted.is_empty());
-    let removed = releases.removed.into_iter().filter(|_| !is_faulty);
+    let removed = releases.removed.into_iter().chain(removals.missing).filter(|_| !is_faulty);
     TargetPlan {
         steps,
         missing: removed.chain(release_charts.lost_secrets).collect(),

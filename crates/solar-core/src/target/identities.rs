@@ -1,12 +1,12 @@
 //! Decides under which identity each release runs, and which changes Flux could not make in place.
 //!
 //! A workload gets its [`Identity`] with its first chart, and keeps it until its Release is unbound. A release continues the
-//! workload of the same Release, or else the workload with its unique name.
+//! workload of the same Release, or else the workload with its unique name, or else the one with its Helm release.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::fit::fit;
-use crate::identity::{Identity, Workload};
+use crate::identity::{FLUX_NAMESPACE, Identity, Workload};
 use crate::layout;
 use crate::object::ObjectName;
 use crate::render_task::InstalledRelease;
@@ -40,7 +40,7 @@ pub struct Assigned {
     pub is_assumed: bool,
 }
 
-/// A change that would make Flux uninstall a workload.
+/// A change that would make Flux uninstall a workload, or that it cannot apply.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Hold {
     /// The workload runs in another namespace.
@@ -74,6 +74,58 @@ pub enum Hold {
         /// The chart of the Release.
         wanted: String,
     },
+    /// The Helm release of the workload has another name, or is stored in another namespace.
+    #[error(
+        "Release {release} would change spec.helm.{field} of the workload {unique_name}, which Flux cannot do in place: \
+         {}, or unbind all Releases with this unique name until the cluster has removed it",
+        if running.is_empty() { "remove the field".to_owned() } else { format!("set it to {running:?}") }
+    )]
+    HelmRelease {
+        /// The Release.
+        release: ObjectName,
+        /// Its unique name.
+        unique_name: String,
+        /// `releaseName` or `storageNamespace`.
+        field: &'static str,
+        /// The value with which the workload runs.
+        running: String,
+    },
+    /// Two Releases need the same Helm release.
+    #[error(
+        "Releases {first} and {second} both use the Helm release {name} in namespace {namespace}, so each would \
+         uninstall the other: change spec.helm.releaseName or spec.helm.storageNamespace of the one that does not run"
+    )]
+    SameHelmRelease {
+        /// One Release.
+        first: ObjectName,
+        /// The other Release.
+        second: ObjectName,
+        /// The namespace in which Helm stores the release.
+        namespace: String,
+        /// The name of the Helm release.
+        name: String,
+    },
+    /// Two Releases want different values for one label of a namespace.
+    #[error(
+        "Releases {first} and {second} set different values for the label {key} of namespace {namespace}: correct \
+         spec.helm.namespaceLabels in one of them"
+    )]
+    NamespaceLabel {
+        /// One Release.
+        first: ObjectName,
+        /// The other Release.
+        second: ObjectName,
+        /// The namespace of both workloads.
+        namespace: String,
+        /// The key of the label.
+        key: String,
+    },
+    /// Releases depend on each other.
+    #[error(
+        "Releases depend on each other in a cycle, {}: remove one of them from spec.dependsOn",
+        .0.iter().chain(.0.first()).map(ToString::to_string).collect::<Vec<_>>().join(" -> ")
+    )]
+    Cycle(Vec<ObjectName>),
     /// Two Releases have a workload each, and now the same unique name.
     #[error(
         "Release {release} now shares the unique name {unique_name} with another Release, and both run, so Flux would \
@@ -164,7 +216,9 @@ pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities<'a> 
             None => Origin::New { is_assumed: running.releases.is_none() || !running.has_uninstalled },
             Some(("", _)) => Origin::New { is_assumed: true },
             Some((text, is_assumed)) => Identity::parse(text).map_or(Origin::Invalid, |identity| {
-                let workload = identity.workload.or(Some(claim.workload));
+                // The templates that recorded no workload had no settings for its names.
+                let unrecorded = Workload { release_name: "", storage_namespace: "", ..claim.workload };
+                let workload = identity.workload.or(Some(unrecorded));
                 Origin::Continued { identity: Identity { workload, ..identity }, is_assumed }
             }),
         }
@@ -194,7 +248,31 @@ pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities<'a> 
         Origin::New { is_assumed } => Ok(new_workload(claim, &mut taken, is_assumed)),
         Origin::Invalid => Err(Hold::Annotation { unique_name: claim.unique_name.to_owned() }),
     });
-    Identities { assigned: assigned.collect(), abandoned }
+    let mut assigned: Vec<_> = assigned.collect();
+    if claims.iter().any(|claim| !claim.workload.release_name.is_empty()) {
+        hold_shared_releases(claims, &mut assigned);
+    }
+    Identities { assigned, abandoned }
+}
+
+/// Holds each claim back that needs a Helm release of an earlier one.
+fn hold_shared_releases(claims: &[Claim<'_>], assigned: &mut [Result<Assigned, Hold>]) {
+    let mut users = BTreeMap::new();
+    for (claim, result) in claims.iter().zip(assigned) {
+        let Some(identity) = result.as_ref().ok().and_then(|it| Identity::parse(&it.identity)) else {
+            continue;
+        };
+        let needed = [
+            (FLUX_NAMESPACE, identity.release_chart_object()),
+            (claim.workload.storage(), identity.release_name()),
+        ];
+        for (namespace, name) in needed {
+            if let Some(first) = users.insert((namespace, name.clone()), claim.release) {
+                let (first, second) = (first.clone(), claim.release.clone());
+                *result = Err(Hold::SameHelmRelease { first, second, namespace: namespace.to_owned(), name });
+            }
+        }
+    }
 }
 
 impl Assigned {
@@ -209,18 +287,31 @@ impl Assigned {
 }
 
 /// Returns for each claim the position of the installed release that it continues.
-fn continued(installed: &[InstalledRelease], claims: &[Claim<'_>]) -> Vec<Option<usize>> {
-    let by_repository: BTreeMap<&str, usize> = installed.iter().map(|it| &*it.repository).zip(0..).collect();
-    let own: Vec<Option<usize>> =
-        claims.iter().map(|claim| by_repository.get(claim.repository).copied()).collect();
-    let kept: BTreeSet<usize> = own.iter().flatten().copied().collect();
-    let others = installed.iter().map(|it| &*it.name).zip(0..).filter(|(_, at)| !kept.contains(at));
-    let by_name: BTreeMap<&str, usize> = others.collect();
-    claims
-        .iter()
-        .zip(own)
-        .map(|(claim, own)| own.or_else(|| by_name.get(claim.unique_name).copied()))
-        .collect()
+fn continued<'a>(installed: &'a [InstalledRelease], claims: &[Claim<'a>]) -> Vec<Option<usize>> {
+    let mut continued = vec![None; claims.len()];
+    pair(&mut continued, (installed, |it| Some(&*it.repository)), (claims, |it| Some(it.repository)));
+    pair(&mut continued, (installed, |it| Some(&*it.name)), (claims, |it| Some(it.unique_name)));
+    let has = |it: &'a InstalledRelease| {
+        let identity = Identity::parse(&it.identity)?;
+        Some((identity.workload?.storage(), identity.release_name()))
+    };
+    let wants = |it: &Claim<'a>| Some((it.workload.storage(), it.workload.release_name.to_owned()));
+    pair(&mut continued, (installed, has), (claims, wants));
+    continued
+}
+
+/// Gives each claim that continues nothing yet the remaining installed release with its key.
+fn pair<'a, K: Ord>(
+    continued: &mut [Option<usize>],
+    (installed, has): (&'a [InstalledRelease], impl Fn(&'a InstalledRelease) -> Option<K>),
+    (claims, wants): (&[Claim<'a>], impl Fn(&Claim<'a>) -> Option<K>),
+) {
+    let taken: BTreeSet<usize> = continued.iter().flatten().copied().collect();
+    let remaining = installed.iter().zip(0..).filter(|(_, at)| !taken.contains(at));
+    let mut by_key: BTreeMap<K, usize> = remaining.filter_map(|(it, at)| Some((has(it)?, at))).collect();
+    for (claim, continued) in claims.iter().zip(continued).filter(|(_, continued)| continued.is_none()) {
+        *continued = wants(claim).and_then(|key| by_key.remove(&key));
+    }
 }
 
 /// Returns the identity under which `claim` upgrades the workload with `identity`.
@@ -229,6 +320,19 @@ fn in_place<'a>(identity: Identity<'a>, claim: &Claim<'a>) -> Result<Identity<'a
     let (release, unique_name) = (claim.release.clone(), claim.unique_name.to_owned());
     if running.namespace != wanted.namespace {
         return Err(Hold::Namespace { release, unique_name, running: running.namespace.to_owned() });
+    }
+    let renamed =
+        Identity { workload: Some(Workload { release_name: wanted.release_name, ..running }), ..identity };
+    let helm_release = [
+        ("releaseName", running.release_name, renamed.release_name() != identity.release_name()),
+        (
+            "storageNamespace",
+            running.storage_namespace,
+            running.storage_namespace != wanted.storage_namespace,
+        ),
+    ];
+    if let Some((field, running, _)) = helm_release.into_iter().find(|(_, _, differs)| *differs) {
+        return Err(Hold::HelmRelease { release, unique_name, field, running: running.to_owned() });
     }
     // A Release without a chart cannot be rendered, and its RenderTask says why.
     if running.chart != wanted.chart && !running.chart.is_empty() && !wanted.chart.is_empty() {

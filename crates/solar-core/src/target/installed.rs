@@ -59,7 +59,7 @@ impl<'a> Installed<'a> {
                     name: &bound.release.meta.name,
                     digest: None,
                     since: None,
-                    takes_values: bound.release.takes_values(),
+                    takes_values: bound.release.content.takes_values(),
                 },
             )
         });
@@ -111,7 +111,7 @@ impl<'a> Installed<'a> {
 }
 
 /// Returns whether the Target had a report, and the controller may not see whether it still has.
-fn has_hidden_report(view: &View<'_>) -> bool {
+pub(super) fn has_hidden_report(view: &View<'_>) -> bool {
     let is_own =
         |scope: &Option<_>| scope.as_ref().is_none_or(|namespace| *namespace == view.name().namespace);
     view.cache.forbidden_reports.iter().any(is_own)

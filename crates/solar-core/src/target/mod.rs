@@ -11,6 +11,7 @@
 //! | `registry`, `releases` | the render registry, and the releases to install |
 //! | `installation`, `history`, `predecessors` | the record of what the cluster runs, from tasks, the registry and deleted Targets |
 //! | `identities`, `workloads` | the names that workloads keep, and the changes that are held back |
+//! | `dependencies`, `removal` | missing dependencies and cycles, and unbound releases that cannot be dropped yet |
 //! | `chart`, `release_charts`, `bootstrap_chart`, `version` | the progress of each chart, and the version of the bootstrap chart |
 //! | `begun` | the version of the charts that is finished before newer input is taken |
 //! | `outdated`, `deletion` | charts and tasks to delete |
@@ -31,6 +32,7 @@ mod conditions;
 mod confirm;
 mod decide;
 mod deletion;
+mod dependencies;
 mod events;
 mod grace;
 mod history;
@@ -46,6 +48,7 @@ mod readiness;
 mod registry;
 mod release_charts;
 mod releases;
+mod removal;
 mod state;
 mod status;
 mod task_spec;

@@ -16,6 +16,7 @@ use super::plan::TargetStep;
 use super::release_charts::ReleaseCharts;
 use super::releases::{BoundRelease, Releases, repository};
 use super::view::View;
+use crate::host;
 use crate::layout;
 use crate::object::ObjectName;
 use crate::quota;
@@ -23,6 +24,7 @@ use crate::registry::CachedRegistry;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_binding::{CachedRenderBinding, Replaced};
 use crate::render_task::{CachedRenderTask, InstalledRelease};
+use crate::table::IndexKey;
 
 /// The steps, and the time until the next ones.
 #[derive(Default)]
@@ -59,6 +61,12 @@ pub(super) fn plan(
     for state in charts.chain(current.map(|bootstrap| &bootstrap.state)) {
         wanted.tasks.insert(state.chart.task.clone());
         wanted.artifacts.insert(state.artifact.clone());
+    }
+    let entries = current.iter().flat_map(|bootstrap| bootstrap.releases.values());
+    for unbound in entries.filter(|entry| entry.removal.is_some()) {
+        let (_, repository) = host::split_repository(&unbound.repository);
+        let key = IndexKey::tag(&view.name().namespace, &layout::chart_path(&repository), &unbound.tag);
+        wanted.artifacts.extend(view.cache.render_artifacts.by(&key).map(|it| it.meta.name.clone()));
     }
     let old = OldChart::all(view, owned, &wanted);
     let oldest = oldest_kept(view, registry, &old);

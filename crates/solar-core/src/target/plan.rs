@@ -110,6 +110,8 @@ pub struct TargetMemory {
 pub enum Missing {
     /// The release with this unique name.
     Release(Arc<str>),
+    /// The dependents of the unbound release with this unique name.
+    Dependents(Arc<str>),
     /// Whatever the cluster may run, because the content of the last bootstrap chart is unknown.
     UnknownReleases,
     /// The pull secret for this host.

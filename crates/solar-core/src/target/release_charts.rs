@@ -158,10 +158,11 @@ impl ReleaseChart {
 /// Returns what the bootstrap chart says about a release, besides its chart. A chart that was begun with other words must
 /// not be delivered with these.
 fn entry(bound: &BoundRelease, assigned: &Assigned) -> String {
-    let rules = bound.release.per_cluster.as_ref().filter(|it| !it.rules.is_empty());
+    let rules = bound.release.content.per_cluster.as_ref().filter(|it| !it.rules.is_empty());
     let rules = rules.map(|it| PayloadHash::of(&it.rules).to_hex()).unwrap_or_default();
     let revision = bound.revision.as_ref().map_or("", |it| &it.meta.name.name);
-    format!("{}{rules}{revision}", assigned.identity)
+    let settings = bound.release.content.settings.as_ref().map(|it| it.hash.to_hex()).unwrap_or_default();
+    format!("{}{rules}{revision}{settings}", assigned.identity)
 }
 
 /// Returns the content of Chart.yaml. It may only contain what determines the tag.
@@ -244,14 +245,15 @@ fn release_chart(
     let secrets: BTreeMap<Box<str>, Option<PullAccess>> = (bound.version.repositories.keys())
         .map(|address| (address.clone(), releases.secrets.of(address).cloned().flatten()))
         .collect();
-    let (values, fault) = bound.release.values_for(&view.target.labels);
+    let (values, fault) = bound.release.content.values_for(&view.target.labels);
     let content = ReleaseContent {
         chart: &assigned.release_chart,
         component: &assigned.component,
         resources: bound.version.resources,
         entrypoint: &bound.version.entrypoint,
         values,
-        target_namespace: &bound.release.target_namespace,
+        target_namespace: &bound.release.content.target_namespace,
+        settings: bound.release.content.settings.as_ref().map(|it| it.hash),
         pull_secrets: &secrets,
     };
     let release = &bound.release.meta.name;

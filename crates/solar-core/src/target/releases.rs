@@ -8,6 +8,7 @@ use solar_api::conditions::{accepted, releases_resolved as reason};
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::acceptance::Acceptance;
+use super::dependencies::{self, Node};
 use super::installation::Record;
 use super::owned::Owned;
 use super::plan::Missing;
@@ -141,6 +142,10 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
     let (accepted, filtered) = resolve(view, installed, &bound);
     acceptances.extend(acceptances_of(view, &bound, &filtered));
     let ungranted = lost_grants(view, installed, &ungranted, &bound);
+    // A Release that is missing may be the dependency.
+    if missing.is_empty() {
+        missing.extend(dependencies::missing(&nodes(&accepted)));
+    }
     // An empty bootstrap chart needs nothing.
     if !visible.is_empty() {
         missing.extend(secrets.missing.iter().map(|missing| {
@@ -159,6 +164,16 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
         secrets,
         acceptances,
     }
+}
+
+/// Returns the graph of the dependencies between `accepted`.
+pub(super) fn nodes(accepted: &[BoundRelease]) -> Vec<Node<'_>> {
+    let nodes = accepted.iter().map(|bound| Node {
+        release: &bound.release.meta.name,
+        unique_name: bound.unique_name(),
+        depends_on: &bound.release.content.settings().depends_on,
+    });
+    nodes.collect()
 }
 
 /// Returns a sentence for each installed release that was filtered, unless it gives way to one with a higher priority. A
@@ -248,7 +263,8 @@ fn removed(
         accepted.iter().map(|it| repository(view, &it.release.meta.name)).collect();
     let accepted: BTreeMap<&str, &BoundRelease> =
         accepted.iter().map(|bound| (bound.unique_name(), bound)).collect();
-    let installed = record.or(planned).unwrap_or_default().iter();
+    // A release whose removal has begun has waited for this delay, too.
+    let installed = record.or(planned).unwrap_or_default().iter().filter(|installed| !installed.is_unbound);
     let removed =
         installed.filter(|installed| !staying.contains(&*installed.repository)).filter(|installed| {
             let successor = accepted.get(&*installed.name);
@@ -321,8 +337,11 @@ fn look_up(
         return Err(format!("Release {} of ReleaseBinding {name} does not exist", binding.release));
     };
     let revision = release.rollout.as_ref().map(|it| pick(view, record, &binding.release, it)).transpose()?;
-    let release = revision.as_ref().map_or_else(|| release.clone(), |it| Arc::new(it.release(release)));
-    let wanted = &release.component_version;
+    let release = match &revision {
+        Some(it) => Arc::new(CachedRelease { content: it.content.clone(), ..CachedRelease::clone(release) }),
+        None => release.clone(),
+    };
+    let wanted = &release.content.component_version;
     let missing = |fault: &str| format!("ComponentVersion {wanted} of Release {} {fault}", release.meta.name);
     if !view.watches(&wanted.namespace) {
         return Err(missing("is in a namespace that is not watched"));

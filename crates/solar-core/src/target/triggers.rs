@@ -34,6 +34,7 @@ impl Triggers for CachedTarget {
         if has_changed(metas.0, metas.1)
             || old.map(|t| &t.labels) != new.map(|t| &t.labels)
             || old.map(|t| &t.stated_identities) != new.map(|t| &t.stated_identities)
+            || old.map(|t| t.confirmed_version) != new.map(|t| t.confirmed_version)
             || old.map(annotated) != new.map(annotated)
         {
             add(to, TARGET, &name);

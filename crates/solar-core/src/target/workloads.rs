@@ -2,14 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::dependencies;
 use super::identities::{self, Assigned, Claim, Hold, Running};
 use super::installation::Record;
 use super::owned::Owned;
-use super::releases::{BoundRelease, Releases, repository};
+use super::releases::{BoundRelease, Releases, nodes, repository};
 use super::view::View;
 use crate::identity::Workload;
 use crate::layout;
 use crate::object::ObjectName;
+use crate::render_task::InstalledRelease;
 use crate::resolver::FilterReason;
 
 /// The workloads of a Target.
@@ -18,6 +20,10 @@ pub(super) struct Workloads {
     pub(super) assigned: Vec<(BoundRelease, Assigned)>,
     /// The changes that are held back. While there are any, the last bootstrap chart stays.
     pub(super) holds: Vec<Hold>,
+    /// The installed releases that no accepted release continues.
+    pub(super) abandoned: Vec<InstalledRelease>,
+    /// The labels that the accepted releases set, by namespace.
+    pub(super) namespace_labels: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 pub(super) fn plan(view: &View<'_>, owned: &Owned, record: &Record, releases: &Releases) -> Workloads {
@@ -27,11 +33,12 @@ pub(super) fn plan(view: &View<'_>, owned: &Owned, record: &Record, releases: &R
         release: &bound.release.meta.name,
         unique_name: bound.unique_name(),
         repository,
-        workload: Workload {
-            component: &bound.version.component.name,
-            namespace: &bound.release.target_namespace,
-            chart: &bound.version.chart,
-        },
+        workload: Workload::new(
+            &bound.version.component.name,
+            &bound.release.content.target_namespace,
+            &bound.version.chart,
+            &bound.release.content.settings().helm,
+        ),
     });
     let running = Running {
         releases: record.installation.as_ref().map(|installation| &*installation.releases),
@@ -40,8 +47,12 @@ pub(super) fn plan(view: &View<'_>, owned: &Owned, record: &Record, releases: &R
     };
     let identities = identities::assign(running, &claims.collect::<Vec<_>>());
 
-    let mut workloads =
-        Workloads { assigned: Vec::new(), holds: renamed(view, record).into_iter().collect() };
+    let mut workloads = Workloads {
+        assigned: Vec::new(),
+        holds: renamed(view, record).into_iter().collect(),
+        abandoned: identities.abandoned.iter().copied().cloned().collect(),
+        namespace_labels: BTreeMap::new(),
+    };
     for (bound, result) in releases.accepted.iter().zip(identities.assigned) {
         match result {
             Ok(assigned) => workloads.assigned.push((bound.clone(), assigned)),
@@ -50,7 +61,32 @@ pub(super) fn plan(view: &View<'_>, owned: &Owned, record: &Record, releases: &R
     }
     let abandoned = identities.abandoned.iter().map(|release| &*release.repository);
     workloads.holds.extend(displaced(view, releases, &abandoned.collect()));
+    workloads.holds.extend(dependencies::cycle(&nodes(&releases.accepted)).map(Hold::Cycle));
+    workloads.label_namespaces(&releases.accepted);
     workloads
+}
+
+impl Workloads {
+    /// Combines the labels for each namespace. Flux applies them under one field manager, so the release charts of a
+    /// namespace would otherwise remove each other's labels.
+    fn label_namespaces(&mut self, accepted: &[BoundRelease]) {
+        let mut setters = BTreeMap::new();
+        for release in accepted.iter().map(|bound| &bound.release) {
+            let (name, namespace) = (&release.meta.name, &*release.content.target_namespace);
+            for (key, value) in &release.content.settings().helm.namespace_labels {
+                let first = *setters.entry((namespace, key)).or_insert(name);
+                let labels = self.namespace_labels.entry(namespace.to_owned()).or_default();
+                if labels.entry(key.clone()).or_insert_with(|| value.clone()) != value {
+                    self.holds.push(Hold::NamespaceLabel {
+                        first: first.clone(),
+                        second: name.clone(),
+                        namespace: namespace.to_owned(),
+                        key: key.clone(),
+                    });
+                }
+            }
+        }
+    }
 }
 
 /// Returns whether the Target still keeps a replaced chart of a Release that is not installed any more.

@@ -64,6 +64,10 @@ pub struct Chart {
     pub attempted: Option<PayloadHash>,
     /// Whether it has values from its Target.
     pub has_target_values: bool,
+    /// Whether its workload stays if the release is dropped.
+    pub is_handed_over: bool,
+    /// The unique name of the dependency that it waits for.
+    pub waits_for: Option<Box<str>>,
     /// The cause of a problem.
     pub message: Option<Box<str>>,
 }
@@ -79,6 +83,8 @@ impl Chart {
             installed: digest(&chart.digest),
             attempted: digest(&chart.attempted_digest),
             has_target_values: chart.has_target_values,
+            is_handed_over: chart.is_handed_over,
+            waits_for: chart.waits_for.as_deref().map(|name| escape::line(name).into()),
             message: message.map(|message| escape::line(message).into()),
         }
     }

@@ -175,7 +175,16 @@ impl Expected<'_> {
                 );
             }
             Some((version, digest)) if report.bootstrap.installed == Some(digest) => {
-                format!("The cluster has bootstrap version {version}, and installs or removes Releases")
+                let waiting = report.releases.iter().find_map(|chart| {
+                    Some((self.releases.get(&*chart.name)?.name, chart.waits_for.as_ref()?))
+                });
+                let activity = match waiting {
+                    Some((release, dependency)) => {
+                        format!("Release {release} waits for its dependency {dependency}")
+                    }
+                    None => "installs or removes Releases".to_owned(),
+                };
+                format!("The cluster has bootstrap version {version}, and {activity}")
             }
             Some((version, _)) => format!("The cluster has {runs}, but version {version} is the current one"),
             None if !self.has_chart && self.releases.is_empty() => {
@@ -202,6 +211,8 @@ mod tests {
             installed: digest(installed),
             attempted: digest(attempted),
             has_target_values: false,
+            is_handed_over: false,
+            waits_for: None,
             message: Some("why".into()),
         }
     }

@@ -26,13 +26,14 @@ fn config() -> api::ReleaseConfig {
         },
         target_namespace: "web".into(),
         values: support::object(&json!({"replicas": 2})),
+        ..Default::default()
     }
 }
 
 #[test]
 fn cached_objects_and_configuration_have_the_same_hash() {
     let config = config();
-    let expected = "669ba54cdb0734cd0de18b6d751403b8f85dc04499de0f1a4424955abac79765";
+    let expected = "a92b0ee48c4e54509d20a2c63ef01fe431e64d90f7dce6f6a76e8a19a8dcdb9b";
     assert_eq!(content::of_release(&config).to_hex(), expected);
     let secrets = BTreeMap::from([(
         "ghcr.io/charts/web".into(),
@@ -45,6 +46,7 @@ fn cached_objects_and_configuration_have_the_same_hash() {
         entrypoint: &config.input.entrypoint,
         values: PayloadHash::of_object(Some(&config.values)),
         target_namespace: "web",
+        settings: None,
         pull_secrets: &secrets,
     };
     assert_eq!(from_records.hash().to_hex(), expected);
@@ -58,14 +60,14 @@ fn a_release_without_values_namespace_or_secret_has_the_hash_of_their_absence() 
     for resource in config.input.resources.values_mut() {
         resource.pull_secret_name = None;
     }
-    let expected = "982074df4f0d45ae7042edb972c3e72e13badf6bcfa959e0ed6ef12ce17424e1";
+    let expected = "d1dda4942b5d76a109e4200b894b9b94bc7cd12a308056f63ccf8d7e48d20306";
     assert_eq!(content::of_release(&config).to_hex(), expected);
 }
 
 #[test]
 fn everything_that_decides_a_chart_changes_its_hash() {
     type Change = fn(&mut api::ReleaseConfig);
-    let changes: [(&str, Change); 10] = [
+    let changes: [(&str, Change); 11] = [
         ("chart name", |c| c.chart.name = "release-earlier".into()),
         ("pull options", |c| {
             let options = api::PullOptions { cert_secret_name: Some("ca".into()), ..Default::default() };
@@ -80,6 +82,7 @@ fn everything_that_decides_a_chart_changes_its_hash() {
         ("no pull secret", |c| c.input.resources.get_mut("chart").unwrap().pull_secret_name = None),
         ("entrypoint", |c| c.input.entrypoint.type_ = api::EntrypointType::Kro),
         ("target namespace", |c| c.target_namespace = "web2".into()),
+        ("settings", |c| c.settings.helm.test = Some(false)),
         ("values", |c| c.values = support::object(&json!({"replicas": 3}))),
     ];
     for (what, change) in changes {
@@ -126,7 +129,7 @@ fn a_bootstrap_input_is_hashed_by_release_and_userdata() {
     };
     let releases = BTreeMap::from([("web".to_owned(), release)]);
     let hash = content::bootstrap_input("bootstrap-berlin", &releases, PayloadHash::of_object(None));
-    assert_eq!(hash.to_hex(), "df7030728f9b8a4927776d0c489555ae14b8e3498163c93e1cbe45d2c51362fa");
+    assert_eq!(hash.to_hex(), "ae7d38db537df960bc1e20629524a9ad3d8a370c08d3c8a3e802aa3e5b86bdef");
     let mut task = support::bootstrap_task_spec();
     task.bootstrap.as_mut().unwrap().input.releases = releases;
     assert_eq!(content::of_task(&task), hash);
@@ -156,7 +159,7 @@ fn a_release_tag_with_a_content_hash_must_fit_its_content() {
     task.release = Some(config());
     task.bootstrap = None;
     for (tag, fits) in
-        [("v0.0.1-669ba54c", true), ("v0.0.9-669ba54c", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
+        [("v0.0.1-a92b0ee4", true), ("v0.0.9-a92b0ee4", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
     {
         task.tag = tag.into();
         assert_eq!(content::tag_matches_content(&task), fits, "{tag}");

@@ -1,6 +1,6 @@
 //! Which identity a release gets, and which changes are held back.
 
-use solar_api::HelmResource;
+use solar_api::{BootstrapRelease, HelmResource};
 use solar_core::identity::{self, Identity, Workload};
 use solar_core::object::ObjectName;
 use solar_core::render_task::InstalledRelease;
@@ -12,14 +12,13 @@ type Rows = &'static [Row];
 
 pub fn installed((names, identity): Row) -> InstalledRelease {
     let (release, unique_name) = names.split_once(' ').unwrap();
-    InstalledRelease {
-        name: unique_name.into(),
-        repository: format!("edge/edge/release-{release}").into(),
-        identity: identity.trim_end_matches('?').into(),
-        is_assumed: identity.ends_with('?'),
-        incomplete: None,
-        revision: None,
-    }
+    let entry = BootstrapRelease {
+        repository: format!("host/edge/edge/release-{release}"),
+        identity: Some(identity.trim_end_matches('?').into()),
+        identity_assumed: identity.ends_with('?'),
+        ..BootstrapRelease::default()
+    };
+    InstalledRelease::of(unique_name, &entry)
 }
 
 /// Returns the identity or the hold for each claim, and then the unique names of the abandoned workloads.
@@ -53,6 +52,8 @@ fn outcome_after(
         Err(Hold::Namespace { running, .. }) => format!("held in namespace {running:?}"),
         Err(Hold::Chart { running, .. }) => format!("held with chart {running}"),
         Err(Hold::SameName { name, .. }) => format!("held for the name {name}"),
+        Err(Hold::HelmRelease { field, running, .. }) => format!("held with {field} {running:?}"),
+        Err(Hold::SameHelmRelease { namespace, name, .. }) => format!("held for {namespace}/{name}"),
         Err(Hold::Annotation { .. }) => "held for its annotation".to_owned(),
         Err(hold) => panic!("{hold}"),
     });
@@ -77,6 +78,67 @@ fn a_workload_keeps_its_identity_or_the_change_is_held_back() {
         ("a successor with another chart", ("green web", "nginx/shop/nginx"), "held with chart app"),
     ] {
         assert_eq!(outcome(Some(&[BLUE]), &[], &[claim]), [expected], "{what}");
+    }
+}
+
+#[test]
+fn the_names_of_a_helm_release_are_identity() {
+    const NAMED: Row = ("red store", "store/release-red/app/shop/app/store/shop");
+    let cases: [(&str, Rows, Rows, &[&str]); 11] = [
+        ("they are recorded", &[], &[("red store", "app/shop/app/store/shop")], &[NAMED.1]),
+        ("a name is added", &[BLUE], &[("blue web", "app/shop/app/web/")], &["held with releaseName \"\""]),
+        ("the default is spelled out", &[BLUE], &[("blue web", "app/shop/app/bootstrap-web-app/")], &[KEPT]),
+        (
+            "they are removed",
+            &[NAMED],
+            &[("red store", "app/shop/app")],
+            &["held with releaseName \"store\""],
+        ),
+        (
+            "the storage moves",
+            &[NAMED],
+            &[("red store", "app/shop/app/store/other")],
+            &["held with storageNamespace \"shop\""],
+        ),
+        (
+            "the chart has recorded no workload",
+            &[("blue web", "web/release-blue")],
+            &[("blue web", "app/shop/app/web/")],
+            &["held with releaseName \"\""],
+        ),
+        (
+            "another Release takes them over",
+            &[NAMED],
+            &[("new other", "app/shop/app/store/shop")],
+            &[NAMED.1],
+        ),
+        (
+            "two Releases share both",
+            &[NAMED],
+            &[("red store", "app/shop/app/store/shop"), ("new other", "app/x/app/store/shop")],
+            &[NAMED.1, "held for shop/store"],
+        ),
+        (
+            "two Releases share only the name",
+            &[NAMED],
+            &[("red store", "app/shop/app/store/shop"), ("new other", "app/x/app/store/x")],
+            &[NAMED.1, "other/release-new/app/x/app/store/x"],
+        ),
+        (
+            "they are the defaults of another workload",
+            &[BLUE],
+            &[("blue web", "app/shop/app"), ("new other", "app/x/app/bootstrap-web-app/flux-system")],
+            &[KEPT, "held for flux-system/bootstrap-web-app"],
+        ),
+        (
+            "they are those of its own release chart",
+            &[],
+            &[("new other", "app/x/app/bootstrap-other/")],
+            &["held for flux-system/bootstrap-other"],
+        ),
+    ];
+    for (what, running, claims, expected) in cases {
+        assert_eq!(outcome(Some(running), &[], claims), expected, "{what}");
     }
 }
 

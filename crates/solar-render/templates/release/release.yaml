@@ -1,12 +1,44 @@
 {{- $name := include "solar.name" (list .Release.Name .Values.component.name) }}
+{{- $settings := .Values.settingsJSON | default "{}" | fromJson }}
+{{- $helm := $settings.helm | default dict }}
+{{- $releaseName := $helm.releaseName | default $name }}
+{{- $hasFlux27 := include "solar.hasFlux27" . }}
+{{- $running := lookup "helm.toolkit.fluxcd.io/v2" "HelmRelease" .Release.Namespace $name }}
+
+{{- /*
+After a failed install hook, Helm's record of that attempt is deleted. Flux then installs again, with all hooks, and no
+object of the workload is deleted. Helm deletes a hook's object before it creates it, so a hook does this without a Pod.
+*/ -}}
+{{- $repeats := "" }}
+{{- $attempt := dig "status" "history" list $running | first | default dict }}
+{{- range dig "status" "conditions" list $running }}
+{{- if and (eq .type "Released") (eq .reason "InstallFailed") (regexMatch (include "solar.failedHook" $) .message) }}
+{{- $repeats = $attempt.digest | default "" }}
+{{- end }}
+{{- end }}
+{{- if $repeats }}
+{{- $record := printf "sh.helm.release.v1.%s.v%v" $releaseName $attempt.version }}
+{{- $storage := $helm.storageNamespace | default .Release.Namespace }}
+{{- if eq (lookup "v1" "Secret" $storage $record | dig "metadata" "labels" "status" "") "failed" }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $record | quote }}
+  namespace: {{ $storage | quote }}
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+{{- end }}
+{{- end }}
 
 {{- /*
 Values travel as text, because Helm's patches drop the nulls of structured values. The keys contain a hash of all
-values, so every change of them changes the HelmRelease, and Flux applies it at once and as a whole. The bootstrap
-chart may pass `targetValuesJSON`, the values of this cluster. With `inlineValues`, the values are too large for a
-ConfigMap.
+values, so every change of them changes the HelmRelease, and Flux applies it at once and as a whole. The same goes for a
+repeated installation. The bootstrap chart may pass `targetValuesJSON`, the values of this cluster. With
+`inlineValues`, the values are too large for a ConfigMap.
 */ -}}
-{{- $hash := list .Values.valuesTemplate .Values.valuesJSON .Values.targetValuesJSON | toJson | sha256sum | trunc 16 }}
+{{- $hash := list .Values.valuesTemplate .Values.valuesJSON .Values.targetValuesJSON | toJson | printf "%s%s" $repeats | sha256sum | trunc 16 }}
 {{- $files := list }}
 {{- with .Values.valuesTemplate }}
 {{- $files = append $files (list "values.yaml" .) }}
@@ -16,20 +48,45 @@ ConfigMap.
 {{- $files = append $files (list (printf "target-%s.json" $hash) .) }}
 {{- end }}
 
+{{- /*
+The bootstrap chart passes `handOver` before it drops a Release with `deletionPolicy: Keep`, because Flux deletes a
+suspended HelmRelease without uninstalling it. If this chart is uninstalled in any other way, its objects stay.
+*/ -}}
+{{- $context := dict "root" . "isKept" (and (eq ($settings.deletionPolicy | default "") "Keep") (not .Values.handOver)) }}
 {{- define "solar.metadata" -}}
-namespace: {{ .Release.Namespace | quote }}
+namespace: {{ .root.Release.Namespace | quote }}
 labels:
-  solar.opendefense.cloud/component: {{ .Values.component.label | quote }}
+  solar.opendefense.cloud/component: {{ .root.Values.component.label | quote }}
 annotations:
-  solar.opendefense.cloud/component: {{ .Values.component.name | quote }}
-  solar.opendefense.cloud/release-chart: {{ .Chart.Version | quote }}
+  solar.opendefense.cloud/component: {{ .root.Values.component.name | quote }}
+  solar.opendefense.cloud/release-chart: {{ .root.Chart.Version | quote }}
+  {{- if .isKept }}
+  helm.sh/resource-policy: keep
+  {{- end }}
+{{- end }}
+
+{{- /*
+The bootstrap chart passes `namespaceLabels` if other Releases label the same namespace. A Namespace never leaves this
+chart again: an upgrade would delete it if another program had removed its annotation.
+*/ -}}
+{{- $labels := .Values.namespaceLabels | default $helm.namespaceLabels }}
+{{- $hasNamespace := and .Values.targetNamespace (or $labels (dig "metadata" "annotations" "solar.opendefense.cloud/has-namespace" "" $running)) }}
+{{- if $hasNamespace }}
+---
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: {{ .Values.targetNamespace | quote }}
+  labels: {{ $labels | default dict | toJson }}
+  annotations:
+    helm.sh/resource-policy: keep
 {{- end }}
 ---
 apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ printf "%s-values" $name | quote }}
-  {{- include "solar.metadata" . | nindent 2 }}
+  {{- include "solar.metadata" $context | nindent 2 }}
 data:
   {{- range $files }}
   {{ first . }}: {{ last . | quote | include "solar.literal" }}
@@ -39,33 +96,93 @@ apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
 metadata:
   name: {{ $name | quote }}
-  {{- include "solar.metadata" . | nindent 2 }}
+  {{- include "solar.metadata" $context | nindent 2 }}
+    solar.opendefense.cloud/stamp: {{ include "solar.stamp" (list .Chart.Version .Values.targetValuesJSON) | quote }}
+    solar.opendefense.cloud/chart: {{ include "solar.chartNames" .Values.chart.ref | quote }}
+    {{- with $repeats }}
+    solar.opendefense.cloud/repeats-install: {{ . | quote }}
+    {{- end }}
+    {{- if $hasNamespace }}
+    solar.opendefense.cloud/has-namespace: "true"
+    {{- end }}
 spec:
+  {{- if .Values.handOver }}
+  suspend: true
+  {{- end }}
   interval: 10m
   chartRef:
     kind: OCIRepository
     name: {{ $name | quote }}
-  releaseName: {{ $name | quote }}
+  releaseName: {{ $releaseName | quote }}
   {{- with .Values.targetNamespace }}
   targetNamespace: {{ . | quote }}
   {{- end }}
+  {{- range $key, $text := pick $helm "storageNamespace" "timeout" "serviceAccountName" }}
+  {{ $key }}: {{ $text | quote }}
+  {{- end }}
+  {{- $guardsHooks := and $hasFlux27 (lookup "helm.toolkit.fluxcd.io/v2" "HelmRelease" .Release.Namespace .Release.Name) }}
+  {{- if or $guardsHooks .Values.dependsOn }}
+  dependsOn:
+    {{- if $guardsHooks }}
+    - name: {{ .Release.Name | quote }}
+      readyExpr: {{ include "solar.mayAct" . | replace "\n" " " | quote }}
+    {{- end }}
+    {{- range .Values.dependsOn }}
+    - name: {{ .name | quote }}
+      {{- if $hasFlux27 }}
+      readyExpr: {{ include "solar.isReady" .stamp | replace "\n" " " | quote }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+  {{- /* With server-side apply, the default from Flux 2.8 and its Helm 4 on, `Create` also overwrites a CRD. */}}
+  {{- $appliesOnClient := and (eq ($helm.crds | default "") "Create") $hasFlux27 (semverCompare ">=4.0.0-0" .Capabilities.HelmVersion.Version) }}
   install:
-    {{- if .Values.targetNamespace }}
+    {{- if and .Values.targetNamespace (not $hasNamespace) }}
     createNamespace: true
     {{- end }}
-    {{- include "solar.onFailure" . | nindent 4 }}
+    {{- with $helm.crds }}
+    crds: {{ . | quote }}
+    {{- end }}
+    {{- if $appliesOnClient }}
+    serverSideApply: false
+    {{- end }}
+    disableTakeOwnership: {{ not $helm.takeOwnership }}
+    {{- include "solar.onFailedInstall" . | nindent 4 }}
   upgrade:
-    crds: CreateReplace
-    {{- include "solar.onFailure" . | nindent 4 }}
+    crds: {{ $helm.crds | default "CreateReplace" | quote }}
+    {{- if $appliesOnClient }}
+    serverSideApply: disabled
+    {{- end }}
+    disableTakeOwnership: {{ not $helm.takeOwnership }}
+    {{- include "solar.onFailedUpgrade" . | nindent 4 }}
   test:
-    enable: true
+    enable: {{ dig "test" true $helm }}
   driftDetection:
-    mode: enabled
+    mode: {{ dig "driftDetection" "mode" "enabled" $helm | quote }}
+    {{- with dig "driftDetection" "ignore" list $helm }}
+    ignore:
+      {{- range . }}
+      - paths: [{{ range .paths }}{{ . | quote | include "solar.literal" }}, {{ end }}]
+        {{- include "solar.target" .target | nindent 8 }}
+      {{- end }}
+    {{- end }}
+  {{- with $helm.patches }}
+  postRenderers:
+    - kustomize:
+        patches:
+          {{- range . }}
+          - patch: {{ .patch | quote | include "solar.literal" }}
+            {{- include "solar.target" .target | nindent 12 }}
+          {{- end }}
+  {{- end }}
   valuesFrom:
     {{- range $files }}
     - kind: ConfigMap
       name: {{ printf "%s-values" $name | quote }}
       valuesKey: {{ first . }}
+    {{- end }}
+    {{- range $settings.valuesFrom }}
+    - {{ toJson . }}
     {{- end }}
   {{- if .Values.inlineValues }}
   values:
@@ -76,7 +193,7 @@ apiVersion: source.toolkit.fluxcd.io/v1
 kind: OCIRepository
 metadata:
   name: {{ $name | quote }}
-  {{- include "solar.metadata" . | nindent 2 }}
+  {{- include "solar.metadata" $context | nindent 2 }}
 spec:
   interval: 4m
-  {{- include "solar.source" .Values.chart | nindent 2 }}
+  {{- include "solar.source" (list .Values.chart .Values.mirror) | nindent 2 }}

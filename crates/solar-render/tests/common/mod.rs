@@ -120,6 +120,7 @@ pub fn release() -> ReleaseConfig {
             "hosts": [{"name": "a.example", "port": 8080}, {}],
             "empty": [],
         })),
+        ..ReleaseConfig::default()
     }
 }
 

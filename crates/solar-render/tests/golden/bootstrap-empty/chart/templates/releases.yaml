@@ -1,5 +1,6 @@
 {{- range $uniqueName, $release := .Values.releases }}
 {{- $name := include "solar.name" (list $.Release.Name ($release.name | default $uniqueName)) }}
+{{- $settings := $release.settingsJSON | default "{}" | fromJson }}
 ---
 apiVersion: source.toolkit.fluxcd.io/v1
 kind: OCIRepository
@@ -12,7 +13,7 @@ metadata:
     solar.opendefense.cloud/release: {{ $uniqueName | quote }}
 spec:
   interval: 10m
-  {{- include "solar.source" $release | nindent 2 }}
+  {{- include "solar.source" (list $release $.Values.mirror) | nindent 2 }}
 ---
 apiVersion: helm.toolkit.fluxcd.io/v2
 kind: HelmRelease
@@ -35,10 +36,10 @@ spec:
   {{- /* Waiting for the workload's HelmRelease would occupy one of the few workers that this HelmRelease needs, too. */}}
   install:
     disableWait: true
-    {{- include "solar.onFailure" $ | nindent 4 }}
+    {{- include "solar.onFailedInstall" $ | nindent 4 }}
   upgrade:
     disableWait: true
-    {{- include "solar.onFailure" $ | nindent 4 }}
+    {{- include "solar.onFailedUpgrade" $ | nindent 4 }}
   rollback:
     disableWait: true
   uninstall:
@@ -47,7 +48,32 @@ spec:
     enable: true
   driftDetection:
     mode: enabled
+    {{- if $settings.namespaceLabels }}
+    {{- /* Several release charts contain this Namespace, and each marks it as its own. */}}
+    ignore:
+      - paths: [/metadata/annotations, /metadata/labels/helm.toolkit.fluxcd.io~1name]
+        target: {kind: Namespace}
+    {{- end }}
   values:
+    {{- with $.Values.mirror }}
+    mirror: {{ toJson . }}
+    {{- end }}
+    {{- with $settings.namespaceLabels }}
+    namespaceLabels: {{ toJson . }}
+    {{- end }}
+    {{- if eq (dig "removal" "step" "" $settings) "HandOver" }}
+    handOver: true
+    {{- end }}
+    {{- $dependencies := list }}
+    {{- range $settings.dependsOn }}
+    {{- with get $.Values.releases . }}
+    {{- $object := include "solar.name" (list (include "solar.name" (list $.Release.Name .name)) (index (splitList "/" .identity) 2)) }}
+    {{- $dependencies = append $dependencies (dict "name" $object "stamp" (include "solar.stamp" (list .ref.tag .targetValuesJSON))) }}
+    {{- end }}
+    {{- end }}
+    {{- with $dependencies }}
+    dependsOn: {{ toJson . }}
+    {{- end }}
     {{- with $release.targetValuesJSON }}
     targetValuesJSON: {{ . | quote | include "solar.literal" }}
     {{- end }}

@@ -12,3 +12,11 @@ Argument: list of the Helm release's name and the part.
 {{- $full -}}
 {{- end -}}
 {{- end -}}
+
+{{- /*
+Identifies what a workload is installed from, so that its dependents can wait for exactly that.
+Argument: list of the release chart's version, and the values from the Target as JSON text.
+*/ -}}
+{{- define "solar.stamp" -}}
+{{- printf "%s %s" (index . 0 | trimPrefix "v" | splitList "+" | first) (index . 1 | default "") | sha256sum | trunc 16 -}}
+{{- end -}}

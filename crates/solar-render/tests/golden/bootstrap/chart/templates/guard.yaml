@@ -2,8 +2,8 @@
 Fails before anything is changed if a release runs here with another identity, because Flux would uninstall its workload.
 It checks the identities that the controller has only assumed, and all of them if a later version is installed.
 
-An identity reads NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART. The HelmReleases of earlier templates only show the
-first two parts.
+An identity reads NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART, with /RELEASE NAME/STORAGE NAMESPACE if one of them is
+set. The HelmReleases of templates 1 and 2 only show the first two parts, and never have the last two.
 */ -}}
 {{- $isRollback := false }}
 {{- $byName := dict }}
@@ -30,7 +30,7 @@ first two parts.
 {{- if not $identity }}
 {{- $parts := splitList "/" $release.identity }}
 {{- $last := dig "status" "history" list $running | first | default dict }}
-{{- $identity = concat (list (get $running.metadata.annotations "solar.opendefense.cloud/release") ($last.chartName | default (index $parts 1))) (slice $parts 2) | join "/" }}
+{{- $identity = concat (list (get $running.metadata.annotations "solar.opendefense.cloud/release") ($last.chartName | default (index $parts 1))) (slice $parts 2 5) | join "/" }}
 {{- end }}
 {{- if ne $identity $release.identity }}
 {{- $stated = append $stated (printf "identity.solar.opendefense.cloud/%s=%s" $uniqueName $identity) }}

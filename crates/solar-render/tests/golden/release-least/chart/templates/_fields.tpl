@@ -9,11 +9,19 @@ Argument: the text.
 
 {{- /*
 The fields of an OCIRepository that say how to reach a registry. An OCIRepository inherits none of them.
-Argument: the section of the chart in values.yaml.
+Argument: list of the section of the chart in values.yaml, and the mirror, if there is one. A mirror has the same
+fields except `ref`, and holds each chart at MIRROR/HOST/REPOSITORY, with `_` for the colon of a port.
 */ -}}
 {{- define "solar.source" -}}
-url: {{ .url | quote }}
-insecure: {{ .insecure }}
+{{- $source := index . 0 -}}
+{{- $url := $source.url -}}
+{{- with index . 1 -}}
+{{- $mirror := required "mirror.url is missing" .url | trimPrefix "oci://" | trimSuffix "/" -}}
+{{- $url = printf "oci://%s/%s" $mirror ($url | trimPrefix "oci://" | replace ":" "_") -}}
+{{- end -}}
+{{- with index . 1 | default $source -}}
+url: {{ $url | quote }}
+insecure: {{ .insecure | default false }}
 {{- with .pullSecretName }}
 secretRef:
   name: {{ . | quote }}
@@ -32,11 +40,12 @@ provider: {{ . | quote }}
 {{- with .serviceAccountName }}
 serviceAccountName: {{ . | quote }}
 {{- end }}
+{{- end }}
 layerSelector:
   mediaType: application/vnd.cncf.helm.chart.content.v1.tar+gzip
   operation: copy
 ref:
-  {{- range $kind, $value := .ref }}
+  {{- range $kind, $value := $source.ref }}
   {{ $kind }}: {{ $value | quote }}
   {{- end }}
 {{- end -}}

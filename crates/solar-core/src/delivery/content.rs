@@ -1,0 +1,131 @@
+//! What a Release installs. Its content passes through the stages, shows in `plan`, and is undone.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, LazyLock};
+
+use serde_json::{Value, json};
+use solar_api::{ReleaseSpec, WorkloadSettings};
+
+use crate::component_version::CachedComponentVersion;
+use crate::hash::PayloadHash;
+use crate::object::ObjectName;
+use crate::payload::{Excess, Field};
+use crate::settings::Settings;
+use crate::table::IndexKey;
+use crate::values::PerCluster;
+
+/// The fields of a Release that a ReleaseRevision stores.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Content {
+    /// The ComponentVersion to install.
+    pub component_version: ObjectName,
+    /// Namespace on the target cluster; empty if none is specified.
+    pub target_namespace: Box<str>,
+    /// Hash of the values.
+    pub values: PayloadHash,
+    /// The limit that the values exceed.
+    pub excess: Option<Excess>,
+    /// The overrides and the values from Targets.
+    pub per_cluster: Option<Arc<PerCluster>>,
+    /// How the workload is installed and removed, if the Release says so.
+    pub settings: Option<Arc<Settings>>,
+}
+
+impl Content {
+    /// Returns the content of a Release in `namespace`.
+    pub fn of(spec: &ReleaseSpec, namespace: &Arc<str>) -> Self {
+        // No `..`: a new field belongs to one of these groups.
+        let ReleaseSpec {
+            component_version_ref,
+            target_namespace,
+            values,
+            // Content, in `PerCluster`.
+            overrides: _,
+            values_from_target: _,
+            // Content, in `WorkloadSettings`.
+            values_from: _,
+            depends_on: _,
+            deletion_policy: _,
+            helm: _,
+            // Not content: these reach all Targets at once.
+            unique_name: _,
+            anti_affinity: _,
+            priority: _,
+            rollout: _,
+            failed_job_ttl: _,
+        } = spec;
+        Self {
+            component_version: ObjectName::referred(component_version_ref, namespace),
+            target_namespace: target_namespace.as_deref().unwrap_or_default().into(),
+            values: PayloadHash::of_object(values.as_ref()),
+            excess: Excess::of(Field::Values, values.as_ref()),
+            per_cluster: PerCluster::of(spec).map(Arc::new),
+            settings: Settings::of(spec).map(Arc::new),
+        }
+    }
+
+    /// Returns the id of the revision with this content and `version`. The letter keeps YAML from reading it as a number.
+    ///
+    /// Ids are stored in approvals and in charts, so a field that is not set must not change them.
+    pub fn id(&self, version: &CachedComponentVersion) -> String {
+        let Self { component_version, target_namespace, values, per_cluster, settings, excess: _ } = self;
+        let mut parts = vec![
+            json!(component_version.to_string()),
+            json!(target_namespace),
+            json!(values.to_hex()),
+            json!(per_cluster.as_ref().map(|it| it.hash.to_hex())),
+            json!(*version.component.name),
+            json!(version.resources.to_hex()),
+            json!(version.entrypoint),
+        ];
+        parts.extend(settings.as_ref().map(|it| json!(it.hash.to_hex())));
+        format!("r{}", &PayloadHash::of(&parts).to_hex()[..9])
+    }
+
+    /// Returns the content with `version` as an object that shows their differences. The values are left out, because they
+    /// depend on the Target.
+    pub fn describe(&self, version: &CachedComponentVersion) -> Value {
+        let Self { component_version, target_namespace, settings: _, values: _, per_cluster: _, excess: _ } =
+            self;
+        let mut fields = json!(self.settings());
+        fields["componentVersion"] = component_version.to_string().into();
+        fields["resources"] =
+            PayloadHash::of(&(version.resources.to_hex(), &version.entrypoint)).to_hex()[..8].into();
+        if !target_namespace.is_empty() {
+            fields["targetNamespace"] = json!(target_namespace);
+        }
+        fields
+    }
+
+    /// Returns how the workload is installed and removed.
+    pub fn settings(&self) -> &WorkloadSettings {
+        static DEFAULT: LazyLock<WorkloadSettings> = LazyLock::new(WorkloadSettings::default);
+        self.settings.as_ref().map_or(&DEFAULT, |it| &it.fields)
+    }
+
+    /// Returns why no Target can get a chart of it.
+    pub fn fault(&self) -> Option<String> {
+        let of_values = || self.per_cluster.as_ref()?.fault.clone();
+        self.excess.map(Excess::message).or_else(of_values).or_else(|| self.settings.as_ref()?.fault.clone())
+    }
+
+    /// Returns the hash of the values for a Target with these labels, and why the Target can get no chart.
+    pub fn values_for(&self, labels: &BTreeMap<String, String>) -> (PayloadHash, Option<String>) {
+        let fault = self.fault();
+        let overridden =
+            self.per_cluster.as_ref().filter(|_| fault.is_none()).and_then(|it| it.overridden(labels));
+        overridden.map_or((self.values, fault), |(values, excess)| (values, excess.map(Excess::message)))
+    }
+
+    /// Returns whether it has `valuesFromTarget`.
+    pub fn takes_values(&self) -> bool {
+        self.per_cluster.as_ref().is_some_and(|it| !it.rules.is_empty())
+    }
+
+    /// Returns the keys that find the objects with this content. `release` is the name of their Release.
+    pub(crate) fn index(&self, release: &ObjectName) -> Vec<IndexKey> {
+        let mut keys = vec![IndexKey::ComponentVersion(self.component_version.clone())];
+        keys.extend(IndexKey::into_another(release, Some(&self.component_version)));
+        keys
+    }
+}

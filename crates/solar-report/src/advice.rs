@@ -1,0 +1,51 @@
+//! The message for a failed HelmRelease. It says what to do, and contains nothing from a Secret.
+
+use crate::objects::{Condition, HelmRelease};
+
+/// Returns the message for the condition `failed`. Advice comes first, because long messages are cut.
+pub(crate) fn message(release: &HelmRelease, failed: &Condition) -> String {
+    let cause =
+        if release.has_secret_values { without_values(release, failed) } else { failed.message.clone() };
+    let advice = if !release.is_workload {
+        return cause;
+    } else if let Some(object) = foreign_object(&failed.message) {
+        format!("{object} has another owner: rename it in the values, or set spec.helm.takeOwnership")
+    } else if release.failed_hook.is_some() {
+        format!(
+            "An install hook failed: to run the hooks again, correct the Release, or run `flux reconcile helmrelease {} \
+             --force` on the cluster",
+            release.owner.as_deref().unwrap_or_default()
+        )
+    } else if failed.reason.starts_with("Test") {
+        "A test of the chart failed, and the workload stays: spec.helm.test turns tests off".to_owned()
+    } else {
+        return cause;
+    };
+    format!("{advice}. {cause}")
+}
+
+/// Returns the object that Helm refuses to take from another owner.
+fn foreign_object(message: &str) -> Option<&str> {
+    let (start, _) = message.split_once(" exists and cannot be imported into the current release")?;
+    Some(start.rsplit(": ").next()?.trim_end_matches(" in namespace \"\""))
+}
+
+/// Returns a cause without the words of Helm, parsers or the API server, all of which may quote a value.
+fn without_values(release: &HelmRelease, failed: &Condition) -> String {
+    let Condition { reason, message, .. } = failed;
+    // Flux writes: could not resolve KIND chart values reference 'NAMESPACE/NAME' with key 'KEY': CAUSE
+    if let Some((reference, cause)) = message.split_once("': ").filter(|_| reason == "ValuesError") {
+        let cause = match cause {
+            "key not found" => "the key does not exist",
+            _ if cause.ends_with("\" not found") => "the object does not exist",
+            _ => "its content cannot be used",
+        };
+        return format!("{reference}': {cause}");
+    }
+    let is_late = ["timeout waiting", "timed out", "deadline"].iter().any(|it| message.contains(it));
+    format!(
+        "{reason}{}. Flux's message may quote a Secret, so read it on the cluster, in the HelmRelease {}",
+        if is_late { " after the timeout" } else { "" },
+        release.common.name
+    )
+}

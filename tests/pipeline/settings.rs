@@ -1,0 +1,259 @@
+//! Names, dependencies and deletion policies of workloads: what the bootstrap charts contain, and when.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use solar_api::names::CONFIRM_REMOVAL_ANNOTATION;
+use solar_controller::agent;
+use solar_core::object::ObjectName;
+
+use crate::scene::{HERE, kill_and_start, object, pass, ready};
+use crate::support::{Simulation, on_paused_time, options};
+
+/// Longer than every delay, and shorter than the time after which a cluster counts as silent.
+const LONG: Duration = Duration::from_mins(3);
+
+/// Binds a new Release with these further fields to the Target `one`.
+fn bind(sim: &Simulation, name: &str, mut spec: Value) {
+    spec["componentVersionRef"] = json!({ "name": "web-1" });
+    (spec["uniqueName"], spec["targetNamespace"]) = (name.into(), "web".into());
+    sim.server.install(object("Release", "fleet", name, spec)).unwrap();
+    bind_again(sim, name);
+}
+
+fn bind_again(sim: &Simulation, name: &str) {
+    let spec = json!({ "targetRef": { "name": "one" }, "releaseRef": { "name": name } });
+    sim.server.install(object("ReleaseBinding", "fleet", &format!("one-{name}"), spec)).unwrap();
+}
+
+async fn unbind(sim: &Simulation, name: &str) {
+    sim.delete(&format!("{HERE}/releasebindings/one-{name}")).await;
+}
+
+async fn edit(sim: &Simulation, name: &str, spec: Value) {
+    sim.patch("releases", "fleet", name, json!({ "spec": spec })).await;
+    pass(LONG).await;
+}
+
+fn version(sim: &Simulation) -> i64 {
+    sim.server.get_object("Target", "fleet", "one").unwrap()["status"]["bootstrapVersion"].as_i64().unwrap()
+}
+
+/// The entries of the newest bootstrap chart.
+fn entries(sim: &Simulation) -> Value {
+    let tag = format!("v0.0.{}", version(sim));
+    let task = sim.server.objects("RenderTask").find(|task| task["spec"]["tag"] == tag).unwrap();
+    task["spec"]["bootstrap"]["input"]["releases"].clone()
+}
+
+/// The names in the newest bootstrap chart, each with the step of its removal.
+fn chart(sim: &Simulation) -> String {
+    let entries = entries(sim);
+    let described = entries.as_object().unwrap().iter().map(|(name, entry)| {
+        entry["removal"]["step"].as_str().map_or_else(|| name.clone(), |step| format!("{name}:{step}"))
+    });
+    described.collect::<Vec<_>>().join(" ")
+}
+
+/// Reason and message of a condition of the Target; empty without one.
+fn said(sim: &Simulation, type_: &str) -> String {
+    sim.condition("Target", "fleet", "one", type_).map(|it| format!("{}: {}", it.1, it.2)).unwrap_or_default()
+}
+
+/// Reports a bootstrap version with these releases. A name that ends in `!` is handed over.
+async fn report(sim: &Simulation, version: i64, releases: &[&str]) {
+    let entry = |name: &&str| json!({ "name": name.trim_end_matches('!'), "state": "Installing", "isHandedOver": name.ends_with('!') });
+    let spec = json!({
+        "observedAt": sim.running.app.clock.wall(),
+        "bootstrapVersion": version,
+        "bootstrap": { "name": "bootstrap", "state": "Installing" },
+        "releases": releases.iter().map(entry).collect::<Vec<_>>(),
+    });
+    let name = ObjectName::new("fleet", "one");
+    agent::store(&sim.client, &name, serde_json::from_value(spec).unwrap()).await.unwrap();
+    pass(LONG).await;
+}
+
+async fn confirm(sim: &Simulation, version: i64) {
+    let annotations = json!({ CONFIRM_REMOVAL_ANNOTATION: version.to_string() });
+    sim.patch("targets", "fleet", "one", json!({ "metadata": { "annotations": annotations } })).await;
+    pass(LONG).await;
+}
+
+fn after(name: &str) -> Value {
+    json!({ "dependsOn": [{ "name": name }] })
+}
+
+#[test]
+fn a_missing_dependency_or_a_cycle_is_named_and_the_last_chart_stays() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        bind(&sim, "shop", after("db"));
+        pass(LONG).await;
+        assert!(
+            said(&sim, "Ready").starts_with("MissingDependencies: Missing: Release fleet/shop depends on db")
+        );
+        bind(&sim, "db", after("shop"));
+        pass(LONG).await;
+        assert!(said(&sim, "Ready").contains("cycle, fleet/db -> fleet/shop -> fleet/db"));
+        assert_eq!(chart(&sim), "web");
+
+        edit(&sim, "db", json!({ "dependsOn": null })).await;
+        assert_eq!((&*chart(&sim), &entries(&sim)["shop"]["dependsOn"]), ("db shop web", &json!(["db"])));
+        unbind(&sim, "db").await;
+        pass(LONG).await;
+        assert_eq!(chart(&sim), "db shop web", "{}", said(&sim, "Ready"));
+        edit(&sim, "shop", json!({ "dependsOn": null })).await;
+        assert_eq!(chart(&sim), "shop web");
+    });
+}
+
+#[test]
+fn with_reports_a_dependency_goes_when_its_dependents_are_gone() {
+    on_paused_time(|| async {
+        let mut sim = ready().await;
+        bind(&sim, "db", after("web"));
+        bind(&sim, "shop", after("db"));
+        report(&sim, 1, &["web"]).await;
+        for name in ["web", "db", "shop"] {
+            unbind(&sim, name).await;
+            sim.delete(&format!("{HERE}/releases/{name}")).await;
+        }
+        pass(LONG).await;
+        assert_eq!(chart(&sim), "db:Dependents web:Dependents", "an old report proves nothing");
+        assert!(said(&sim, "Removing").starts_with("AwaitingDependents: 2 unbound releases wait"));
+
+        kill_and_start(&mut sim, "controller", "second", options());
+        report(&sim, version(&sim), &["web", "db", "bootstrap-shop-web"]).await;
+        assert_eq!(chart(&sim), "db:Dependents web:Dependents", "the workload is still being uninstalled");
+        report(&sim, version(&sim), &["web", "db"]).await;
+        assert_eq!(chart(&sim), "web:Dependents");
+        let tag = entries(&sim)["web"]["tag"].as_str().unwrap().to_owned();
+        assert!(sim.tags().iter().any(|it| it.ends_with(&tag)), "its chart stays in the registry");
+        report(&sim, version(&sim), &["web"]).await;
+        assert_eq!((chart(&sim), said(&sim, "Removing")), (String::new(), String::new()));
+    });
+}
+
+#[test]
+fn without_reports_a_dependency_goes_one_removal_delay_after_its_dependent() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        bind(&sim, "shop", after("web"));
+        pass(LONG).await;
+        let before = version(&sim);
+        unbind(&sim, "web").await;
+        unbind(&sim, "shop").await;
+        sim.until("the dependent goes", |sim| said(sim, "Removing").contains("web is removed after shop"))
+            .await;
+        let began = tokio::time::Instant::now();
+        sim.until("the dependency goes", |sim| version(sim) == before + 2).await;
+        assert!(began.elapsed() + Duration::from_secs(1) >= options().target.removal_delay);
+        pass(LONG).await;
+        assert_eq!((&*chart(&sim), version(&sim)), ("", before + 2));
+    });
+}
+
+#[test]
+fn a_kept_workload_is_dropped_when_a_report_shows_the_handover() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        edit(&sim, "web", json!({ "deletionPolicy": "Keep" })).await;
+        report(&sim, version(&sim), &["web"]).await;
+        unbind(&sim, "web").await;
+        pass(LONG).await;
+        assert!(said(&sim, "Removing").starts_with("AwaitingReport"), "{}", said(&sim, "Removing"));
+        report(&sim, version(&sim), &["web"]).await;
+        assert_eq!(chart(&sim), "web:HandOver");
+
+        let handed_over = version(&sim);
+        bind_again(&sim, "web");
+        pass(LONG).await;
+        assert_eq!((&*chart(&sim), &*said(&sim, "Removing")), ("web", ""));
+        unbind(&sim, "web").await;
+        report(&sim, handed_over, &["web!"]).await;
+        assert_eq!(chart(&sim), "web:HandOver", "that was the first handover");
+        report(&sim, version(&sim), &["web!"]).await;
+        assert_eq!(chart(&sim), "");
+    });
+}
+
+#[test]
+fn a_policy_that_no_chart_has_yet_counts_even_if_the_release_is_deleted() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        let stages = json!({ "gate": "Rendered", "stages": [{ "name": "all", "approval": "Manual" }] });
+        edit(&sim, "web", json!({ "rollout": stages })).await;
+        edit(&sim, "web", json!({ "deletionPolicy": "Keep" })).await;
+        assert_eq!(entries(&sim)["web"]["keep"], Value::Null, "the policy waits for its approval");
+        sim.delete(&format!("{HERE}/releases/web")).await;
+        unbind(&sim, "web").await;
+        pass(LONG).await;
+        assert_eq!((&*chart(&sim), sim.server.count("Release")), ("web:HandOver", 0));
+
+        let command = format!("--overwrite {CONFIRM_REMOVAL_ANNOTATION}={}", version(&sim));
+        let waits = said(&sim, "Removing");
+        assert!(waits.starts_with("AwaitingConfirmation") && waits.ends_with(&command), "{waits}");
+        for wrong in [version(&sim) - 1, version(&sim) + 1] {
+            confirm(&sim, wrong).await;
+            assert_eq!(chart(&sim), "web:HandOver", "{wrong}");
+        }
+        confirm(&sim, version(&sim)).await;
+        assert_eq!(chart(&sim), "");
+    });
+}
+
+#[test]
+fn the_labels_of_a_namespace_are_combined_and_a_contradiction_is_held_back() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        let labels = |labels| json!({ "helm": { "namespaceLabels": labels } });
+        bind(&sim, "shop", labels(json!({ "a": "1" })));
+        edit(&sim, "web", labels(json!({ "b": "2" }))).await;
+        for name in ["shop", "web"] {
+            assert_eq!(entries(&sim)[name]["namespaceLabels"], json!({ "a": "1", "b": "2" }));
+        }
+        edit(&sim, "web", labels(json!({ "a": "3" }))).await;
+        assert!(said(&sim, "Ready").contains("different values for the label a of namespace web"));
+    });
+}
+
+#[test]
+fn a_wrong_setting_or_a_new_name_changes_no_chart() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        edit(&sim, "web", json!({ "helm": { "patches": [{ "patch": "a: [b" }] } })).await;
+        let (status, reason, message) = sim.condition("Release", "fleet", "web", "SettingsValid").unwrap();
+        assert_eq!((&*status, &*reason), ("False", "InvalidSettings"));
+        assert!(message.starts_with("spec.helm.patches[0].patch") && said(&sim, "Ready").contains(&message));
+        edit(&sim, "web", json!({ "helm": { "patches": null, "releaseName": "web" } })).await;
+        assert!(
+            said(&sim, "Ready").starts_with("HeldBack: Release fleet/web would change spec.helm.releaseName")
+        );
+        assert_eq!(version(&sim), 1);
+    });
+}
+
+#[test]
+fn settings_pass_through_the_stages_and_are_undone() {
+    use crate::rollouts::fleet::{command, edit, fleet, release, stages};
+    on_paused_time(|| async {
+        let sim = fleet(&["c-1", "r-1"]).await;
+        let timeouts = |sim: &Simulation| {
+            let tasks = sim.server.objects("RenderTask").filter(|task| task["spec"]["type"] == "release");
+            let timeouts = tasks.map(|task| {
+                let timeout = &task["spec"]["release"]["settings"]["helm"]["timeout"];
+                (task["spec"]["ownerName"].as_str().unwrap().to_owned(), timeout.clone())
+            });
+            Value::Object(timeouts.collect())
+        };
+        // The stages come with the edit, so the stable revision is recovered from the charts.
+        let mut spec = stages(json!({}), json!({ "approval": "Manual" }));
+        spec["helm"] = json!({ "timeout": "20m" });
+        edit(&sim, spec).await;
+        assert_eq!(timeouts(&sim), json!({ "c-1": "20m", "r-1": null }));
+        command(&sim, &["undo"]).await.unwrap();
+        assert_eq!(release(&sim)["spec"]["helm"], Value::Null);
+        assert_eq!(timeouts(&sim), json!({ "c-1": null, "r-1": null }));
+    });
+}
