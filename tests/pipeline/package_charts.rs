@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use oci_registry::{Credentials, Endpoint, Reference};
+use oci_registry::{Artifact, Credentials, Endpoint, Reference};
 use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
 use solar_controller::actors::kinds::all_actors;
@@ -152,6 +152,33 @@ fn a_tag_is_never_overwritten_and_a_lost_chart_is_pushed_again() {
         user.delete(&endpoint, REPOSITORY, &own.clone().into()).await.unwrap();
         pass(Duration::from_hours(3)).await;
         assert_eq!(held().await, Some(own));
+    });
+}
+
+#[test]
+fn a_chart_in_the_first_format_keeps_its_digest_even_if_it_is_lost() {
+    on_paused_time(|| async {
+        let sim = start(Some(Duration::from_hours(1)));
+        publish(&sim, "a", SERVICE).await;
+        let mut content = sim.server.get_object("PackageRevisionResources", "fleet", "a").unwrap();
+        let files = serde_json::from_value(content["spec"]["resources"].take()).unwrap();
+        let tag = solar_core::component::package::tag(1, &solar_core::package_revision::content_hash(&files));
+        let chart = package_core::chart::render_first_format("shop", 1, &files).unwrap();
+        let login = Credentials::Basic { username: "solar".into(), password: "solar-dev".into() };
+        let (user, endpoint) =
+            (sim.store.client("user"), Endpoint::anonymous(REGISTRY, true).with_credentials(login));
+        let artifact = Artifact::chart(chart.config, chart.tgz, &chart.annotations);
+        let first = user.push(&endpoint, REPOSITORY, &tag, &artifact).await.unwrap();
+
+        component(&sim, "fleet");
+        sim.until("the version exists", |sim| has_version(sim, "shop-v1")).await;
+        let version = sim.server.get_object("ComponentVersion", "fleet", "shop-v1").unwrap();
+        assert_eq!(version["spec"]["digest"], first.as_str());
+
+        user.delete(&endpoint, REPOSITORY, &first.clone().into()).await.unwrap();
+        pass(Duration::from_hours(3)).await;
+        let held = user.head(&endpoint, REPOSITORY, &Reference::tag(&tag)).await.unwrap();
+        assert_eq!((held, reason(&sim, "fleet")), (Some(first), "Scanned".into()));
     });
 }
 

@@ -1,11 +1,25 @@
 //! The chart of a published revision.
 
-use solar_api::ChartConfig;
+use solar_api::{ChartConfig, JsonObject};
 use solar_core::package_revision::source::Files;
 use solar_render::RenderedChart;
 
 /// Returns the chart `name` with the resources in `files`. The name must stay between revisions, or Flux would reinstall it.
 pub fn render(name: &str, number: i64, files: &Files) -> Result<RenderedChart, String> {
+    solar_render::render_package(&config(name, number), resources(files)?).map_err(|error| error.to_string())
+}
+
+/// Returns the chart in its first format, which protects nothing from deletion. A revision keeps the format of its first push.
+pub fn render_first_format(name: &str, number: i64, files: &Files) -> Result<RenderedChart, String> {
+    solar_render::render_resources(&config(name, number), &resources(files)?)
+        .map_err(|error| error.to_string())
+}
+
+fn config(name: &str, number: i64) -> ChartConfig {
+    ChartConfig { name: name.to_owned(), version: format!("{number}.0.0"), ..ChartConfig::default() }
+}
+
+fn resources(files: &Files) -> Result<Vec<(String, JsonObject)>, String> {
     let package = crate::files::package(files).map_err(|error| error.to_string())?;
     let resources = krm::applied_resources(&package).map_err(|error| error.to_string())?.into_iter().map(
         |(path, json)| {
@@ -14,10 +28,7 @@ pub fn render(name: &str, number: i64, files: &Files) -> Result<RenderedChart, S
             Ok((path, resource))
         },
     );
-    let resources = resources.collect::<Result<Vec<_>, String>>()?;
-    let config =
-        ChartConfig { name: name.to_owned(), version: format!("{number}.0.0"), ..ChartConfig::default() };
-    solar_render::render_resources(&config, &resources).map_err(|error| error.to_string())
+    resources.collect()
 }
 
 #[cfg(test)]
@@ -31,6 +42,47 @@ mod tests {
             format!("  annotations: {{config.kubernetes.io/local-config: '{local}'}}\n")
         };
         format!("apiVersion: v1\nkind: {kind}\nmetadata:\n  name: {name}\n{annotations}")
+    }
+
+    fn kept_and_others() -> Files {
+        let marked = |name, mark| resource("ConfigMap", name, "") + &format!("  annotations: {{{mark}}}\n");
+        let resources = [
+            resource("Namespace", "web", ""),
+            resource("Namespace", "other-group", "").replace("v1", "example.com/v1"),
+            resource("ConfigMap", "plain", "") + "  namespace: shop\n",
+            marked("keep", "cli-utils.sigs.k8s.io/on-remove: keep"),
+            marked("detach", "client.lifecycle.config.k8s.io/deletion: detach"),
+            marked("other-value", "cli-utils.sigs.k8s.io/on-remove: delete"),
+        ];
+        [("all.yaml".to_owned(), resources.join("---\n"))].into()
+    }
+
+    #[test]
+    fn helm_keeps_namespaces_and_what_kpts_annotations_protect() {
+        let chart = render("web", 1, &kept_and_others()).unwrap();
+        let text = String::from_utf8_lossy(&chart.files["resources.yaml"]).into_owned();
+        let objects =
+            text.split("---\n").skip(1).map(|it| serde_json::from_str::<serde_json::Value>(it).unwrap());
+        let kept = objects.filter(|it| it["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep");
+        assert_eq!(
+            kept.map(|it| it["metadata"]["name"].clone()).collect::<Vec<_>>(),
+            ["web", "keep", "detach"]
+        );
+        assert_eq!(*chart.files["namespaces.json"], *br#"{"contained":["web"],"used":["","shop"]}"#);
+    }
+
+    /// ComponentVersions name these digests. Other bytes need another format, beside these.
+    #[test]
+    fn the_bytes_of_each_format_never_change() {
+        let digests = [render_first_format, render]
+            .map(|render| solar_core::hash::sha256_hex(&render("web", 1, &kept_and_others()).unwrap().tgz));
+        assert_eq!(
+            digests,
+            [
+                "90106ad2b90e518cc487869745103b89b628c6de1eae43a12cd8b0d344275228",
+                "5e8985be2031f14136e3303ed643c149c8ff458363f007f59fdd43894cb9568d"
+            ]
+        );
     }
 
     #[test]

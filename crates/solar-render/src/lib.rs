@@ -50,7 +50,7 @@ pub use error::RenderError;
 pub use package::{ChartFiles, unpack};
 pub use read::{BootstrapContent, ReleaseContent, read_bootstrap, read_release};
 pub use release::render_release;
-pub use resources::render_resources;
+pub use resources::{render_package, render_resources};
 
 /// Renders the chart for a RenderTask. All errors are caused by the input.
 pub fn render(spec: &RenderTaskSpec) -> Result<RenderedChart, RenderError> {

@@ -23,9 +23,11 @@ use solar_core::discovery::{self, Skip, SkipReason};
 use solar_core::hash::hash8;
 use solar_core::moment::Moment;
 use solar_core::object::{Meta, ObjectName};
+use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{ContentMeta, content_hash};
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::{condition, names, retry};
+use solar_render::RenderedChart;
 
 use super::objects::{self, Found, write};
 use super::source::{Repository, unavailable};
@@ -223,14 +225,9 @@ async fn push(
         content.filter(|it| app.has_porch() || ContentMeta::of(&it.metadata).published_as() == Some(number));
     let files =
         content.ok_or_else(|| unavailable("its published files are missing: restore them"))?.spec.resources;
-    let name = discovery::names::sanitize(&component.name, 63);
-    let render = move || {
-        Ok((package::tag(number, &content_hash(&files)), package_core::chart::render(&name, number, &files)?))
-    };
-    let rendered: Result<_, String> =
-        app.cpu.run(render).await.unwrap_or_else(|panicked| Err(panicked.to_string()));
-    let (tag, chart) = rendered.map_err(|why| Skip::new(SkipReason::InvalidChart, why))?;
-    let artifact = Artifact::chart(chart.config, chart.tgz, &chart.annotations);
+    let invalid = |why: String| Skip::new(SkipReason::InvalidChart, why);
+    let hash = move || (package::tag(number, &content_hash(&files)), files);
+    let (tag, files) = app.cpu.run(hash).await.map_err(|panicked| invalid(panicked.to_string()))?;
 
     let target = Repository::open(&app, &to.registry, &to.repository).await?;
     let head = || async {
@@ -239,6 +236,13 @@ async fn push(
             .await
             .map_err(|error| target.skip(&error))
     };
+    let held = head().await?;
+    let known = package::known_digest(&app.cache.read(), &component, &tag);
+    let known = known.or_else(|| held.as_ref().map(Digest::to_string));
+    let name = discovery::names::sanitize(&component.name, 63);
+    let rendered = app.cpu.run(move || render(&name, number, &files, known.as_deref())).await;
+    let (artifact, metadata) =
+        rendered.unwrap_or_else(|panicked| Err(panicked.to_string())).map_err(invalid)?;
     let refuse_other = |found: Option<Digest>| match found {
         Some(other) if other != *artifact.digest() => Err(unavailable(format!(
             "{} holds another chart, which is never overwritten: delete the tag",
@@ -247,7 +251,7 @@ async fn push(
         _ => Ok(()),
     };
     // Before the RenderArtifact exists, because it would delete the other chart in the end.
-    refuse_other(head().await?)?;
+    refuse_other(held)?;
     let record = bind(&app, (&component, &revision), &to, &tag).await?;
     refuse_other(head().await?)?;
     // Even if the tag has this chart, because the registry may have lost its layer.
@@ -268,10 +272,29 @@ async fn push(
     write(&app, app.api.write_status::<RenderArtifact, _>(&record.meta.name, expect, &stored, &status))
         .await?;
 
-    let metadata = ChartMetadata { name: chart.name, version: chart.version, ..ChartMetadata::default() };
     let found = Found::of_chart(&component.name, &target.endpoint, target.name, artifact.digest(), metadata);
     let found = Found { annotation: Some((PACKAGE_CHART_ANNOTATION, tag.clone())), ..found };
     objects::create_version(&app, &component, &format!("v{number}"), artifact.digest(), found).await
+}
+
+/// Renders the chart of a revision, in the first format if that has the `known` digest. Another digest would upgrade its workloads.
+fn render(
+    name: &str,
+    number: i64,
+    files: &Files,
+    known: Option<&str>,
+) -> Result<(Artifact, ChartMetadata), String> {
+    let pack = |chart: RenderedChart| {
+        let metadata = ChartMetadata { name: chart.name, version: chart.version, ..ChartMetadata::default() };
+        (Artifact::chart(chart.config, chart.tgz, &chart.annotations), metadata)
+    };
+    if let Some(known) = known
+        && let Ok(first) = package_core::chart::render_first_format(name, number, files).map(pack)
+        && first.0.digest().as_str() == known
+    {
+        return Ok(first);
+    }
+    package_core::chart::render(name, number, files).map(pack)
 }
 
 /// Creates `object` as `name`. Returns `None` if that exists.

@@ -115,6 +115,13 @@ pub(crate) fn artifact(version: &CachedComponentVersion) -> Option<ObjectName> {
     Some(name.sibling(names::artifact(&name.namespace, &at.registry.as_ref()?.host, at.chart.as_ref()?, tag)))
 }
 
+/// Returns the digest that a ComponentVersion of `component` has for the chart with `tag`.
+pub fn known_digest(cache: &Cache, component: &ObjectName, tag: &str) -> Option<String> {
+    let mut versions = cache.component_versions.by(&IndexKey::Component(component.clone()));
+    let version = versions.find(|it| matches!(&it.origin, Origin::Package(own) if **own == *tag))?;
+    version.descriptor.digest.as_deref().map(str::to_owned)
+}
+
 fn published(cache: &Cache, package: &ObjectName) -> BTreeMap<i64, Revision> {
     let revisions =
         cache.package_revisions.by(&IndexKey::Package(package.clone())).filter(|it| !it.meta.terminating);
