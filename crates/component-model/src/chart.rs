@@ -8,7 +8,10 @@ use crate::{Invalid, archive, document, invalid, items, text};
 pub const MAX_CHART: usize = 16 << 20;
 /// Helm unpacks no more than this.
 const MAX_UNPACKED: usize = 100 << 20;
-const CHART_LAYER: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
+/// The type of the layer that a release chart makes Flux select.
+pub(crate) const CHART_LAYER: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
+/// The type that Helm used before 3.7.
+const OLD_CHART_LAYER: &str = "application/tar+gzip";
 
 /// What Chart.yaml says. Missing fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -62,7 +65,7 @@ impl PackagedChart {
         let manifests = parts.iter().filter_map(|(_, bytes)| serde_json::from_slice::<Value>(bytes).ok());
         let layers = manifests.flat_map(|manifest| items(&manifest["layers"]).to_vec());
         let digest = layers
-            .filter(|layer| layer["mediaType"] == CHART_LAYER)
+            .filter(|layer| layer["mediaType"] == CHART_LAYER || layer["mediaType"] == OLD_CHART_LAYER)
             .map(|layer| text(&layer["digest"]))
             .next();
         let package = digest.and_then(|digest| {

@@ -3,6 +3,7 @@
 use oci_names::Digest;
 use serde_json::Value;
 
+use crate::chart::CHART_LAYER;
 use crate::{Invalid, document, invalid, items, text};
 
 /// The largest config blob, in bytes.
@@ -52,8 +53,15 @@ pub fn layer(config: &[u8]) -> Result<Digest, Invalid> {
 pub fn chart_config(manifest: &[u8]) -> Result<Digest, Invalid> {
     let manifest = document("the manifest", manifest)?;
     let kind = text(&manifest["config"]["mediaType"]);
-    if kind != CHART_CONFIG || items(&manifest["layers"]).is_empty() {
+    let layers = items(&manifest["layers"]);
+    if kind != CHART_CONFIG || layers.is_empty() {
         return invalid(format!("the artifact is not a Helm chart: its config has the type {kind:?}"));
+    }
+    if !layers.iter().any(|layer| layer["mediaType"] == CHART_LAYER) {
+        let kind = text(&layers[0]["mediaType"]);
+        return invalid(format!(
+            "the chart's layer has the type {kind:?}, which clusters cannot fetch: push it again with Helm 3.7 or later"
+        ));
     }
     digest(&manifest["config"])
 }

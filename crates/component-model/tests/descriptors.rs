@@ -104,6 +104,20 @@ fn an_index_leads_to_its_marked_manifest_or_to_the_first() {
 }
 
 #[test]
+fn an_archived_artifact_with_the_old_layer_type_yields_its_chart() {
+    let file = |path: &str, content: &[u8]| {
+        let archive = tar(path, content.len() as u64, content);
+        // Without the two blocks that end an archive.
+        archive[..archive.len() - 1024].to_vec()
+    };
+    let package = gzip(&file("web/Chart.yaml", b"name: web\nversion: 1.0.0\n"));
+    let layer = json!({ "mediaType": "application/tar+gzip", "digest": Digest::of(&package).as_str() });
+    let manifest = json!({ "layers": [layer] }).to_string();
+    let files = [file("index.json", b"{}"), file("blobs/a", manifest.as_bytes()), file("blobs/b", &package)];
+    assert_eq!(PackagedChart::of_blob(&gzip(&files.concat())).unwrap().tgz, package);
+}
+
+#[test]
 fn a_chart_that_unpacks_without_end_is_refused() {
     let zeros = gzip(&vec![0; 1 << 20]);
     let header = gzip(&tar("web/big", 1 << 32, &[][..])[..512]);
