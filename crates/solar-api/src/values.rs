@@ -28,7 +28,7 @@ pub struct ValueFromTarget {
     /// `name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`.
     #[schemars(length(max = 512))]
     pub from: String,
-    /// The path in the values, such as `ingress.host`. Write a dot in a key as `\.`.
+    /// The path in the values, such as `ingress.host` or `ingress.hosts[0].host`. Write a dot in a key as `\.`.
     #[schemars(length(max = 512))]
     pub to: String,
     /// Whether a Target may lack the value.
@@ -46,4 +46,8 @@ pub struct TargetValues {
     /// The name, namespace and labels that the rules refer to, by their `from`.
     #[serde(default)]
     pub metadata: BTreeMap<String, String>,
+    /// The lists that the rules write into, at their paths in the Release's values.
+    #[serde(default, skip_serializing_if = "JsonObject::is_empty")]
+    #[schemars(schema_with = "schema::any_object")]
+    pub lists: JsonObject,
 }

@@ -1,7 +1,7 @@
 //! Values per cluster. Overrides are merged into the release chart, and values from a Target travel in its bootstrap chart.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::Value;
@@ -43,29 +43,52 @@ pub fn merged(spec: &ReleaseSpec, labels: &Labels) -> JsonObject {
     values
 }
 
-/// Splits a path at the dots that no backslash precedes.
-fn keys(path: &str) -> Result<Vec<String>, String> {
-    let (mut keys, mut key, mut characters) = (Vec::new(), String::new(), path.chars());
+/// A part of a path.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Step {
+    Key(String),
+    Index(usize),
+}
+
+/// Parses a path such as `hosts[0].name`. It starts with a key, and a backslash makes the next character part of a key.
+fn steps(path: &str) -> Result<Vec<Step>, String> {
+    let (mut steps, mut characters) = (vec![Step::Key(String::new())], path.chars());
+    let bad_index = "has a wrong index: write it as in hosts[0].name";
     while let Some(character) = characters.next() {
-        match character {
-            '.' => keys.push(std::mem::take(&mut key)),
-            '\\' => key.push(characters.next().ok_or("ends in a backslash")?),
-            '[' => return Err("leads through a list: copy the whole list instead".to_owned()),
-            _ => key.push(character),
+        match (character, steps.last_mut()) {
+            ('.', _) => steps.push(Step::Key(String::new())),
+            ('[', _) => {
+                let (index, rest) = characters.as_str().split_once(']').ok_or(bad_index)?;
+                steps.push(Step::Index(index.parse().map_err(|_| bad_index)?));
+                characters = rest.chars();
+            }
+            ('\\', Some(Step::Key(key))) => key.push(characters.next().ok_or("ends in a backslash")?),
+            (_, Some(Step::Key(key))) => key.push(character),
+            _ => return Err(bad_index.to_owned()),
         }
     }
-    keys.push(key);
-    if keys.len() > MAX_KEYS {
+    if steps.len() > MAX_KEYS {
         return Err(format!("has more than {MAX_KEYS} keys"));
     }
-    if keys.iter().any(String::is_empty) { Err("has an empty key".to_owned()) } else { Ok(keys) }
+    if steps.contains(&Step::Key(String::new())) { Err("has an empty key".to_owned()) } else { Ok(steps) }
+}
+
+/// Returns the part of `path` that leads to its outermost list.
+fn outer_list(path: &[Step]) -> Option<&[Step]> {
+    path.iter().position(|step| matches!(step, Step::Index(_))).map(|at| &path[..at])
+}
+
+/// Returns whether `values` have the list items that `path` leads through.
+fn has_items(values: &JsonObject, path: &[Step]) -> bool {
+    let last = path.iter().rposition(|step| matches!(step, Step::Index(_)));
+    last.is_none_or(|at| matches!(find(values, &path[..=at]), Found::Value(_)))
 }
 
 enum Source<'a> {
     Name,
     Namespace,
     Label(&'a str),
-    Userdata(Vec<String>),
+    Userdata(Vec<Step>),
 }
 
 impl<'a> Source<'a> {
@@ -75,7 +98,7 @@ impl<'a> Source<'a> {
             None if from == "namespace" => Ok(Self::Namespace),
             None if from == "userdata" => Ok(Self::Userdata(Vec::new())),
             Some(("labels", key)) if !key.is_empty() => Ok(Self::Label(key)),
-            Some(("userdata", path)) => keys(path).map(Self::Userdata),
+            Some(("userdata", path)) => steps(path).map(Self::Userdata),
             _ => Err("is not name, namespace, labels.KEY, userdata or userdata.PATH".to_owned()),
         }
     }
@@ -88,13 +111,53 @@ enum Found<'a> {
     InList,
 }
 
-fn find<'a>(object: &'a JsonObject, path: &[String]) -> Found<'a> {
-    match path.split_first().and_then(|(key, rest)| Some((object.get(key)?, rest))) {
-        Some((value, [])) => Found::Value(value),
-        Some((Value::Object(inner), rest)) => find(inner, rest),
-        Some((Value::Array(_), _)) => Found::InList,
-        _ => Found::Nothing,
+fn find<'a>(object: &'a JsonObject, path: &[Step]) -> Found<'a> {
+    let [Step::Key(first), rest @ ..] = path else { return Found::Nothing };
+    let mut found = object.get(first);
+    for step in rest {
+        found = match (found, step) {
+            (Some(Value::Array(_)), Step::Key(_)) => return Found::InList,
+            (found, Step::Key(key)) => found.and_then(|it| it.get(key)),
+            (found, Step::Index(index)) => found.and_then(|it| it.get(index)),
+        };
     }
+    found.map_or(Found::Nothing, Found::Value)
+}
+
+/// Merges `value` into `place` at `path`. Adds the maps on the way, but no list items.
+fn write(place: &mut Value, path: &[Step], value: &Value) {
+    match (place, path, value) {
+        (Value::Object(place), [], Value::Object(value)) => merge(place, value),
+        (place, [], _) => *place = value.clone(),
+        (place, [Step::Index(index), rest @ ..], _) => {
+            if let Some(item) = place.get_mut(index) {
+                write(item, rest, value);
+            }
+        }
+        (place, [Step::Key(key), rest @ ..], _) => {
+            if !place.is_object() {
+                *place = JsonObject::new().into();
+            }
+            write(&mut place[key], rest, value);
+        }
+    }
+}
+
+/// Returns the outermost lists in `values` that `rules` write into, at their paths.
+fn lists(values: &JsonObject, rules: &[ValueFromTarget]) -> JsonObject {
+    let mut lists = Value::Null;
+    for path in rules.iter().filter_map(|rule| steps(&rule.to).ok()) {
+        if let Some(outer) = outer_list(&path)
+            && let Found::Value(list @ Value::Array(_)) = find(values, outer)
+        {
+            write(&mut lists, outer, list);
+        }
+    }
+    into_object(lists)
+}
+
+fn into_object(value: Value) -> JsonObject {
+    if let Value::Object(object) = value { object } else { JsonObject::new() }
 }
 
 /// Returns the first error in the overrides and the values from Targets.
@@ -110,12 +173,12 @@ fn check(spec: &ReleaseSpec) -> Result<(), String> {
         }
     }
     let layers = || spec.values.iter().chain(spec.overrides.iter().map(|layer| &layer.values));
-    let mut paths: Vec<Vec<String>> = Vec::new();
+    let mut paths: Vec<Vec<Step>> = Vec::new();
     for (at, ValueFromTarget { from, to, .. }) in spec.values_from_target.iter().enumerate() {
         let field = format!("spec.valuesFromTarget[{at}]");
         Source::parse(from).map_err(|why| format!("{field}.from {from:?} {why}"))?;
         let wrong = |why: &str| format!("{field}.to {to:?} {why}");
-        let path = keys(to).map_err(|why| wrong(&why))?;
+        let path = steps(to).map_err(|why| wrong(&why))?;
         if let Some(other) =
             paths.iter().position(|other| other.starts_with(&path) || path.starts_with(other))
         {
@@ -124,7 +187,12 @@ fn check(spec: &ReleaseSpec) -> Result<(), String> {
             )));
         }
         if layers().any(|layer| matches!(find(layer, &path), Found::InList)) {
-            return Err(wrong("leads through a list in the values: copy the whole list instead"));
+            return Err(wrong("leads through a list in the values: name an item, as in hosts[0].name"));
+        }
+        if outer_list(&path).is_some() && !layers().any(|layer| has_items(layer, &path)) {
+            return Err(wrong(
+                "names a list item that the values lack: add the list to spec.values, or correct the index",
+            ));
         }
         paths.push(path);
     }
@@ -142,19 +210,23 @@ fn size(object: &JsonObject) -> usize {
 
 /// Returns the values that a Release takes from a Target with this userdata.
 ///
+/// They contain each list that a rule writes into as a whole, because Flux does not merge lists.
+///
 /// # Errors
-/// Names the key that the Target lacks, and the Release.
+/// Names the key that the Target lacks or the list item that its values lack, and the Release.
 pub fn from_target(wanted: &TargetValues, userdata: &JsonObject) -> Result<JsonObject, String> {
     let release = &wanted.release;
-    let mut values = JsonObject::new();
-    for ValueFromTarget { from, to, optional } in &wanted.rules {
+    let (mut taken, mut rules) = (Vec::new(), Vec::new());
+    for (at, rule @ ValueFromTarget { from, to, optional }) in wanted.rules.iter().enumerate() {
         let wrong = |why: &str| format!("{from}, which Release {release} needs for {to}, {why}");
         let value = match Source::parse(from).map_err(|why| wrong(&why))? {
             Source::Userdata(path) if path.is_empty() => Some(userdata.clone().into()),
             Source::Userdata(path) => match find(userdata, &path) {
                 Found::Value(value) => Some(value.clone()),
                 Found::Nothing => None,
-                Found::InList => return Err(wrong("leads through a list: copy the whole list instead")),
+                Found::InList => {
+                    return Err(wrong("leads through a list: name an item, as in hosts[0].name"));
+                }
             },
             _ => wanted.metadata.get(from).map(|text| text.as_str().into()),
         };
@@ -163,12 +235,21 @@ pub fn from_target(wanted: &TargetValues, userdata: &JsonObject) -> Result<JsonO
             None if *optional => continue,
             None => return Err(wrong("is missing in the Target: add it, or mark it as optional")),
         };
-        let path = keys(to).map_err(|why| wrong(&why))?;
-        let nest = |inner, key| Value::Object(JsonObject::from_iter([(key, inner)]));
-        if let Value::Object(nested) = path.into_iter().rev().fold(value, nest) {
-            merge(&mut values, &nested);
+        let path = steps(to).map_err(|why| wrong(&why))?;
+        if !has_items(&wanted.lists, &path) {
+            return Err(format!(
+                "spec.valuesFromTarget[{at}].to {to:?} of Release {release} names a list item that the values for this \
+                 Target lack: add it to the values or overrides"
+            ));
         }
+        taken.push((path, value));
+        rules.push(rule.clone());
     }
+    let mut values = Value::from(lists(&wanted.lists, &rules));
+    for (path, value) in &taken {
+        write(&mut values, path, value);
+    }
+    let values = into_object(values);
     if size(&values) > MAX_FROM_TARGET {
         return Err(format!(
             "Release {release} takes more than {MAX_FROM_TARGET} bytes from the Target: take less"
@@ -177,8 +258,19 @@ pub fn from_target(wanted: &TargetValues, userdata: &JsonObject) -> Result<JsonO
     Ok(values)
 }
 
+fn writes_lists(rules: &[ValueFromTarget]) -> bool {
+    rules.iter().any(|rule| steps(&rule.to).is_ok_and(|path| outer_list(&path).is_some()))
+}
+
 /// The hash of merged values, and the limit that they exceed.
 type Merged = (PayloadHash, Option<Excess>);
+
+/// What the Targets with the same overrides get.
+#[derive(Clone, Debug)]
+struct Variant {
+    merged: Merged,
+    lists: Arc<JsonObject>,
+}
 
 /// The cached part of a Release with `overrides` or `valuesFromTarget`.
 #[derive(Debug)]
@@ -193,7 +285,7 @@ pub struct PerCluster {
     /// The values of the Release and of each override, as a JSON list. Text needs far less memory than parsed values.
     layers: Box<str>,
     /// The results so far, by the overrides that apply.
-    known: Mutex<BTreeMap<Vec<usize>, Merged>>,
+    known: Mutex<BTreeMap<Vec<usize>, Variant>>,
 }
 
 impl PartialEq for PerCluster {
@@ -209,7 +301,8 @@ impl PerCluster {
             return None;
         }
         let empty = JsonObject::new();
-        let base = (!spec.overrides.is_empty()).then(|| spec.values.as_ref().unwrap_or(&empty));
+        let is_needed = !spec.overrides.is_empty() || writes_lists(&spec.values_from_target);
+        let base = is_needed.then(|| spec.values.as_ref().unwrap_or(&empty));
         let layers: Vec<_> = base.into_iter().chain(spec.overrides.iter().map(|it| &it.values)).collect();
         Some(Self {
             hash: PayloadHash::of(&(&spec.overrides, &spec.values_from_target)),
@@ -223,18 +316,27 @@ impl PerCluster {
 
     /// Returns the hash of [`merged`] and the limit that it exceeds, or `None` if no override applies.
     pub fn overridden(&self, labels: &Labels) -> Option<Merged> {
+        let applying = self.applying(labels);
+        (!applying.is_empty()).then(|| self.variant(applying).merged)
+    }
+
+    fn applying(&self, labels: &Labels) -> Vec<usize> {
         let applies = |at: &usize| selector::matches(&self.selectors[*at], labels) == Ok(true);
-        let applying: Vec<usize> = (0..self.selectors.len()).filter(applies).collect();
-        if applying.is_empty() {
-            return None;
-        }
+        (0..self.selectors.len()).filter(applies).collect()
+    }
+
+    fn variant(&self, applying: Vec<usize>) -> Variant {
         let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
-        Some(*known.entry(applying).or_insert_with_key(|applying| {
+        let variant = known.entry(applying).or_insert_with_key(|applying| {
             let layers: Vec<JsonObject> = serde_json::from_str(&self.layers).unwrap_or_default();
             let mut values = layers.first().cloned().unwrap_or_default();
             applying.iter().filter_map(|at| layers.get(at + 1)).for_each(|layer| merge(&mut values, layer));
-            (PayloadHash::of_object(Some(&values)), Excess::of(Field::Values, Some(&values)))
-        }))
+            Variant {
+                merged: (PayloadHash::of_object(Some(&values)), Excess::of(Field::Values, Some(&values))),
+                lists: Arc::new(lists(&values, &self.rules)),
+            }
+        });
+        variant.clone()
     }
 
     /// Returns what `release` takes from `target`. Other labels are left out, so that they cause no new chart.
@@ -249,7 +351,9 @@ impl PerCluster {
             Some((rule.from.clone(), text.to_owned()))
         });
         let (release, rules) = (release.to_string(), self.rules.clone());
-        (!rules.is_empty()).then(|| TargetValues { release, rules, metadata: metadata.collect() })
+        let lists = writes_lists(&rules).then(|| self.variant(self.applying(&target.labels)).lists);
+        let lists = lists.map(Arc::unwrap_or_clone).unwrap_or_default();
+        (!rules.is_empty()).then(|| TargetValues { release, rules, metadata: metadata.collect(), lists })
     }
 }
 
@@ -299,7 +403,16 @@ mod tests {
             (rules(&[("name", "")]), Some("has an empty key")),
             (rules(&[("name", "a\\")]), Some("ends in a backslash")),
             (rules(&[("name", &["a"; 33].join("."))]), Some("more than 32 keys")),
-            (rules(&[("name", "other[0].host")]), Some("leads through a list")),
+            (rules(&[("name", "hosts[0].a"), ("userdata.a[1]", "hosts[0].b"), ("name", r"a\[0]")]), None),
+            (rules(&[("name", "other[0].host")]), Some("[0].to \"other[0].host\" names a list item that")),
+            (rules(&[("name", "hosts[1]")]), Some("names a list item")),
+            (rules(&[("name", "hosts[0].paths[0]")]), Some("names a list item")),
+            (rules(&[("name", "text[0]")]), Some("names a list item")),
+            (rules(&[("name", "hosts[-1]")]), Some("has a wrong index")),
+            (rules(&[("name", "hosts[0")]), Some("has a wrong index")),
+            (rules(&[("name", "hosts[0]a")]), Some("has a wrong index")),
+            (rules(&[("name", "[0]")]), Some("has an empty key")),
+            (rules(&[("name", "hosts[0].a"), ("name", "hosts")]), Some("collides")),
             (rules(&[("name", "hosts.0")]), Some("leads through a list in the values")),
             (
                 rules(&[("name", "a.b"), ("name", "a")]),
@@ -324,6 +437,11 @@ mod tests {
     }
 
     #[test]
+    fn rules_without_a_list_add_nothing_to_the_hash_of_a_bootstrap_chart() {
+        assert_eq!(json!(TargetValues::default()), json!({ "release": "", "rules": [], "metadata": {} }));
+    }
+
+    #[test]
     fn a_value_from_a_target_keeps_its_type() {
         let large = "x".repeat(MAX_FROM_TARGET);
         let userdata =
@@ -340,6 +458,8 @@ mod tests {
                 false,
                 Err(r"labels.other, which Release fleet/web needs for x.y\.z, is missing"),
             ),
+            ("userdata.list[0].n", false, Ok(json!({ "x": { "y.z": 1 } }))),
+            ("userdata.list[1].n", true, Ok(json!({}))),
             ("userdata.list.n", true, Err("leads through a list")),
             ("userdata.large", false, Err("takes more than 65536 bytes")),
         ] {
@@ -347,6 +467,7 @@ mod tests {
                 release: "fleet/web".to_owned(),
                 rules: vec![ValueFromTarget { from: from.to_owned(), to: r"x.y\.z".to_owned(), optional }],
                 metadata: [("labels.zone".to_owned(), "1".to_owned())].into(),
+                lists: JsonObject::new(),
             };
             match (from_target(&wanted, userdata.as_object().unwrap()), expected) {
                 (Err(fault), Err(said)) => assert!(fault.contains(said), "{fault}"),

@@ -61,6 +61,39 @@ fn a_missing_key_stops_only_its_target_and_a_wrong_path_changes_nothing() {
 }
 
 #[test]
+fn a_value_from_a_target_is_written_into_the_list_that_this_target_gets() {
+    on_paused_time(|| async {
+        let sim = fleet(&["c-1", "r-1", "x-1"]).await;
+        let ingress = |hosts| json!({ "ingress": { "hosts": hosts } });
+        let layer = |ring, hosts| json!({ "targetSelector": { "matchLabels": { "ring": ring } }, "values": ingress(hosts) });
+        let spec = json!({
+            "values": ingress(json!([{ "host": "none", "paths": ["/"] }, { "host": "second" }])),
+            "overrides": [layer("c", json!([{ "paths": ["/canary"] }])), layer("x", json!([]))],
+            "valuesFromTarget": [
+                { "from": "userdata.domain", "to": "ingress.hosts[0].host" },
+                { "from": "name", "to": "ingress.hosts[0].site.name" },
+                { "from": "labels.none", "to": "ingress.hosts[1].host", "optional": true },
+            ],
+        });
+        edit(&sim, spec).await;
+        let hosts = |target| values(&sim, target)["ingress"]["hosts"].take();
+        let own = |name, path| json!({ "host": format!("{name}.example"), "paths": [path], "site": { "name": name } });
+        assert_eq!(hosts("c-1"), json!([own("c-1", "/canary")]));
+        assert_eq!(hosts("r-1"), json!([own("r-1", "/"), { "host": "second" }]));
+        assert_eq!(values(&sim, "x-1"), json!({ "replicaCount": 1 }));
+        let said = sim.condition("Target", "fleet", "x-1", "Ready").unwrap().2;
+        assert!(
+            said.contains(r#"spec.valuesFromTarget[0].to "ingress.hosts[0].host" of Release fleet/web"#),
+            "{said}"
+        );
+
+        edit(&sim, json!({ "values": ingress(json!([{ "paths": ["/new"] }, 2])), "overrides": null })).await;
+        assert_eq!(hosts("x-1"), json!([own("x-1", "/new"), 2]));
+        assert_eq!(reason(&sim, "Installed"), "UpToDate");
+    });
+}
+
+#[test]
 fn a_release_is_not_installed_while_a_cluster_has_other_values_from_its_target() {
     on_paused_time(|| async {
         let sim = fleet(&["c-1"]).await;

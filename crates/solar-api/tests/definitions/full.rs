@@ -161,7 +161,7 @@ fn bootstrap_input() -> Value {
     release["identityAssumed"] = json!(true);
     release["revision"] = json!("default/web-r1");
     release["targetValues"] =
-        json!({ "release": "default/web", "rules": rules(), "metadata": { "name": "t" } });
+        json!({ "release": "default/web", "rules": rules(), "metadata": { "name": "t" }, "lists": any() });
     json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any() } })
 }
 
