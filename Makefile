@@ -10,7 +10,7 @@ help: ## Show this list
 
 test: ## Run all tests; without `make tools`, those that need real servers are skipped
 	@status=0; CARGO=$(CARGO) tests/tools/cargo-test.sh --workspace --all-features --no-fail-fast || status=$$?; \
-		tests/tools/build.sh missing || [ $$status != 0 ] || status=1; exit $$status
+		tests/tools/vectors.sh; tests/tools/build.sh missing || [ $$status != 0 ] || status=1; exit $$status
 
 test-fast: ## Run the tests that need no real servers: core, rendering, embedded API server, simulation
 	@CARGO=$(CARGO) TEST_BED=off tests/tools/cargo-test.sh --workspace --all-features --no-fail-fast --lib --bins \

@@ -337,6 +337,17 @@ fn packages_render_as_in_kpt() {
     assert_eq!(failed, 0, "of {} cases differ from kpt", cases.len());
 }
 
+#[test]
+fn make_test_lists_a_test_as_skipped_if_its_cases_are_missing() {
+    let listed = |folder: &[&str]| {
+        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/tools/vectors.sh");
+        let output = std::process::Command::new("bash").arg(script).args(folder).output().unwrap();
+        String::from_utf8(output.stdout).unwrap().contains("Skipped packages_render_as_in_kpt:")
+    };
+    assert!(listed(&[env!("CARGO_MANIFEST_DIR")]));
+    assert_eq!(listed(&[]), !Path::new(VECTORS).join("krm").is_dir());
+}
+
 fn read_package(folder: &Path) -> Package {
     let mut package = Package::new();
     for (path, content) in read_files(folder) {
