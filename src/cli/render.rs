@@ -17,8 +17,6 @@ use super::say;
 const API_VERSION: &str = "solar.opendefense.cloud/v1alpha1";
 /// The accepted kind.
 const KIND: &str = "RenderTask";
-/// The maximum nesting of a manifest, as for objects from an API server.
-const MAX_DEPTH: usize = 128;
 
 /// Flags of `render`.
 #[derive(Debug, Args)]
@@ -88,28 +86,15 @@ fn read_spec(manifest: &str) -> Result<RenderTaskSpec, String> {
     Ok(manifest.spec)
 }
 
-/// Parses the manifest like kubectl: JSON as JSON, and YAML with the booleans and octal numbers of YAML 1.1.
 fn read_object(manifest: &str) -> Result<Value, String> {
-    if manifest.trim_start().starts_with('{')
-        && let Ok(object) = serde_json::from_str(manifest)
-    {
-        return Ok(object);
-    }
-    serde_saphyr::from_str_with_options(manifest, yaml_options()).map_err(|error| match error {
-        serde_saphyr::Error::MultipleDocuments { .. } => {
+    let mut documents = super::input::documents(manifest)
+        .map_err(|error| format!("the manifest is neither YAML nor JSON: {error}"))?;
+    if documents.len() > 1 {
+        return Err(
             "the manifest has more than one document: put the RenderTask into a file of its own".to_owned()
-        }
-        error => format!("the manifest is neither YAML nor JSON: {error}"),
-    })
-}
-
-/// Returns the options with which YAML is read as kubectl reads it.
-pub(super) fn yaml_options() -> serde_saphyr::Options {
-    serde_saphyr::options! {
-        budget: serde_saphyr::budget! { max_depth: MAX_DEPTH },
-        legacy_octal_numbers: true,
-        with_snippet: false,
+        );
     }
+    Ok(documents.pop().unwrap_or_default())
 }
 
 fn write_folder(out: &Path, chart: &RenderedChart) -> Result<(), String> {

@@ -7,8 +7,7 @@ use serde_json::Value;
 use solar_core::object::ObjectName;
 
 use super::world::EDITABLE;
-use crate::cli::input::{drop_nulls, text};
-use crate::cli::render::yaml_options;
+use crate::cli::input::{documents, drop_nulls, text};
 
 /// An object of a kind that matters for charts.
 pub(super) struct Manifest {
@@ -29,7 +28,9 @@ pub(super) fn read(paths: &[PathBuf], is_recursive: bool, namespace: &str) -> Re
     for path in files {
         let file =
             if path == Path::new("-") { "standard input".to_owned() } else { path.display().to_string() };
-        let found = text(&path).and_then(|text| documents(&text)).map_err(|why| format!("{file}: {why}"))?;
+        let found = documents(&text(&path).map_err(|why| format!("{file}: {why}"))?).map_err(|error| {
+            format!("{file}: line {} is neither YAML nor JSON: {}", error.line, error.message)
+        })?;
         for object in found.into_iter().flat_map(items) {
             objects += 1;
             manifests.extend(manifest(&file, object, namespace).map_err(|why| format!("{file}: {why}"))?);
@@ -66,28 +67,6 @@ fn collect(path: &Path, is_recursive: bool, files: &mut Vec<PathBuf>) -> io::Res
         }
     }
     Ok(())
-}
-
-fn documents(text: &str) -> Result<Vec<Value>, String> {
-    if text.trim_start().starts_with('{')
-        && let Ok(objects) = serde_json::Deserializer::from_str(text).into_iter().collect()
-    {
-        return Ok(objects);
-    }
-    let mut documents = Vec::new();
-    let mut line = 0;
-    // One at a time, because the limits of the parser count for its whole input.
-    for document in text.split_inclusive("\n---") {
-        let own = document.strip_suffix("---").filter(|rest| rest.ends_with('\n')).unwrap_or(document);
-        // The parser's message may quote a Secret.
-        let parsed =
-            serde_saphyr::from_multiple_with_options::<Value>(own, yaml_options()).map_err(|error| {
-                format!("line {} is neither YAML nor JSON", line + error.location().map_or(1, |it| it.line()))
-            })?;
-        documents.extend(parsed.into_iter().filter(|document| !document.is_null()));
-        line += own.matches('\n').count() as u64;
-    }
-    Ok(documents)
 }
 
 fn items(mut document: Value) -> Vec<Value> {

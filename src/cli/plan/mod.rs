@@ -2,6 +2,7 @@
 
 mod changes;
 mod manifests;
+mod nulls;
 mod print;
 mod world;
 
@@ -32,6 +33,9 @@ pub struct PlanArgs {
     /// Namespace of objects that name none; that of the context by default
     #[arg(short, long, value_name = "NAME")]
     pub namespace: Option<String>,
+    /// Assume `kubectl apply --server-side`, which keeps a null in values
+    #[arg(long)]
+    pub server_side: bool,
     /// Format of the output
     #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
     pub output: Output,
@@ -40,13 +44,27 @@ pub struct PlanArgs {
     pub connect: ConnectArgs,
 }
 
+/// The result of `plan`.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Plan {
+    /// The output.
+    pub text: String,
+    /// Whether anything would change.
+    pub has_changes: bool,
+    /// What may be a mistake.
+    pub warnings: Vec<String>,
+}
+
 /// Prints the plan, and returns the exit code.
 pub fn run(args: &PlanArgs) -> ExitCode {
     let shown = args.connect.open().and_then(|connection| {
         connection.runtime.block_on(show(args, &connection.client, &Clock::machine()))
     });
     match shown {
-        Ok((text, has_changes)) => {
+        Ok(Plan { text, has_changes, warnings }) => {
+            for warning in warnings {
+                warn(&format!("warning: {warning}"));
+            }
             Terminal::print(text.trim_end());
             ExitCode::from(u8::from(has_changes))
         }
@@ -57,11 +75,11 @@ pub fn run(args: &PlanArgs) -> ExitCode {
     }
 }
 
-/// Returns the output, and whether anything would change.
+/// Compares the fleet with and without the manifests.
 ///
 /// # Errors
 /// Names the manifest or the kind that cannot be read.
-pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<(String, bool), String> {
+pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Plan, String> {
     let namespace = args.namespace.as_deref().unwrap_or(client.default_namespace());
     let manifests = manifests::read(&args.files, args.recursive, namespace)?;
     let now = clock.wall();
@@ -69,17 +87,16 @@ pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<(St
     let before = world.outcome(now);
     for manifest in &manifests {
         world
-            .apply(manifest, now)
+            .apply(manifest, args.server_side, now)
             .map_err(|why| format!("{}: {} {}: {why}", manifest.file, manifest.kind, manifest.name))?;
     }
     let after = world.outcome(now);
-    for warning in manifests.iter().flat_map(|manifest| world.warnings(manifest, &after)) {
-        warn(&format!("warning: {warning}"));
-    }
+    let mut warnings = std::mem::take(&mut world.warnings);
+    warnings.extend(manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)));
     let groups = changes::between(&before, &after);
     let text = match args.output {
         Output::Text => print::text(&groups, Terminal::of_stdout()),
         Output::Json => print::json(&groups),
     };
-    Ok((text, !groups.is_empty()))
+    Ok(Plan { text, has_changes: !groups.is_empty(), warnings })
 }

@@ -21,6 +21,7 @@ use solar_core::target::{self, CachedTarget, Preview, TargetOptions};
 use solar_core::{component_version, reference_grant, registry, registry_binding, render_task};
 
 use super::manifests::Manifest;
+use super::nulls;
 use crate::actors::references::controlled_by;
 use crate::adapters::kubernetes::{Namespaced, Problem};
 use crate::cli::connect::object_name;
@@ -47,6 +48,7 @@ pub(super) struct World {
     userdata: BTreeMap<ObjectName, Arc<JsonObject>>,
     /// The stored objects that manifests replace.
     replaced: BTreeMap<(&'static str, ObjectName), Value>,
+    pub warnings: Vec<String>,
 }
 
 /// What all Targets install.
@@ -102,7 +104,12 @@ impl World {
     }
 
     /// Replaces the spec of an object as a whole. Labels and annotations stay, unless an earlier `apply` has set them.
-    pub(super) fn apply(&mut self, manifest: &Manifest, now: Timestamp) -> Result<(), String> {
+    pub(super) fn apply(
+        &mut self,
+        manifest: &Manifest,
+        is_server_side: bool,
+        now: Timestamp,
+    ) -> Result<(), String> {
         let Manifest { kind, name, object: wanted, .. } = manifest;
         let mut object = self.replaced.get(&(*kind, name.clone())).cloned().unwrap_or_else(|| {
             let uid = format!("{kind} {name}");
@@ -112,14 +119,11 @@ impl World {
         let last: Value =
             serde_json::from_str(metadata["annotations"][LAST_APPLIED].as_str().unwrap_or_default())
                 .unwrap_or_default();
+        let managers = metadata["managedFields"].as_array().into_iter().flatten();
+        let appliers: Vec<_> = managers.filter(|it| it["operation"] == "Apply").cloned().collect();
         for field in ["labels", "annotations"] {
-            let managers = metadata["managedFields"]
-                .as_array()
-                .into_iter()
-                .flatten()
-                .filter(|it| it["operation"] == "Apply");
             let applied: Vec<_> =
-                managers.map(|it| &it["fieldsV1"]["f:metadata"][format!("f:{field}")]).collect();
+                appliers.iter().map(|it| &it["fieldsV1"]["f:metadata"][format!("f:{field}")]).collect();
             let was_applied = |key: &String| {
                 last["metadata"][field].get(key).is_some()
                     || applied.iter().any(|it| it.get(format!("f:{key}")).is_some())
@@ -130,10 +134,24 @@ impl World {
             entries.retain(|_, value| !value.is_null());
             metadata[field] = entries.into();
         }
-        if object["spec"] != wanted["spec"] {
+        let mut spec = wanted["spec"].clone();
+        if !is_server_side && !appliers.iter().any(|it| it["fieldsV1"].get("f:spec").is_some()) {
+            let (mut sent, mut dropped) = (spec.clone(), Vec::new());
+            nulls::drop(&mut sent, &object["spec"], "spec", &mut dropped);
+            self.warnings.extend(dropped.iter().map(|path| {
+                format!(
+                    "{kind} {name}: client-side `kubectl apply` drops the null at {path}: apply and plan with --server-side"
+                )
+            }));
+            // Without the annotation, it is unknown how the object is applied.
+            if !last.is_null() {
+                spec = sent;
+            }
+        }
+        if object["spec"] != spec {
             metadata["generation"] = (metadata["generation"].as_i64().unwrap_or_default() + 1).into();
         }
-        (object["metadata"], object["spec"]) = (metadata, wanted["spec"].clone());
+        (object["metadata"], object["spec"]) = (metadata, spec);
         self.store(kind, object, true)
     }
 
@@ -206,7 +224,7 @@ impl World {
     }
 
     /// Returns what may be a mistake in a manifest, although it changes no workload.
-    pub(super) fn warnings(&self, manifest: &Manifest, outcome: &Outcome) -> Vec<String> {
+    pub(super) fn mistakes(&self, manifest: &Manifest, outcome: &Outcome) -> Vec<String> {
         let Manifest { kind, name, .. } = manifest;
         if *kind == "Profile" {
             let stuck = self.cache.profiles.get(name).filter(|profile| !profile::unbinds(profile));

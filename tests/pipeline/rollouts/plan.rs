@@ -9,11 +9,15 @@ use crate::scene::{HERE, object, pass};
 use crate::support::{Simulation, on_paused_time};
 
 async fn show(sim: &Simulation, file: impl AsRef<[u8]>, format: &str) -> Result<(String, bool), String> {
+    run(sim, file, &["-o", format]).await.map(|plan| (plan.text, plan.has_changes))
+}
+
+pub async fn run(sim: &Simulation, file: impl AsRef<[u8]>, flags: &[&str]) -> Result<plan::Plan, String> {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("a.yaml"), file).unwrap();
     std::fs::write(folder.path().join("notes.txt"), "not a manifest").unwrap();
     let arguments =
-        ["solar-controller", "plan", "-n", "fleet", "-o", format, "-f", folder.path().to_str().unwrap()];
+        [&["solar-controller", "plan", "-n", "fleet", "-f", folder.path().to_str().unwrap()], flags].concat();
     let Command::Plan(args) = Cli::parse_from(arguments).command else { unreachable!() };
     plan::show(&args, &sim.server.client_for("planner", "default"), &sim.running.app.clock).await
 }
@@ -144,6 +148,24 @@ fn labels_and_selectors_that_uninstall_are_marked() {
         label(&sim, "c-1", "ring", "none").await;
         pass(MOMENT).await;
         assert_eq!(counts(&sim), [0, 1, 0]);
+    });
+}
+
+#[test]
+fn a_null_that_client_side_apply_drops_is_named_and_is_no_change() {
+    on_paused_time(|| async {
+        let sim = fleet(&["c-1"]).await;
+        let mut file = web(&sim, &json!({}));
+        file["spec"]["values"]["digest"] = Value::Null;
+        let result = async |flags| {
+            let plan = run(&sim, file.to_string(), flags).await.unwrap();
+            (plan.has_changes, plan.warnings.concat().contains("drops the null at spec.values.digest"))
+        };
+        assert_eq!(result(&[]).await, (true, true));
+        let annotations = json!({ "kubectl.kubernetes.io/last-applied-configuration": file.to_string() });
+        sim.patch("releases", "fleet", "web", json!({ "metadata": { "annotations": annotations } })).await;
+        assert_eq!(result(&[]).await, (false, true));
+        assert_eq!(result(&["--server-side"]).await, (true, false));
     });
 }
 

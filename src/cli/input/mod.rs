@@ -1,0 +1,144 @@
+//! Reads the manifests that the user names.
+
+mod yaml;
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+
+use krm::yaml::ParseError;
+use serde_json::Value;
+
+/// The largest file, in bytes.
+const MAX_FILE: u64 = 64 << 20;
+
+/// Returns the text of a file in UTF-8 or UTF-16. `-` is standard input.
+pub(super) fn text(path: &Path) -> Result<String, String> {
+    let source: Box<dyn Read> = if path == Path::new("-") {
+        Box::new(io::stdin())
+    } else {
+        Box::new(File::open(path).map_err(|error| error.to_string())?)
+    };
+    let mut bytes = Vec::new();
+    source.take(MAX_FILE + 1).read_to_end(&mut bytes).map_err(|error| error.to_string())?;
+    if bytes.len() as u64 > MAX_FILE {
+        return Err(format!("it is larger than {} MiB: split it", MAX_FILE >> 20));
+    }
+    let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
+        String::from_utf16(&rest.as_chunks().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>()).ok()
+    };
+    let text = match &*bytes {
+        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
+        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
+        [0xef, 0xbb, 0xbf, rest @ ..] | rest => String::from_utf8(rest.to_vec()).ok(),
+    };
+    text.ok_or_else(|| "it is not Unicode text: save it as UTF-8".to_owned())
+}
+
+/// Returns the documents in JSON or YAML, as kubectl would send them.
+pub(super) fn documents(text: &str) -> Result<Vec<Value>, ParseError> {
+    let is_json = text.trim_start().starts_with('{');
+    let json = is_json.then(|| serde_json::Deserializer::from_str(text).into_iter().collect());
+    let mut documents = json.and_then(Result::ok).map_or_else(|| yaml::documents(text), Ok)?;
+    documents.iter_mut().for_each(convert_numbers);
+    Ok(documents)
+}
+
+/// kubectl sends a whole number such as `1.0` as an integer, unless it needs more than 63 bits.
+fn convert_numbers(value: &mut Value) {
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(convert_numbers),
+        Value::Array(items) => items.iter_mut().for_each(convert_numbers),
+        Value::Number(number) if !number.is_i64() => {
+            let float = number.as_f64().unwrap_or_default();
+            *value = float.to_string().parse::<i64>().map_or(float.into(), Value::from);
+        }
+        _ => {}
+    }
+}
+
+/// Removes the fields without a value from a manifest, as an API server does. In values and userdata, null has a meaning.
+pub(super) fn drop_nulls(manifest: &mut Value) {
+    match manifest {
+        Value::Object(fields) => {
+            fields.retain(|_, value| !value.is_null());
+            let typed = fields.iter_mut().filter(|(key, _)| !["values", "userdata"].contains(&key.as_str()));
+            typed.for_each(|(_, value)| drop_nulls(value));
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    /// Returns what kubectl makes of a value in a manifest.
+    fn read_by(kubectl: &std::path::Path, text: &str) -> serde_json::Value {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, format!("apiVersion: a/v1\nkind: A\nmetadata: {{name: a}}\nspec: {text}"))
+            .unwrap();
+        let mut command = std::process::Command::new(kubectl);
+        command.args(["annotate", "--local", "a=b", "-o", "jsonpath={.spec}", "-f"]).arg(file.path());
+        serde_json::from_slice(&command.output().unwrap().stdout).unwrap()
+    }
+
+    #[test]
+    fn yaml_is_read_as_kubectl_reads_it() {
+        let kubectl = test_bed::tool("kubectl");
+        for (text, expected) in [
+            (
+                "[y, N, On, oN, 'on', !!str on, !!bool yes]",
+                json!([true, false, true, "oN", "on", "on", true]),
+            ),
+            ("[0o17, 017, 019, 0x1F, 0b11, 1_000, +1, !!int '1']", json!([15, 15, 19, 31, 3, 1000, 1, 1])),
+            ("[1.0, 1e3, -0.0, .5, 1e21, 9223372036854775807]", json!([1, 1000, 0, 0.5, 1e21, i64::MAX])),
+            (
+                "[12e4567, 1:30, 2001-01-01, <<, !!binary aGk=, ~]",
+                json!(["12e4567", "1:30", "2001-01-01", "<<", "hi", null]),
+            ),
+            (
+                "{on: 1, 1.20: 2, 1e7: 3, 0x10: 4, 0.00001: 5}",
+                json!({ "true": 1, "1.2": 2, "1e+07": 3, "16": 4, "1e-05": 5 }),
+            ),
+            ("{a: 1, a: 2, '<<': 3}", json!({ "a": 2, "<<": 3 })),
+            ("{a: 1, <<: {a: 2, b: 2}, b: 3}", json!({ "a": 2, "b": 3 })),
+            ("[&x {a: 1}, {<<: [*x, {a: 2, b: 2}]}]", json!([{ "a": 1 }, { "a": 1, "b": 2 }])),
+            (r#"{"a": 1.0, "b": 18446744073709551615}"#, json!({ "a": 1, "b": 1.844_674_407_370_955_2e19 })),
+        ] {
+            if let Some(kubectl) = &kubectl {
+                assert_eq!(read_by(kubectl, text), expected, "{text}");
+            }
+            assert_eq!(super::documents(text), Ok(vec![expected]), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_refusal_names_its_line_and_cause_but_no_value() {
+        let level = |at: usize| format!("- &a{} [{}]\n", at + 1, format!("*a{at},").repeat(9));
+        let bomb = format!("- &a0 secret\n{}", (0..12).map(level).collect::<String>());
+        for (text, said) in [
+            ("b: 1\n\tsecret: 1", "tab"),
+            ("a:\u{a0}secret\nb: 1", "line 1: a no-break space"),
+            ("a: 1\n---\nb: .nan", "line 3: JSON cannot hold"),
+            ("a: !!int secret", "JSON cannot hold"),
+            ("~: secret", "a key must be text"),
+            ("<<: secret", "needs a mapping"),
+            ("&a [*a]", "too large"),
+            (&bomb, "too large"),
+            (&format!("{}{}", "[".repeat(140), "]".repeat(140)), "nested too deeply"),
+        ] {
+            let error = super::documents(text).unwrap_err().to_string();
+            assert!(error.contains(said) && !error.contains("secret"), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn a_field_without_a_value_is_absent_except_in_values() {
+        let mut manifest =
+            json!({ "a": null, "list": [{ "b": null, "values": { "c": null }, "userdata": null }] });
+        super::drop_nulls(&mut manifest);
+        assert_eq!(manifest, json!({ "list": [{ "values": { "c": null } }] }));
+    }
+}
