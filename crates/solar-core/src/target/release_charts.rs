@@ -88,12 +88,12 @@ impl ReleaseCharts {
                 Stage::Preparing => false,
                 Stage::WithoutTask | Stage::Rendering => true,
                 Stage::Rendered { .. } => {
-                    view.memory.begun.content(release, &entry(bound, assigned)) == Some(content)
+                    view.memory.begun.content(release, &entry(view, bound, assigned)) == Some(content)
                 }
                 _ => return None,
             };
             if is_begun {
-                begun.releases.insert(release.clone(), (entry(bound, assigned), content));
+                begun.releases.insert(release.clone(), (entry(view, bound, assigned), content));
             }
         }
         Some(begun)
@@ -157,9 +157,10 @@ impl ReleaseChart {
 
 /// Returns what the bootstrap chart says about a release, besides its chart. A chart that was begun with other words must
 /// not be delivered with these.
-fn entry(bound: &BoundRelease, assigned: &Assigned) -> String {
-    let rules = bound.release.content.per_cluster.as_ref().filter(|it| !it.rules.is_empty());
-    let rules = rules.map(|it| PayloadHash::of(&it.rules).to_hex()).unwrap_or_default();
+fn entry(view: &View<'_>, bound: &BoundRelease, assigned: &Assigned) -> String {
+    let per_cluster = bound.release.content.per_cluster.as_ref();
+    let taken = per_cluster.and_then(|it| it.wanted_from(&bound.release.meta.name, view.target));
+    let rules = taken.map(|it| PayloadHash::of(&(it.rules, it.lists)).to_hex()).unwrap_or_default();
     let revision = bound.revision.as_ref().map_or("", |it| &it.meta.name.name);
     let settings = bound.release.content.settings.as_ref().map(|it| it.hash.to_hex()).unwrap_or_default();
     format!("{}{rules}{revision}{settings}", assigned.identity)
@@ -260,7 +261,7 @@ fn release_chart(
     let state_of =
         |content| chart_state(view, owned, tasks, registry, &bound.release, content, fault.as_deref());
     let newest = state_of(content.hash());
-    let begun = view.memory.begun.content(release, &entry(bound, assigned));
+    let begun = view.memory.begun.content(release, &entry(view, bound, assigned));
     let begun = begun.filter(|begun| *begun != newest.chart.content && !newest.stage.is_begun());
     let begun = begun.map(state_of).filter(|begun| begun.stage.is_begun());
     ReleaseChart {
