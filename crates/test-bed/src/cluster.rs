@@ -1,4 +1,4 @@
-//! A Kubernetes API server with etcd, the garbage collector and the namespace controller.
+//! A Kubernetes API server with etcd, the garbage collector and the namespace controller, and optionally with Pods.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -11,6 +11,7 @@ use kube::{Client, Config};
 use rcgen::KeyPair;
 use serde_json::json;
 
+use crate::kubelet::Kubelet;
 use crate::pki::{Authority, Signer};
 use crate::process::{Process, free_port};
 use crate::{guardian, tools};
@@ -19,6 +20,11 @@ use crate::{guardian, tools};
 pub const ADMIN: &str = "admin";
 /// The issuer of service account tokens.
 const ISSUER: &str = "https://localhost";
+/// The controllers that finish deletions.
+const DELETING: &str = "garbage-collector-controller,namespace-controller";
+/// The controllers that create Pods.
+const WORKLOADS: &str =
+    "deployment-controller,replicaset-controller,statefulset-controller,daemonset-controller,job-controller";
 
 /// Options for a [`Cluster`].
 #[derive(Debug)]
@@ -26,6 +32,7 @@ pub struct Builder {
     users: Vec<(String, Vec<String>)>,
     flags: Vec<String>,
     controllers: bool,
+    pods: bool,
 }
 
 impl Builder {
@@ -47,17 +54,26 @@ impl Builder {
         self
     }
 
+    /// As [`Self::with_controllers`]. Deployments, StatefulSets, DaemonSets and Jobs also get Pods, which
+    /// [`Cluster::kubelet`] plays.
+    pub fn with_pods(mut self) -> Self {
+        self.pods = true;
+        self.with_controllers()
+    }
+
     /// Starts the processes and waits until the API server is ready. Returns `None` if a program is missing.
     ///
     /// # Panics
     /// If a process does not start. With `CI=true`, also if a program is missing.
     pub fn start(self) -> Option<Cluster> {
-        let cluster = Cluster::new(self)?;
+        let has_pods = self.pods;
+        let mut cluster = Cluster::new(self)?;
         cluster.start_etcd();
         cluster.start_api();
         if cluster.has_controllers {
             cluster.start_controllers();
         }
+        cluster.kubelet = has_pods.then(|| Kubelet::start(cluster.config(ADMIN)));
         Some(cluster)
     }
 }
@@ -72,11 +88,12 @@ pub struct Cluster {
     users: Vec<String>,
     has_controllers: bool,
     accounts: Signer,
+    kubelet: Option<Kubelet>,
     /// etcd. Use [`Self::start_etcd`] to start it and wait until it is ready.
     pub etcd: Process,
     /// kube-apiserver. Use [`Self::start_api`] to start it and wait until it is ready.
     pub api: Process,
-    /// kube-controller-manager with only the garbage collector and the namespace controller. Use
+    /// kube-controller-manager with only the controllers that the [`Builder`] has asked for. Use
     /// [`Self::start_controllers`] to start it and wait until it is ready.
     pub controllers: Process,
 }
@@ -85,7 +102,7 @@ impl Cluster {
     /// Returns options for a cluster with the user [`ADMIN`] and without controllers.
     pub fn builder() -> Builder {
         let admin = (ADMIN.to_owned(), vec!["system:masters".to_owned()]);
-        Builder { users: vec![admin], flags: Vec::new(), controllers: false }
+        Builder { users: vec![admin], flags: Vec::new(), controllers: false, pods: false }
     }
 
     /// Returns the cluster that all tests of this process share, with controllers. Tests must not stop it. `None` if a
@@ -151,6 +168,7 @@ impl Cluster {
                 "--disable-admission-plugins=ServiceAccount".to_owned(),
             ])
             .args(builder.flags);
+        let names: &[&str] = if builder.pods { &[DELETING, WORKLOADS] } else { &[DELETING] };
         let controllers = Process::new(&controllers, &folder.join("kube-controller-manager.log")).args([
             format!("--kubeconfig={}", file("admin.kubeconfig")),
             "--leader-elect=false".to_owned(),
@@ -158,7 +176,7 @@ impl Cluster {
             format!("--secure-port={controllers_port}"),
             format!("--tls-cert-file={}", server.certificate.display()),
             format!("--tls-private-key-file={}", server.key.display()),
-            "--controllers=garbage-collector-controller,namespace-controller".to_owned(),
+            format!("--controllers={}", names.join(",")),
             // The default limits are for large shared clusters.
             "--kube-api-qps=500".to_owned(),
             "--kube-api-burst=1000".to_owned(),
@@ -172,6 +190,7 @@ impl Cluster {
             users: builder.users.into_iter().map(|(name, _)| name).collect(),
             has_controllers: builder.controllers,
             accounts,
+            kubelet: None,
             etcd,
             api,
             controllers,
@@ -200,6 +219,14 @@ impl Cluster {
             Some(config)
         };
         self.controllers.start_until(|| answers(healthy, "/healthz"));
+    }
+
+    /// Returns the kubelet, which decides what Pods do.
+    ///
+    /// # Panics
+    /// Without [`Builder::with_pods`].
+    pub fn kubelet(&self) -> &Kubelet {
+        self.kubelet.as_ref().expect("a cluster with Pods")
     }
 
     /// Returns `https://127.0.0.1:<port>`.
@@ -257,6 +284,7 @@ impl Cluster {
 
 impl Drop for Cluster {
     fn drop(&mut self) {
+        self.kubelet = None;
         self.controllers.kill();
         self.api.kill();
         self.etcd.kill();

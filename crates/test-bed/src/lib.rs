@@ -1,5 +1,5 @@
 //! Runs tests against real software: etcd, kube-apiserver, kube-controller-manager, container registries and
-//! command-line programs.
+//! command-line programs. A played [`Kubelet`] lets workloads have Pods.
 //!
 //! `make tools` builds the programs (see `tests/tools`). Tests are skipped if a program is missing; `make test` lists
 //! them at the end. With `CI=true` they fail instead. A test starts like this:
@@ -20,6 +20,7 @@
 mod cluster;
 pub mod faulty_proxy;
 mod guardian;
+mod kubelet;
 mod pki;
 mod process;
 mod registry;
@@ -28,6 +29,7 @@ mod tools;
 
 pub use cluster::{ADMIN, Builder, Cluster};
 pub use guardian::folder;
+pub use kubelet::{Behaviour, Kubelet};
 pub use pki::{Authority, Identity, Signer};
 pub use process::{DEADLINE, Guarded, Process, free_port, wait_until};
 pub use registry::{EXAMPLE_USERS, Generation, Registry, RegistryBuilder};
