@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::io::Read as _;
 
 use flate2::read::GzDecoder;
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, Error as _};
+use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 use sha2::{Digest as _, Sha256};
 
@@ -47,6 +47,24 @@ pub(crate) struct Entry {
     pub(crate) assumed: bool,
     #[serde(default, rename = "targetValuesJSON")]
     pub(crate) target_values: String,
+    #[serde(default, rename = "settingsJSON", deserialize_with = "json_text")]
+    pub(crate) settings: Value,
+}
+
+impl Entry {
+    /// Returns the unique names of its dependencies.
+    pub(crate) fn depends_on(&self) -> impl Iterator<Item = &str> {
+        self.settings["dependsOn"].as_array().into_iter().flatten().filter_map(Value::as_str)
+    }
+
+    /// Returns whether it suspends the HelmRelease of its workload.
+    pub(crate) fn hands_over(&self) -> bool {
+        self.settings["removal"]["step"] == "HandOver"
+    }
+}
+
+fn json_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+    serde_json::from_str(&String::deserialize(deserializer)?).map_err(D::Error::custom)
 }
 
 /// The values.yaml of a release chart.
@@ -60,6 +78,8 @@ pub(crate) struct ReleaseValues {
     values_template: String,
     #[serde(default, rename = "valuesJSON")]
     values: String,
+    #[serde(default, rename = "settingsJSON", deserialize_with = "json_text")]
+    pub(crate) settings: Value,
 }
 
 #[derive(Debug, Deserialize)]

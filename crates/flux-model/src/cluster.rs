@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use crate::chart::{BootstrapValues, Chart, Entry, ReleaseValues, object_name};
-use crate::event::{Cause, Event, Workload};
+use crate::event::{Cause, Event, HelmName, Workload};
 use crate::{Charts, Reference};
 
 /// The name of the top HelmRelease.
@@ -20,6 +20,8 @@ pub struct Cluster {
     bootstrap: Option<Bootstrap>,
     /// The middle and inner HelmReleases by name.
     objects: BTreeMap<String, HelmRelease>,
+    /// The Helm releases that no HelmRelease manages.
+    plain: BTreeMap<HelmName, Workload>,
     installations: u64,
     /// The events of the current call.
     events: Vec<Event>,
@@ -38,6 +40,10 @@ pub struct Release<'a> {
     pub workload: Option<&'a Workload>,
     /// Whether the bootstrap chart passes values to it.
     pub has_target_values: bool,
+    /// The unique name of the first dependency that is not current and ready.
+    pub waits_for: Option<&'a str>,
+    /// Whether the HelmRelease of its workload is suspended, so that the workload stays if the release is dropped.
+    pub is_handed_over: bool,
 }
 
 /// The installed bootstrap chart.
@@ -69,6 +75,8 @@ struct Middle {
     unique_name: String,
     entry: Entry,
     userdata: Arc<str>,
+    /// The unique name and the middle HelmRelease of each dependency that the bootstrap chart contains.
+    dependencies: Vec<(String, String)>,
 }
 
 #[derive(Clone, Debug)]
@@ -78,6 +86,8 @@ struct Inner {
     middle: Arc<Middle>,
     chart: Arc<Chart<ReleaseValues>>,
     values: Arc<Value>,
+    /// The unique name of the dependency that was not ready at the last reconcile.
+    waits_for: Option<String>,
 }
 
 /// The Helm release of a HelmRelease.
@@ -85,14 +95,30 @@ struct Inner {
 enum Installed {
     /// A release chart, with the name and the spec of the HelmRelease that it contains.
     ReleaseChart(String, Inner),
-    Workload(Box<Workload>),
+    Workload(Box<Deployed>),
+}
+
+#[derive(Clone, Debug)]
+struct Deployed {
+    name: HelmName,
+    workload: Workload,
+    patches: Value,
+}
+
+impl HelmRelease {
+    fn deployed(&self) -> Option<&Deployed> {
+        match self.installed.as_ref()? {
+            Installed::Workload(deployed) => Some(deployed),
+            Installed::ReleaseChart(..) => None,
+        }
+    }
 }
 
 impl Installed {
     fn chart_name(&self) -> &str {
         match self {
             Self::ReleaseChart(_, inner) => &inner.chart.name,
-            Self::Workload(workload) => &workload.chart,
+            Self::Workload(deployed) => &deployed.workload.chart,
         }
     }
 
@@ -100,7 +126,7 @@ impl Installed {
     fn owner(&self) -> &str {
         match self {
             Self::ReleaseChart(..) => BOOTSTRAP,
-            Self::Workload(workload) => &workload.owner,
+            Self::Workload(deployed) => &deployed.workload.owner,
         }
     }
 }
@@ -119,17 +145,27 @@ impl Cluster {
             namespace: namespace.to_owned(),
             bootstrap: None,
             objects: BTreeMap::new(),
+            plain: BTreeMap::new(),
             installations: 0,
             events: Vec::new(),
         }
     }
 
-    /// Returns the running workloads, ordered by the names of their HelmReleases.
+    /// Returns the workloads that Flux manages, ordered by the names of their HelmReleases.
     pub fn workloads(&self) -> impl Iterator<Item = &Workload> {
-        self.objects.values().filter_map(|object| match &object.installed {
-            Some(Installed::Workload(workload)) => Some(&**workload),
-            Some(Installed::ReleaseChart(..)) | None => None,
-        })
+        self.objects.values().filter_map(|object| Some(&object.deployed()?.workload))
+    }
+
+    /// Returns all running workloads, also those that were handed over or installed with [`Self::install_plain`].
+    pub fn helm_releases(&self) -> impl Iterator<Item = (&HelmName, &Workload)> {
+        let managed = self.objects.values().filter_map(HelmRelease::deployed);
+        managed.map(|deployed| (&deployed.name, &deployed.workload)).chain(&self.plain)
+    }
+
+    /// Installs a workload without a bootstrap chart, as `helm install` does. It gets a UID and the first revision.
+    pub fn install_plain(&mut self, name: HelmName, workload: Workload) {
+        self.installations += 1;
+        self.plain.insert(name, Workload { uid: self.installations, revision: 1, ..workload });
     }
 
     /// Returns the version of the installed bootstrap chart.
@@ -139,37 +175,41 @@ impl Cluster {
 
     /// Returns the releases of the installed bootstrap chart.
     pub fn releases(&self) -> impl Iterator<Item = Release<'_>> {
-        self.objects.values().filter_map(|object| {
-            let Spec::Middle(middle) = &object.spec else { return None };
-            let installed = match &object.installed {
-                Some(Installed::ReleaseChart(name, inner)) => Some((name, inner)),
-                Some(Installed::Workload(_)) | None => None,
-            };
-            let workload = installed.and_then(|(name, inner)| {
-                self.workload(name).filter(|it| {
-                    it.values == inner.values && it.reference == inner.chart.values.chart.reference
-                })
-            });
-            Some(Release {
-                unique_name: &middle.unique_name,
-                wanted: middle.entry.reference.digest.as_deref(),
-                installed: installed.and_then(|(_, inner)| inner.middle.entry.reference.digest.as_deref()),
-                workload,
-                has_target_values: !middle.entry.target_values.is_empty(),
-            })
+        self.objects.values().filter_map(|object| self.release(object))
+    }
+
+    fn release<'a>(&'a self, object: &'a HelmRelease) -> Option<Release<'a>> {
+        let Spec::Middle(middle) = &object.spec else { return None };
+        let installed = match &object.installed {
+            Some(Installed::ReleaseChart(name, inner)) => Some((name, inner)),
+            Some(Installed::Workload(_)) | None => None,
+        };
+        let workload = installed.and_then(|(name, inner)| {
+            self.workload(name)
+                .filter(|it| it.values == inner.values && it.reference == inner.chart.values.chart.reference)
+        });
+        Some(Release {
+            unique_name: &middle.unique_name,
+            wanted: middle.entry.reference.digest.as_deref(),
+            installed: installed.and_then(|(_, inner)| inner.middle.entry.reference.digest.as_deref()),
+            workload,
+            has_target_values: !middle.entry.target_values.is_empty(),
+            waits_for: installed.and_then(|(_, inner)| inner.waits_for.as_deref()),
+            is_handed_over: installed.is_some_and(|(_, inner)| inner.middle.entry.hands_over()),
         })
     }
 
     /// Installs a packaged bootstrap chart or upgrades to it, and returns what has happened, in order.
     ///
     /// A release chart is only pulled if its URL or digest has changed. A call with the installed chart only repeats
-    /// what has failed. Where the real Flux has a race, the model takes the order that deletes more.
+    /// what has failed or waits. Where the real Flux has a race, the model takes the order that deletes more.
     pub fn install(&mut self, bootstrap: &[u8], charts: &impl Charts) -> Vec<Event> {
         let is_installed = self.bootstrap.as_ref().is_some_and(|installed| installed.tgz == bootstrap);
         let obsolete = if is_installed { Vec::new() } else { self.upgrade_bootstrap(bootstrap) };
         let middles = self.bootstrap.iter().flat_map(|installed| installed.middles.keys());
-        for name in middles.cloned().collect::<Vec<_>>() {
-            self.reconcile_middle(&name, charts);
+        let mut pending: BTreeSet<String> = middles.cloned().collect();
+        while let Some(name) = pending.pop_first() {
+            self.reconcile_middle(&name, &mut pending, charts);
         }
         for (name, cause) in obsolete {
             self.delete(&name, BOOTSTRAP, cause);
@@ -197,19 +237,21 @@ impl Cluster {
         }
 
         let userdata: Arc<str> = values.userdata.into();
-        let unique_names: BTreeSet<String> = values.releases.keys().cloned().collect();
+        let names: BTreeMap<String, String> =
+            values.releases.iter().map(|(it, entry)| (it.clone(), middle_name(it, entry))).collect();
         let mut middles = BTreeMap::new();
         for (unique_name, entry) in values.releases {
             let name = middle_name(&unique_name, &entry);
             middles.insert(name.clone(), unique_name.clone());
-            self.write(
-                &name,
-                Spec::Middle(Arc::new(Middle { unique_name, entry, userdata: userdata.clone() })),
-            );
+            let dependencies =
+                entry.depends_on().filter_map(|it| Some((it.to_owned(), names.get(it)?.clone())));
+            let dependencies = dependencies.collect();
+            let middle = Middle { unique_name, entry, userdata: userdata.clone(), dependencies };
+            self.write(&name, Spec::Middle(Arc::new(middle)));
         }
         let previous = self.bootstrap.take().into_iter().flat_map(|previous| previous.middles);
         let obsolete = previous.filter(|(name, _)| !middles.contains_key(name)).map(|(name, unique_name)| {
-            (name, if unique_names.contains(&unique_name) { Cause::IdentityChanged } else { Cause::Removed })
+            (name, if names.contains_key(&unique_name) { Cause::IdentityChanged } else { Cause::Removed })
         });
         let obsolete = obsolete.collect();
         self.bootstrap = Some(Bootstrap { tgz: tgz.to_vec(), chart, version, middles });
@@ -234,28 +276,34 @@ impl Cluster {
                 let mut parts = assumed.split('/').skip(1);
                 let chart = parts.next().unwrap_or_default();
                 let chart = installed.as_ref().map_or(chart, Installed::chart_name);
-                [&middle.unique_name, chart].into_iter().chain(parts).collect::<Vec<_>>().join("/")
+                [&middle.unique_name, chart].into_iter().chain(parts.take(3)).collect::<Vec<_>>().join("/")
             });
             (running != assumed).then(|| (unique_name.clone(), running))
         };
         values.releases.iter().filter_map(differs).collect()
     }
 
-    fn reconcile_middle(&mut self, name: &str, charts: &impl Charts) {
-        let Some(HelmRelease { spec: Spec::Middle(middle), installed }) = self.objects.get(name) else {
-            return;
-        };
+    /// Reconciles a middle HelmRelease, after those of its dependencies that are still `pending`.
+    fn reconcile_middle(&mut self, name: &str, pending: &mut BTreeSet<String>, charts: &impl Charts) {
+        let Some(HelmRelease { spec: Spec::Middle(middle), .. }) = self.objects.get(name) else { return };
         let middle = middle.clone();
-        let previous = match installed {
+        for (_, dependency) in &middle.dependencies {
+            if pending.remove(dependency) {
+                self.reconcile_middle(dependency, pending, charts);
+            }
+        }
+        let previous = match self.objects.get(name).and_then(|object| object.installed.as_ref()) {
             Some(Installed::ReleaseChart(inner_name, inner)) => Some((inner_name.clone(), inner.clone())),
             Some(Installed::Workload(_)) | None => None,
         };
-        let Some((inner, is_upgrade)) =
+        let Some((mut inner, is_upgrade)) =
             render(name, &middle, previous.as_ref().map(|(_, inner)| inner), charts)
         else {
             return self.fail(name, &middle.entry.url);
         };
-        self.uninstall_if_changed(name, BOOTSTRAP, &inner.chart.name, &self.namespace.clone());
+        self.uninstall_if_changed(name, BOOTSTRAP, &inner.chart.name, &self.namespace.clone(), None);
+        let awaited = middle.dependencies.iter().find(|(_, dependency)| !self.is_ready(dependency, charts));
+        inner.waits_for = awaited.map(|(unique_name, _)| unique_name.clone());
 
         let inner_name = object_name(name, &inner.chart.values.component.name);
         let kept = self.set_installed(name, Installed::ReleaseChart(inner_name.clone(), inner.clone()));
@@ -272,8 +320,18 @@ impl Cluster {
         }
     }
 
+    /// Returns whether the workload of a middle HelmRelease is what the bootstrap chart asks for, and is ready.
+    fn is_ready(&self, middle: &str, charts: &impl Charts) -> bool {
+        let release = self.objects.get(middle).and_then(|object| self.release(object));
+        let current = release.filter(|it| it.installed == it.wanted && it.waits_for.is_none());
+        current.and_then(|it| it.workload).is_some_and(|workload| charts.is_ready(workload))
+    }
+
     fn reconcile_inner(&mut self, name: &str, inner: &Inner, charts: &impl Charts) {
-        let ReleaseValues { chart: source, target_namespace, .. } = &inner.chart.values;
+        if inner.waits_for.is_some() || inner.middle.entry.hands_over() {
+            return;
+        }
+        let ReleaseValues { chart: source, target_namespace, settings, .. } = &inner.chart.values;
         let has_source =
             |url: &str, reference: &Reference| url == source.url && *reference == source.reference;
         let known = self.workload(name).filter(|running| has_source(&running.url, &running.reference));
@@ -282,7 +340,12 @@ impl Cluster {
             return self.fail(name, &source.url);
         };
         let namespace = target_namespace.as_ref().unwrap_or(&self.namespace).clone();
-        self.uninstall_if_changed(name, &inner.owner, &chart, &namespace);
+        let helm = &settings["helm"];
+        let helm_name = HelmName {
+            storage_namespace: helm["storageNamespace"].as_str().unwrap_or(&self.namespace).to_owned(),
+            release_name: helm["releaseName"].as_str().unwrap_or(name).to_owned(),
+        };
+        self.uninstall_if_changed(name, &inner.owner, &chart, &namespace, Some(&helm_name));
 
         let mut workload = Workload {
             helm_release: name.to_owned(),
@@ -297,24 +360,41 @@ impl Cluster {
             uid: self.installations + 1,
             revision: 1,
         };
-        if let Some(running) = self.workload(name) {
+        if let Some(Deployed { workload: running, patches, .. }) = self.deployed(name) {
             (workload.uid, workload.revision) = (running.uid, running.revision);
-            if !has_source(&running.url, &running.reference) || running.values != workload.values {
+            if !has_source(&running.url, &running.reference)
+                || running.values != workload.values
+                || *patches != helm["patches"]
+            {
                 workload.revision += 1;
                 self.events.push(Event::Upgraded(workload.clone()));
             }
+        } else if let Some(adopted) = self.plain.remove(&helm_name) {
+            (workload.uid, workload.revision) = (adopted.uid, adopted.revision + 1);
+            self.events.push(Event::Upgraded(workload.clone()));
         } else {
+            self.displace(&helm_name);
             self.installations += 1;
             self.events.push(Event::Installed(workload.clone()));
         }
-        self.set_installed(name, Installed::Workload(Box::new(workload)));
+        let deployed = Deployed { name: helm_name, workload, patches: helm["patches"].clone() };
+        self.set_installed(name, Installed::Workload(Box::new(deployed)));
+    }
+
+    /// Takes a Helm release from the HelmRelease that has it. The upgrade to another workload deletes its objects.
+    fn displace(&mut self, name: &HelmName) {
+        let holder = self.objects.values_mut().find(|it| it.deployed().is_some_and(|it| it.name == *name));
+        if let Some(Installed::Workload(lost)) = holder.and_then(|holder| holder.installed.take()) {
+            self.events.push(Event::Uninstalled(lost.workload, Cause::NameCollision));
+        }
+    }
+
+    fn deployed(&self, name: &str) -> Option<&Deployed> {
+        self.objects.get(name)?.deployed()
     }
 
     fn workload(&self, name: &str) -> Option<&Workload> {
-        match self.objects.get(name)?.installed.as_ref()? {
-            Installed::Workload(workload) => Some(workload),
-            Installed::ReleaseChart(..) => None,
-        }
+        Some(&self.deployed(name)?.workload)
     }
 
     /// Creates a HelmRelease, or overwrites its spec.
@@ -331,12 +411,21 @@ impl Cluster {
         self.objects.get_mut(name)?.installed.replace(installed)
     }
 
-    /// Uninstalls the release of a HelmRelease if it has another owner, chart name or namespace than these.
-    fn uninstall_if_changed(&mut self, name: &str, owner: &str, chart: &str, namespace: &str) {
+    /// Uninstalls the release of a HelmRelease if it has another owner, chart name, namespace or name than these.
+    fn uninstall_if_changed(
+        &mut self,
+        name: &str,
+        owner: &str,
+        chart: &str,
+        namespace: &str,
+        helm_name: Option<&HelmName>,
+    ) {
+        let is_renamed = self.deployed(name).is_some_and(|running| Some(&running.name) != helm_name);
         // The objects of release charts state their namespace, so Helm always finds them.
         let moved = self.workload(name).filter(|running| running.namespace != namespace).cloned();
-        let is_changed =
-            |it: &mut Installed| it.owner() != owner || it.chart_name() != chart || moved.is_some();
+        let is_changed = |it: &mut Installed| {
+            it.owner() != owner || it.chart_name() != chart || is_renamed || moved.is_some()
+        };
         let Some(object) = self.objects.get_mut(name) else { return };
         if let Some(installed) = object.installed.take_if(is_changed) {
             self.uninstall(name, installed, owner, Cause::IdentityChanged);
@@ -346,8 +435,22 @@ impl Cluster {
 
     /// Deletes a HelmRelease because the chart of `by` no longer contains it. Helm does not check who wrote it last.
     fn delete(&mut self, name: &str, by: &str, cause: Cause) {
-        if let Some(installed) = self.objects.remove(name).and_then(|object| object.installed) {
-            self.uninstall(name, installed, by, cause);
+        let (is_suspended, is_kept) = match self.objects.get(name).map(|object| &object.spec) {
+            Some(Spec::Inner(inner)) => {
+                (inner.middle.entry.hands_over(), inner.chart.values.settings["deletionPolicy"] == "Keep")
+            }
+            Some(Spec::Middle(_)) | None => (false, false),
+        };
+        // It has Helm's annotation against deletion until it is handed over.
+        if is_kept && !is_suspended {
+            return;
+        }
+        match self.objects.remove(name).and_then(|object| object.installed) {
+            Some(Installed::Workload(left)) if is_suspended => {
+                drop(self.plain.insert(left.name, left.workload))
+            }
+            Some(installed) => self.uninstall(name, installed, by, cause),
+            None => {}
         }
     }
 
@@ -355,7 +458,7 @@ impl Cluster {
         let cause = if installed.owner() == by { cause } else { Cause::NameCollision };
         match installed {
             Installed::ReleaseChart(inner_name, _) => self.delete(&inner_name, name, cause),
-            Installed::Workload(workload) => self.events.push(Event::Uninstalled(*workload, cause)),
+            Installed::Workload(deployed) => self.events.push(Event::Uninstalled(deployed.workload, cause)),
         }
     }
 
@@ -388,6 +491,10 @@ fn render(
         Some(previous) => previous.values.clone(),
         None => Arc::new(chart.values.effective(&entry.target_values)?),
     };
-    let is_upgrade = previous.is_none_or(|it| it.middle.userdata != middle.userdata);
-    Some((Inner { owner: name.to_owned(), middle: middle.clone(), chart, values }, is_upgrade))
+    let is_upgrade = previous
+        .is_none_or(|it| it.middle.userdata != middle.userdata || it.middle.entry.settings != entry.settings);
+    Some((
+        Inner { owner: name.to_owned(), middle: middle.clone(), chart, values, waits_for: None },
+        is_upgrade,
+    ))
 }

@@ -8,8 +8,17 @@ use serde_json::Value;
 
 use crate::Reference;
 
+/// What Helm knows a release by.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct HelmName {
+    /// The namespace in which Helm stores the release.
+    pub storage_namespace: String,
+    /// The name of the release.
+    pub release_name: String,
+}
+
 /// The Helm release of an inner HelmRelease.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Workload {
     /// The name of its HelmRelease.
     pub helm_release: String,
@@ -40,9 +49,9 @@ pub struct Workload {
 pub enum Cause {
     /// The bootstrap chart has neither its unique name nor its middle HelmRelease any more.
     Removed,
-    /// A chart name, a HelmRelease name or the target namespace has changed on one of the three levels.
+    /// The name of a chart, a HelmRelease or a Helm release, or a namespace, has changed on one of the three levels.
     IdentityChanged,
-    /// Another release has overwritten or deleted one of its HelmReleases.
+    /// Another release has overwritten or deleted one of its HelmReleases, or has taken its Helm release.
     NameCollision,
 }
 
@@ -51,7 +60,7 @@ pub enum Cause {
 pub enum Event {
     /// A workload was installed.
     Installed(Workload),
-    /// A workload has another chart version or other values. Contains the new state.
+    /// A workload has another chart version, other values or other patches, or was adopted. Contains the new state.
     Upgraded(Workload),
     /// A workload was uninstalled. Contains its last state.
     Uninstalled(Workload, Cause),

@@ -4,25 +4,30 @@
 //! workload (the inner). [`Cluster::install`] follows a bootstrap chart through them, with these rules of
 //! helm-controller:
 //!
-//! - It uninstalls a release if the name in Chart.yaml or the target namespace changes.
+//! - It uninstalls a release if the name in Chart.yaml, the target namespace or its [`HelmName`] changes.
 //! - After a change of the target namespace, the old objects stay.
 //! - All HelmReleases share one namespace, and a chart takes over an existing HelmRelease with the same name.
+//! - It upgrades an existing Helm release in place, and keeps the Helm release of a suspended HelmRelease that is deleted.
+//! - A workload is only installed or upgraded while its dependencies are current and ready, as from Flux 2.7 on.
 //!
-//! The model does not run Helm. It reads Chart.yaml and values.yaml, and knows what the templates of versions 1 to 3 make
+//! The model does not run Helm. It reads Chart.yaml and values.yaml, and knows what the templates of versions 1 to 4 make
 //! of them. It shares no code with the renderer, so that it can find the renderer's mistakes. It has no I/O and no clock,
-//! and therefore no drift correction. Values always arrive as written, although templates 1 and 2 lost some.
+//! and therefore no drift correction. Values always arrive as written, although templates 1 and 2 lost some. It knows no
+//! objects, so it leaves out hooks, tests, ownership and `valuesFrom`.
 //!
-//! `tests/consumers/model.rs` compares the model with the real Flux.
+//! The stories in `tests/consumers` compare the model with the real Flux.
 
 mod chart;
 mod cluster;
 mod event;
+mod mirror;
 
 use bytes::Bytes;
 use serde::Deserialize;
 
 pub use cluster::{Cluster, Release};
-pub use event::{Cause, Event, Workload};
+pub use event::{Cause, Event, HelmName, Workload};
+pub use mirror::Mirror;
 
 /// The `ref` of an OCIRepository. The digest takes precedence.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -43,5 +48,10 @@ pub trait Charts {
     /// The default is the last segment of `url`, where `helm push` puts a chart.
     fn workload_chart(&self, url: &str, _reference: &Reference) -> Option<String> {
         url.rsplit('/').next().map(str::to_owned)
+    }
+
+    /// Returns whether the Pods of a workload are ready now. Its dependents wait until they are.
+    fn is_ready(&self, _workload: &Workload) -> bool {
+        true
     }
 }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use flux_model::{Charts, Cluster, Event, Reference};
+use flux_model::{Charts, Cluster, Event, HelmName, Mirror, Reference, Workload};
 use serde_json::{Value, json};
 
 /// A release in a bootstrap chart, with the content of its release chart.
@@ -50,6 +50,25 @@ impl Release {
         self
     }
 
+    /// Adds the settings of template 4 for its release chart.
+    fn settings(self, settings: Value) -> Self {
+        self.with("settingsJSON", settings.to_string())
+    }
+
+    fn named(self, release_name: &str, storage: &str) -> Self {
+        self.settings(json!({ "helm": { "releaseName": release_name, "storageNamespace": storage } }))
+    }
+
+    fn depends_on(mut self, unique_name: &str) -> Self {
+        self.entry["settingsJSON"] = json!({ "dependsOn": [unique_name] }).to_string().into();
+        self
+    }
+
+    fn handed_over(mut self) -> Self {
+        self.entry["settingsJSON"] = json!({ "removal": { "step": "HandOver" } }).to_string().into();
+        self
+    }
+
     fn assumed(mut self, identity: &str) -> Self {
         self.entry["assumed"] = true.into();
         self.identity(identity)
@@ -70,6 +89,8 @@ fn package(name: &str, values: &Value) -> Bytes {
 struct Registry {
     by_digest: BTreeMap<String, Bytes>,
     pulls: Cell<usize>,
+    /// The tag of the workloads that are not ready.
+    slow: Option<String>,
 }
 
 impl Registry {
@@ -96,6 +117,10 @@ impl Charts for Registry {
 
     fn workload_chart(&self, url: &str, _: &Reference) -> Option<String> {
         url.rsplit('/').next().filter(|name| *name != "missing").map(str::to_owned)
+    }
+
+    fn is_ready(&self, workload: &Workload) -> bool {
+        workload.reference.tag != self.slow
     }
 }
 
@@ -143,6 +168,9 @@ fn a_workload_is_only_upgraded_if_its_chart_or_its_values_change() {
         (&[web()], &[one()], &[UPGRADED]),
         (&[web()], &[web().with("valuesTemplate", "a: 1")], &[UPGRADED]),
         (&[web()], &[web().with("valuesTemplate", "# empty")], &[]),
+        (&[web()], &[web().settings(json!({ "helm": { "patches": [{ "patch": "a" }] } }))], &[UPGRADED]),
+        (&[web()], &[web().settings(json!({ "helm": { "timeout": "1h" }, "deletionPolicy": "Keep" }))], &[]),
+        (&[web()], &[web().named("bootstrap-web-app", "flux-system")], &[]),
         (&[one()], &[one().with("valuesTemplate", "a: 2")], &[]),
         (&[web()], &[web().with_chart("oci://apps/app", "2.0.0")], &[UPGRADED]),
         (&[web()], &[web().with_chart("oci://mirror/app", "1.0.0")], &[UPGRADED]),
@@ -164,6 +192,8 @@ fn a_change_of_identity_uninstalls_the_workload() {
             &["installed bootstrap-web-db", CHANGED],
         ),
         (&[web()], &[moved()], &[CHANGED, "left behind bootstrap-web-app in web", INSTALLED]),
+        (&[web().named("web", "web")], &[web().named("shop", "web")], &[CHANGED, INSTALLED]),
+        (&[web().named("web", "web")], &[web().named("web", "shop")], &[CHANGED, INSTALLED]),
         // The inner HelmRelease is deleted before it gets the new namespace.
         (&[web()], &[Release { chart: "release-green".into(), ..moved() }], &[CHANGED, INSTALLED]),
         (&[web()], &[release("shop", "release-web")], &["installed bootstrap-shop-app", REMOVED]),
@@ -199,6 +229,11 @@ fn releases_with_a_helm_release_in_common_uninstall_each_other() {
             &[lost, other_installed],
         ),
         (&[other()], &[web(), other()], &[other_lost, INSTALLED]),
+        (
+            &[web().named("a", "web")],
+            &[web().named("a", "web"), release("www", "release-www").named("a", "web")],
+            &[lost, "installed bootstrap-www-app"],
+        ),
         (&[web()], &[other()], &[lost, left, other_installed, other_lost]),
         (&[long()], &[long(), other()], &[other_lost, other_installed]),
         (
@@ -223,6 +258,13 @@ fn the_guard_refuses_an_assumed_identity_that_differs_from_the_running_one() {
         (&[web().identity(IDENTITY)], &[green()], &[refused]),
         (&[web().identity(IDENTITY)], &[moved()], &[refused]),
         (&[numbered], &[web().assumed(IDENTITY)], &["refused web=web-2/release-web/app/web/app"]),
+        // Earlier templates had no names for the Helm release.
+        (&[web()], &[web().named("shop", "web").assumed("web/release-web/app/web/app/shop/web")], &[refused]),
+        (
+            &[web().named("shop", "web").identity("web/release-web/app/web/app/shop/web")],
+            &[web().assumed(IDENTITY)],
+            &["refused web=web/release-web/app/web/app/shop/web"],
+        ),
         // The HelmReleases of earlier templates do not show the namespace.
         (&[web()], &[moved()], &[CHANGED, "left behind bootstrap-web-app in web", INSTALLED]),
     ]);
@@ -289,4 +331,119 @@ fn a_workload_shows_its_merged_values_and_its_last_origin() {
     assert_eq!(*workload.values, json!({ "map": { "a": 1, "b": 2, "c": 3 }, "list": [3], "gone": null }));
     assert_eq!((&*workload.unique_name, &*workload.release_chart), ("shop", "oci://charts/release-web"));
     assert_eq!((workload.uid, workload.revision), (1, 2));
+}
+
+impl Scene {
+    /// Returns the name, the UID and the revision of each Helm release.
+    fn helm_releases(&self) -> Vec<(&str, u64, u64)> {
+        self.cluster.helm_releases().map(|(name, it)| (&*name.release_name, it.uid, it.revision)).collect()
+    }
+
+    /// Returns each release that waits, with its dependency.
+    fn waiting(&self) -> Vec<(&str, &str)> {
+        self.cluster.releases().filter_map(|it| Some((it.unique_name, it.waits_for?))).collect()
+    }
+}
+
+const NOTHING: [&str; 0] = [];
+
+#[test]
+fn only_a_helm_release_with_the_same_name_and_storage_is_adopted() {
+    for (release_name, storage, event, expected) in [
+        ("shop", "web", UPGRADED, &[("shop", 1, 2)][..]),
+        ("shop", "other", INSTALLED, &[("shop", 2, 1), ("shop", 1, 1)]),
+        ("other", "web", INSTALLED, &[("other", 2, 1), ("shop", 1, 1)]),
+    ] {
+        let mut scene = Scene::default();
+        let name = HelmName { storage_namespace: "web".into(), release_name: "shop".into() };
+        scene.cluster.install_plain(name, Workload::default());
+        assert_eq!(scene.install(&[web().named(release_name, storage)]), [event]);
+        assert_eq!(scene.helm_releases(), expected);
+    }
+}
+
+#[test]
+fn a_workload_that_was_handed_over_stays_as_a_plain_release_until_it_is_adopted() {
+    let mut scene = Scene::default();
+    scene.install(&[web()]);
+    assert_eq!(scene.install(&[web().with("valuesJSON", r#"{"a": 1}"#).handed_over()]), NOTHING);
+    assert!(scene.cluster.releases().all(|release| release.is_handed_over));
+    assert_eq!(scene.install(&[]), NOTHING);
+    assert_eq!(scene.cluster.workloads().count(), 0);
+    assert_eq!(scene.install(&[web()]), [UPGRADED]);
+    assert_eq!(scene.helm_releases(), [("bootstrap-web-app", 1, 2)]);
+}
+
+#[test]
+fn a_kept_workload_that_misses_the_hand_over_keeps_its_helm_release_object() {
+    let kept = || web().settings(json!({ "deletionPolicy": "Keep" }));
+    let mut scene = Scene::default();
+    scene.install(&[kept()]);
+    assert_eq!(scene.install(&[]), NOTHING);
+    assert_eq!((scene.cluster.releases().count(), scene.cluster.workloads().count()), (0, 1));
+    assert_eq!(scene.install(&[web()]), NOTHING);
+    assert_eq!(scene.install(&[]), [REMOVED]);
+}
+
+#[test]
+fn dependents_are_installed_and_upgraded_after_their_dependencies_are_ready() {
+    let stack = |db_tag: &str, tag: &str| {
+        [
+            release("app", "release-app").with_chart("oci://apps/app", tag).depends_on("cache"),
+            release("cache", "release-cache").depends_on("db"),
+            release("db", "release-db").with_chart("oci://apps/app", db_tag),
+        ]
+    };
+    let mut scene = Scene::default();
+    let installed = ["db", "cache", "app"].map(|name| format!("installed bootstrap-{name}-app"));
+    assert_eq!(scene.install(&stack("1", "1")), installed);
+
+    scene.registry.slow = Some("slow".into());
+    assert_eq!(scene.install(&stack("slow", "2")), ["upgraded bootstrap-db-app"]);
+    assert_eq!(scene.waiting(), [("app", "cache"), ("cache", "db")]);
+    scene.registry.slow = None;
+    assert_eq!(scene.install(&stack("slow", "2")), ["upgraded bootstrap-app-app"]);
+    assert_eq!(scene.waiting(), []);
+}
+
+#[test]
+fn a_dependent_waits_in_a_cycle_and_for_a_chart_that_cannot_be_pulled() {
+    let db = || release("db", "release-db");
+    let changed = web().with("valuesJSON", r#"{"a": 1}"#).depends_on("db");
+    check(&[
+        (&[], &[web().depends_on("db"), db().depends_on("web")], &[]),
+        (
+            &[web(), db()],
+            &[changed, db().with_chart("oci://apps/missing", "2")],
+            &["failed bootstrap-db-app"],
+        ),
+        // The template leaves out a dependency that the bootstrap chart does not contain.
+        (&[], &[web().depends_on("db")], &[INSTALLED]),
+    ]);
+}
+
+#[test]
+fn a_cluster_with_a_mirror_only_pulls_from_there_and_keeps_its_workloads() {
+    struct Site<'a>(&'a Registry);
+    impl Charts for Site<'_> {
+        fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes> {
+            self.0.pull(url, reference).filter(|_| url == "oci://site:80/solar/charts/release-web")
+        }
+
+        fn workload_chart(&self, url: &str, _: &Reference) -> Option<String> {
+            (url == "oci://site:80/solar/apps_5000/app").then(|| "app".to_owned())
+        }
+    }
+    let version = |tag| [web().with_chart("oci://apps:5000/app", tag)];
+    let mut scene = Scene::default();
+    scene.install(&version("1"));
+    for (tag, url, expected) in [
+        ("1", "site:80/solar", &[][..]),
+        ("2", "site:80/elsewhere", &["failed bootstrap-web"]),
+        ("2", "oci://site:80/solar/", &[UPGRADED]),
+    ] {
+        let chart = scene.registry.push("bootstrap-edge", &version(tag));
+        let events = scene.cluster.install(&chart, &Mirror { url, charts: &Site(&scene.registry) });
+        assert_eq!(events.iter().map(Event::to_string).collect::<Vec<_>>(), expected, "{url}");
+    }
 }

@@ -1,7 +1,7 @@
 //! A simulated cluster: the model of Flux, which installs real charts but runs nothing.
 
 use bytes::Bytes;
-use flux_model::{Charts, Event, Reference, Release};
+use flux_model::{Charts, Event, Reference, Release, Workload};
 use oci_embedded::RegistryStore;
 use oci_registry::{Address, Digest, chart_layer};
 use solar_api::{ChartState, ReportedChart, TargetReportSpec};
@@ -33,6 +33,10 @@ impl Charts for StoredCharts<'_> {
     fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes> {
         let (_, repository) = url.strip_prefix("oci://")?.split_once('/')?;
         self.chart(repository, &reference.digest.as_ref()?.parse().ok()?)
+    }
+
+    fn is_ready(&self, workload: &Workload) -> bool {
+        workload.values[FAILURE_VALUE].is_null()
     }
 }
 
@@ -103,9 +107,16 @@ impl SimulatedCluster {
     }
 }
 
-fn entry(release: Release<'_>, is_failing: bool) -> ReportedChart {
+/// Returns what a cluster reports about a release. If the cluster `is_failing`, its workload fails.
+pub fn entry(release: Release<'_>, is_failing: bool) -> ReportedChart {
     let running = release.workload.filter(|_| release.installed == release.wanted);
     let (state, cause) = match running.map(|workload| &workload.values[FAILURE_VALUE]) {
+        _ if release.is_handed_over => {
+            (ChartState::Installing, Some("the workload is handed over".to_owned()))
+        }
+        _ if release.waits_for.is_some() => {
+            (ChartState::Installing, Some("waits for a dependency".to_owned()))
+        }
         None => (ChartState::FetchFailed, Some("the chart cannot be pulled".to_owned())),
         Some(_) if is_failing => {
             (ChartState::Failed, Some("every workload fails on this cluster".to_owned()))
@@ -124,6 +135,8 @@ fn entry(release: Release<'_>, is_failing: bool) -> ReportedChart {
         attempted_digest: release.wanted.filter(|_| release.wanted != release.installed).map(Into::into),
         chart_version: release.workload.and_then(|workload| workload.reference.tag.clone()),
         has_target_values: release.has_target_values,
+        waits_for: release.waits_for.filter(|_| !release.is_handed_over).map(Into::into),
+        is_handed_over: release.is_handed_over,
         message: cause.map(fit),
         ..ReportedChart::default()
     }
