@@ -7,9 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use flux_model::{Charts, Cluster, Reference};
+use kube_embedded::Server;
 use oci_embedded::{Access, RegistryStore};
 use oci_registry::Endpoint;
 use serde_json::{Value, json};
+use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 
 use crate::fixtures::{self, FLEETS, HOST, Objects};
 use crate::scene::{object, pass};
@@ -75,6 +77,18 @@ impl Clusters {
     }
 }
 
+/// Returns an API server and a registry with the content of a folder in `tests/fixtures`.
+async fn servers_with(namespace: &str, objects: Objects) -> (Server, RegistryStore) {
+    let (server, store) = test_servers();
+    store.set_access(Access::Open);
+    fixtures::push_charts(namespace, &store.client("old"), &Endpoint::anonymous(HOST, true)).await;
+    server
+        .install(json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": namespace } }))
+        .unwrap();
+    fixtures::create_objects(namespace, &server.client("default"), objects).await;
+    (server, store)
+}
+
 /// A fleet of an earlier release, with this controller.
 struct Fleet {
     sim: Simulation,
@@ -85,14 +99,8 @@ impl Fleet {
     /// Installs the old charts on the clusters, and then starts the controller. `edit` is a change of the Release `web`
     /// while no controller runs.
     async fn start(namespace: &'static str, objects: Objects, edit: Option<Value>) -> Self {
-        let (server, store) = test_servers();
-        store.set_access(Access::Open);
-        fixtures::push_charts(namespace, &store.client("old"), &Endpoint::anonymous(HOST, true)).await;
-        server
-            .install(json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": namespace } }))
-            .unwrap();
+        let (server, store) = servers_with(namespace, objects).await;
         let client = server.client("default");
-        fixtures::create_objects(namespace, &client, objects).await;
         if let Some(spec) = edit {
             let path = format!("{}/web", fixtures::collection("Release", namespace));
             fixtures::send(&client, http::Method::PATCH, &path, &json!({ "spec": spec })).await;
@@ -250,5 +258,53 @@ fn a_target_namespace_that_changed_while_no_controller_ran_is_held_back_until_it
         fleet.edit("web", json!({ "targetNamespace": running })).await;
         assert_eq!(fleet.settle().await, NOTHING);
         fleet.assert_ready([2, 2]);
+    });
+}
+
+#[test]
+fn an_open_rollout_keeps_its_revisions_its_approval_and_its_place() {
+    const NAMESPACE: &str = "open-rollout";
+    const STABLE: &str = "r724a2bc18";
+    const NEW: &str = "r2c0bba45d";
+    on_paused_time(|| async {
+        let (server, store) = servers_with(NAMESPACE, Objects::Stored).await;
+        let mut clusters = ["early", "late"].map(|target| (target, SimulatedCluster::default()));
+        // Returns the bootstrap version of each cluster, and the UID, Helm revision and values of its workload.
+        let mut follow = |server: &Server, store: &RegistryStore| {
+            clusters.each_mut().map(|(target, cluster)| {
+                let target = server.get_object("Target", NAMESPACE, target).unwrap();
+                cluster.install(target["status"]["chartURL"].as_str().unwrap(), &StoredCharts(vec![store]));
+                let (version, it) = (cluster.model().version(), cluster.model().workloads().next().unwrap());
+                json!([version, it.uid, it.revision, it.values["message"], it.values["size"]])
+            })
+        };
+        let rollout = |server: &Server| {
+            let release = server.get_object("Release", NAMESPACE, "web").unwrap();
+            let revisions =
+                server.objects("ReleaseRevision").map(|it| json!([it["metadata"]["uid"], it["spec"]]));
+            json!([release["spec"], release["status"]["rollout"], revisions.collect::<Vec<_>>()])
+        };
+        assert_eq!(
+            follow(&server, &store),
+            [json!([2, 1, 1, "two", null]), json!([1, 1, 1, "one", "large"])]
+        );
+        let before = rollout(&server);
+
+        let sim = Simulation::over(server, store, options());
+        pass(Duration::from_mins(10)).await;
+        let rendered_again = [json!([3, 1, 1, "two", null]), json!([2, 1, 1, "one", "large"])];
+        assert_eq!(follow(&sim.server, &sim.store), rendered_again, "{}", sim.describe());
+        assert_eq!(rollout(&sim.server), before);
+        let reason = || sim.condition("Release", NAMESPACE, "web", "RolledOut").unwrap().1;
+        assert_eq!(reason(), "AwaitingApproval");
+
+        let approvals = ["early", "late"].map(|stage| json!({ "revision": NEW, "stage": stage }));
+        sim.patch("releases", NAMESPACE, "web", json!({ "spec": { "rollout": { "approvals": approvals } } }))
+            .await;
+        pass(Duration::from_mins(1)).await;
+        let approved = [json!([3, 1, 1, "two", null]), json!([3, 1, 2, "two", "large"])];
+        assert_eq!(follow(&sim.server, &sim.store), approved);
+        let state = &rollout(&sim.server)[1];
+        assert_eq!([&state["stable"], &state["previous"]], [NEW, STABLE], "{}", reason());
     });
 }
