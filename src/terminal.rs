@@ -6,6 +6,8 @@ use std::time::Duration;
 use clap::ValueEnum;
 use jiff::Timestamp;
 use solar_explain::escape;
+use solar_explain::fleet::Phase;
+pub(crate) use solar_explain::fleet::grouped;
 
 /// The shortest pause between two readings with `--watch`.
 const PAUSE: Duration = Duration::from_secs(2);
@@ -42,6 +44,16 @@ impl Color {
             Self::Waiting => "33",
             Self::Bad => "1;31",
             Self::Dim => "2",
+        }
+    }
+}
+
+impl From<Phase> for Color {
+    fn from(phase: Phase) -> Self {
+        match phase {
+            Phase::Failed | Phase::Silent => Self::Bad,
+            Phase::Updating => Self::Waiting,
+            Phase::Idle | Phase::Ready => Self::Dim,
         }
     }
 }
@@ -148,6 +160,7 @@ const LEAST_START: usize = 5;
 pub(crate) struct Cell {
     text: String,
     color: Option<Color>,
+    spans: bool,
 }
 
 impl Cell {
@@ -155,19 +168,26 @@ impl Cell {
     pub fn colored(text: impl Into<String>, color: Color) -> Self {
         Self { color: Some(color), ..Self::from(text) }
     }
+
+    /// Lets the text run into the following columns, which must be empty, instead of widening its own.
+    pub fn spanning(self) -> Self {
+        Self { spans: true, ..self }
+    }
 }
 
 impl<T: Into<String>> From<T> for Cell {
     fn from(text: T) -> Self {
-        Self { text: escape::line(&text.into()), color: None }
+        Self { text: escape::line(&text.into()), color: None, spans: false }
     }
 }
 
 /// Aligns the cells of all rows below the first one, which has the titles. Leaves out empty columns, and cuts lines at the
-/// edge of the terminal, because wrapped lines are hard to read.
+/// edge of the terminal, because wrapped lines are hard to read. No column but the last takes more than half of the width.
 pub(crate) fn table<const N: usize>(rows: &[[Cell; N]], terminal: Terminal) -> String {
     let width = |column: usize| {
-        let body = rows.iter().skip(1).map(|row| length(&row[column].text)).max().unwrap_or_default();
+        let cells = rows.iter().skip(1).map(|row| &row[column]).filter(|cell| !cell.spans);
+        let body = cells.map(|cell| length(&cell.text)).max().unwrap_or_default();
+        let body = terminal.width.filter(|_| column + 1 < N).map_or(body, |all| body.min(all.div_ceil(2)));
         if body > 0 { body.max(length(&rows[0][column].text)) } else { 0 }
     };
     let widths: [usize; N] = std::array::from_fn(width);
@@ -175,7 +195,8 @@ pub(crate) fn table<const N: usize>(rows: &[[Cell; N]], terminal: Terminal) -> S
     for row in rows {
         let (mut start, mut end) = (0, 0);
         for (cell, width) in row.iter().zip(widths).filter(|(_, width)| *width > 0) {
-            let shown = cut(&cell.text, terminal.width.map(|all| all.saturating_sub(start)));
+            let most = if cell.spans { usize::MAX } else { width };
+            let shown = cut(&cell.text, terminal.width.map(|all| all.saturating_sub(start).min(most)));
             if !shown.is_empty() {
                 text.push_str(&" ".repeat(start - end));
                 text.push_str(
@@ -225,19 +246,6 @@ pub(crate) fn duration(text: &str) -> Result<Duration, String> {
     let span = solar_core::duration::parse(text)
         .ok_or_else(|| format!("{text:?} is not a duration: write it like 90s, 5m or 1h30m"))?;
     Duration::try_from(span).map_err(|_| format!("{text:?} is less than zero"))
-}
-
-/// Returns a number with separators, such as 10,000.
-pub(crate) fn grouped(number: usize) -> String {
-    let digits = number.to_string();
-    let mut text = String::new();
-    for (at, digit) in digits.chars().enumerate() {
-        if at > 0 && (digits.len() - at).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
 }
 
 #[cfg(test)]

@@ -12,6 +12,7 @@ use oci_registry::{Credentials, Endpoint, OciError};
 use solar_core::cache::Cache;
 use solar_core::coordinates::Coordinates;
 use solar_core::credential::{self, CredentialError};
+use solar_core::delivery::cause::Cause;
 use solar_core::grant;
 use solar_core::object::ObjectName;
 use solar_core::registry::CachedRegistry;
@@ -98,6 +99,40 @@ pub enum AccessError {
     /// The Secret could not be read.
     #[error(transparent)]
     Api(#[from] ApiError),
+}
+
+impl AccessError {
+    /// Returns the Secret, if one is at fault.
+    pub fn cause(&self) -> Option<Cause> {
+        match self {
+            Self::SecretNotFound(secret)
+            | Self::Secret { secret, .. }
+            | Self::UnboundSecret { secret, .. } => {
+                Some(Cause::Secret { name: secret.clone(), registry: None })
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Returns the cause that blames the host of `error`.
+pub fn failing_host(error: &OciError) -> Cause {
+    Cause::Host { host: (*error.host).into(), is_plain: false }
+}
+
+/// Returns the cause that blames the Secret of `registry`, if it names one.
+pub fn refused_secret(cache: &Cache, registry: Option<&ObjectName>) -> Option<Cause> {
+    let name = cache.registries.get(registry?)?.solar_secret.clone()?;
+    Some(Cause::Secret { name, registry: None })
+}
+
+/// Returns the Secret of `registry` if `error` refuses its credentials, or else the host.
+pub fn cause_of(app: &App, error: &OciError, registry: Option<&ObjectName>) -> Option<Cause> {
+    if error.is_unauthorized() {
+        refused_secret(&app.cache.read(), registry)
+    } else {
+        Some(failing_host(error))
+    }
 }
 
 /// Returns the endpoint on `base_url` with the credentials of `registry`, for an object of `kind` in `namespace`.

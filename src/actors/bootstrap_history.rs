@@ -49,7 +49,8 @@ async fn charts_of(
     let repository = registry.repository(&chart_path);
     let (host, registry) = (&registry.hostname.host, &registry.meta.name);
     let endpoint = access::endpoint(app, "Target", &target.namespace, Some(registry), host, &repository);
-    let endpoint = endpoint.await.map_err(|error| error.to_string())?;
+    let endpoint =
+        endpoint.await.map_err(|error| FailedCheck { blamed: error.cause(), ..error.to_string().into() })?;
     let charts = async {
         let versions = bootstrap_tags::versions(app, &endpoint, &repository, known).await?;
         let mut installation = None;
@@ -63,6 +64,7 @@ async fn charts_of(
     };
     charts.await.map_err(|error: OciError| FailedCheck {
         cause: access::with_advice(app, error.to_string(), &error, Some(registry)),
+        blamed: access::cause_of(app, &error, Some(registry)),
         ..failed_check(&error)
     })
 }

@@ -11,6 +11,7 @@ use oci_registry::{OciError, OciErrorKind, UntagError};
 use solar_api::conditions::{available, oci_cleanup, registry_ready};
 use solar_core::actor::ActorKey;
 use solar_core::backoff::FailedCheck;
+use solar_core::delivery::cause::Cause;
 use solar_core::object::ObjectName;
 use solar_core::registry;
 use solar_core::render_artifact::CleanupProblem;
@@ -18,7 +19,7 @@ use solar_core::render_task::{self, Fault, JobOutcome};
 use solar_core::retry;
 use thiserror::Error;
 
-use super::access::AccessError;
+use super::access::{self, AccessError};
 use crate::adapters::kubernetes::{ApiError, Problem};
 
 /// Why a reconcile failed.
@@ -128,7 +129,7 @@ pub enum Failed<'e> {
     /// A tag was not deleted.
     Cleanup(&'e CleanupFailure),
     /// A chart was not rendered or not pushed.
-    Job(Fault),
+    Job(&'e Fault),
     /// A Registry cannot be used.
     Registry(&'e RegistryFailure),
     /// A registry did not say whether it has a component descriptor.
@@ -263,7 +264,7 @@ pub fn or_keep<T: Default>(
 
 /// Returns why a check failed because of `error`.
 pub fn failed_check(error: &OciError) -> FailedCheck {
-    FailedCheck { cause: error.to_string(), retry_after: error.retry_after() }
+    FailedCheck { retry_after: error.retry_after(), ..error.to_string().into() }
 }
 
 /// Why a tag was not deleted.
@@ -348,6 +349,15 @@ pub enum JobEnd {
         /// The delay that the server asked for.
         retry_after: Option<Duration>,
     },
+    /// The registry or a Secret is at fault.
+    Registry {
+        /// Which of them.
+        cause: Cause,
+        /// The cause, for people.
+        message: String,
+        /// The delay that the registry asked for.
+        retry_after: Option<Duration>,
+    },
     /// The registry answered 401 or 403.
     Unauthorized(String),
 }
@@ -361,6 +371,9 @@ impl From<JobEnd> for JobOutcome {
             JobEnd::Unauthorized(message) => {
                 Self::Failed { fault: Fault::External { retry_after: None }, message }
             }
+            JobEnd::Registry { cause, message, retry_after } => {
+                Self::Failed { fault: Fault::Registry { cause, retry_after }, message }
+            }
             JobEnd::External { message, retry_after } => {
                 Self::Failed { fault: Fault::External { retry_after }, message }
             }
@@ -370,9 +383,11 @@ impl From<JobEnd> for JobOutcome {
 
 impl From<AccessError> for JobEnd {
     fn from(error: AccessError) -> Self {
-        match error {
-            AccessError::Api(error) => error.into(),
-            error => Self::External { message: error.to_string(), retry_after: None },
+        let message = error.to_string();
+        match (error.cause(), error) {
+            (Some(cause), _) => Self::Registry { cause, message, retry_after: None },
+            (None, AccessError::Api(error)) => error.into(),
+            (None, _) => Self::External { message, retry_after: None },
         }
     }
 }
@@ -385,13 +400,11 @@ impl From<ApiError> for JobEnd {
 
 impl From<OciError> for JobEnd {
     fn from(error: OciError) -> Self {
-        let retry_after = error.retry_after();
-        match error.kind {
-            OciErrorKind::Unauthorized { .. } | OciErrorKind::Forbidden { .. } => {
-                Self::Unauthorized(error.to_string())
-            }
-            _ => Self::External { message: error.to_string(), retry_after },
+        if error.is_unauthorized() {
+            return Self::Unauthorized(error.to_string());
         }
+        let cause = access::failing_host(&error);
+        Self::Registry { cause, message: error.to_string(), retry_after: error.retry_after() }
     }
 }
 
@@ -480,7 +493,7 @@ mod tests {
         for (problem, (retry, is_input)) in problems {
             let error = api(problem);
             let fault = Fault::External { retry_after: retry.not_before };
-            let outcome = JobOutcome::Failed { fault, message: error.to_string() };
+            let outcome = JobOutcome::Failed { fault: fault.clone(), message: error.to_string() };
             assert_eq!(JobOutcome::from(JobEnd::from(error.clone())), outcome);
             let JobOutcome::Failed { fault: found, .. } = package_job_failed(error.clone()) else {
                 panic!("{error}")
@@ -571,6 +584,8 @@ mod tests {
     #[test]
     fn a_job_is_retried_unless_its_input_is_at_fault() {
         let external = |retry_after| Some(Fault::External { retry_after });
+        let blames = |cause, retry_after| Some(Fault::Registry { cause, retry_after });
+        let host = || Cause::Host { host: "r.example".into(), is_plain: false };
         let text = String::new;
         let one = || ObjectName::new("fleet", "one");
         let slow =
@@ -579,18 +594,20 @@ mod tests {
             Fault::Input = Fault::Input => ("input", "JobFailed", None),
             Fault::TagTaken = Fault::TagTaken => ("input", "TagTaken", slow(300)),
             Fault::External { .. } = Fault::External { retry_after: Some(Duration::from_secs(7)) } => ("surroundings", "JobFailed", slow(7)),
+            Fault::Registry { .. } = Fault::Registry { cause: host(), retry_after: None } => ("surroundings", "JobFailed", slow(0)),
         );
         for (fault, (label, reason, retry)) in faults {
             let expected = Consequence { label, reason: Some(reason), event: Some("JobFailed"), retry };
-            assert_eq!(consequence(Failed::Job(fault)), expected);
+            assert_eq!(consequence(Failed::Job(&fault)), expected);
         }
 
         let ends = table!(JobEnd:
             JobEnd::Outcome(_) = JobEnd::Outcome(JobOutcome::Stale) => None,
             JobEnd::Input(_) = JobEnd::Input(text()) => Some(Fault::Input),
             JobEnd::TagTaken(_) = JobEnd::TagTaken(text()) => Some(Fault::TagTaken),
-            JobEnd::External { retry_after: Some(_), .. } = throttled_registry().into() => external(Some(Duration::from_secs(90))),
-            JobEnd::External { .. } = AccessError::SecretNotFound(one()).into() => external(None),
+            JobEnd::Registry { retry_after: Some(_), .. } = throttled_registry().into() => blames(host(), Some(Duration::from_secs(90))),
+            JobEnd::Registry { .. } = AccessError::SecretNotFound(one()).into() => blames(Cause::Secret { name: one(), registry: None }, None),
+            JobEnd::External { .. } = AccessError::RegistryNotFound(one()).into() => external(None),
             JobEnd::Unauthorized(_) = OciError { kind: OciErrorKind::Forbidden { code: None }, ..throttled_registry() }.into() => external(None),
         );
         for (end, expected) in ends {

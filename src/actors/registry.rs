@@ -14,6 +14,7 @@ use solar_core::backoff::FailedCheck;
 use solar_core::cache::Cache;
 use solar_core::condition::{self, Status};
 use solar_core::credential::CredentialError;
+use solar_core::delivery::cause::Cause;
 use solar_core::event::NewEvent;
 use solar_core::object::ObjectName;
 use solar_core::registry::{
@@ -48,7 +49,7 @@ pub enum Found {
     /// The credentials are the same as before, so nothing was checked.
     SameSecret,
     /// The registry was checked.
-    Registry(Checked),
+    Registry(Box<Checked>),
 }
 
 impl Reconciler for RegistryStatusKind {
@@ -81,7 +82,7 @@ impl Reconciler for RegistryStatusKind {
                     ctx.run_in_background(&host, check(ctx.app.clone(), registry, scope, extent));
                     return Ok(Action::await_change());
                 }
-                RegistryStep::Write(conditions) => report(ctx, &registry, conditions).await?,
+                RegistryStep::Write(conditions, cause) => report(ctx, &registry, conditions, cause).await?,
             }
         }
         Err(ReconcileError::Endless(MAX_STEPS))
@@ -105,7 +106,9 @@ impl Explain for RegistryStatusKind {
                         .to_owned(),
                 ]
             }
-            RegistryStep::Write(conditions) => vec![status_change(&registry.conditions.get(), &conditions)],
+            RegistryStep::Write(conditions, _) => {
+                vec![status_change(&registry.conditions.get(), &conditions)]
+            }
         })
     }
 }
@@ -124,7 +127,7 @@ fn handle_result(ctx: &mut Context<RegistryStatusKind>) -> Result<(), ReconcileE
         None if was_running && !ctx.is_background_running => memory.core.died(now, jitter),
         None => {}
         Some(Ok(Found::SameSecret)) => memory.core.same_secret(now),
-        Some(Ok(Found::Registry(checked))) => memory.core.checked(checked, now, interval, jitter),
+        Some(Ok(Found::Registry(checked))) => memory.core.checked(*checked, now, interval, jitter),
         // The state of the registry is as unknown as before.
         Some(Err(error)) => {
             memory.core.died(now, jitter);
@@ -139,9 +142,11 @@ async fn report(
     ctx: &Context<RegistryStatusKind>,
     registry: &CachedRegistry,
     conditions: Vec<Condition>,
+    cause: Option<Cause>,
 ) -> Result<(), ReconcileError> {
     let stored = registry.conditions.get();
-    let status = |conditions: &[Condition]| RegistryStatus {
+    let status = |conditions: &[Condition], cause| RegistryStatus {
+        cause,
         observed_generation: observed_generation(conditions),
         conditions: conditions.to_vec(),
         // The actor of discovery writes it.
@@ -149,7 +154,9 @@ async fn report(
     };
     let meta = &registry.meta;
     let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
-    let written = write_status::<_, Registry, _>(ctx, expect, &status(&stored), &status(&conditions)).await?;
+    let (old, new) =
+        (status(&stored, registry.cause.clone()), status(&conditions, cause.and_then(|it| it.to_status())));
+    let written = write_status::<_, Registry, _>(ctx, expect, &old, &new).await?;
     if let Some(written) = written {
         keep(ctx, &written);
     }
@@ -179,10 +186,10 @@ async fn check(
     let (namespace, repository) = (&name.namespace, scope.repository(&registry));
     let endpoint =
         access::endpoint(&app, "Registry", namespace, Some(name), &registry.hostname.host, repository).await;
-    let (secret, finding) = match endpoint {
+    let (secret, (finding, blamed)) = match endpoint {
         Err(AccessError::Api(error)) => return Err(error),
         Err(AccessError::Secret { error: CredentialError::NoEntry { .. }, .. }) if scope == Scope::Login => {
-            (0, Finding::NoEntry)
+            (0, (Finding::NoEntry, None))
         }
         Err(error) => (0, failed(&app, &registry, &error.into())),
         Ok(endpoint) => {
@@ -198,14 +205,20 @@ async fn check(
             };
             let finding = match tokio::time::timeout(TIMEOUT, try_out(&app, &endpoint, &scope, extent)).await
             {
-                Ok(Ok(())) => Finding::Works,
+                Ok(Ok(())) => (Finding::Works, None),
                 Ok(Err(failure)) => failed(&app, &registry, &failure),
-                Err(_) => Finding::Unreachable(format!("no answer within {} s", TIMEOUT.as_secs()).into()),
+                Err(_) => {
+                    let silence = format!("no answer within {} s", TIMEOUT.as_secs());
+                    let host = Cause::Host { host: (*registry.hostname.host).into(), is_plain: false };
+                    (Finding::Unreachable(silence.into()), Some(host))
+                }
             };
             (secret, finding)
         }
     };
-    Ok(Found::Registry(Checked::new(&registry, &scope, extent, &finding, secret)))
+    let mut checked = Checked::new(&registry, &scope, extent, &finding, secret);
+    checked.blamed = blamed;
+    Ok(Found::Registry(Box::new(checked)))
 }
 
 /// Logs in. If the scope includes charts, also tries to push, as far as `extent` says, and to delete.
@@ -226,18 +239,26 @@ async fn try_out(
     check_deletion(&app.registry, endpoint, repository).await.map_err(RegistryFailure::Deletion)
 }
 
-/// Returns what a failure says about the Registry.
-fn failed(app: &App, registry: &CachedRegistry, failure: &RegistryFailure) -> Finding {
-    let cause = match failure.oci_error() {
-        Some(error) => access::with_advice(app, error.cause(), error, Some(&registry.meta.name)),
-        None => failure.to_string(),
+/// Returns what a failure says about the Registry, and the host or Secret that is at fault.
+fn failed(app: &App, registry: &CachedRegistry, failure: &RegistryFailure) -> (Finding, Option<Cause>) {
+    let name = Some(&registry.meta.name);
+    let (cause, blamed) = match (failure, failure.oci_error()) {
+        (_, Some(error)) => {
+            (access::with_advice(app, error.cause(), error, name), access::cause_of(app, error, name))
+        }
+        (RegistryFailure::Access(error), _) => (failure.to_string(), error.cause()),
+        _ => (failure.to_string(), None),
     };
     let Consequence { reason, retry, .. } = consequence(Failed::Registry(failure));
-    match reason {
+    let finding = match reason {
         Some(registry_ready::DELETION_UNSUPPORTED) => Finding::NoDeletion(cause),
         Some(registry_ready::LOGIN_FAILED) => Finding::NoLogin(cause),
         Some(registry_ready::PUSH_FAILED) => Finding::NoPush(cause),
         Some(registry_ready::DELETION_FAILED) => Finding::DeletionRefused(cause),
-        _ => Finding::Unreachable(FailedCheck { cause, retry_after: retry.and_then(|it| it.not_before) }),
-    }
+        _ => Finding::Unreachable(FailedCheck {
+            retry_after: retry.and_then(|it| it.not_before),
+            ..cause.into()
+        }),
+    };
+    (finding, blamed)
 }

@@ -11,13 +11,9 @@ use std::task::Poll;
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
+pub use solar_fleet::NotLeading;
 use tokio::sync::Notify;
 use tokio::time::Instant;
-
-/// Writes are not allowed, because the Lease is not held or has expired.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this process is no longer the leader and must not write")]
-pub struct NotLeading;
 
 /// The permission to write. Cheap to clone.
 #[derive(Clone, Debug)]

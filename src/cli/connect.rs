@@ -104,12 +104,15 @@ pub(crate) fn runtime() -> Result<Runtime, String> {
 /// Explains why `what` could not be read from the API server at `url`.
 pub(crate) fn explain(what: &str, url: &str, problem: &Problem) -> String {
     match problem {
-        Problem::Unreachable(why) => format!(
-            "the API server {url} cannot be reached: {why}; check the cluster, --kubeconfig and --context"
-        ),
+        Problem::Unreachable(why) => unreachable(url, why),
         Problem::TimedOut(_) => format!("the API server {url} does not respond: {problem}"),
         problem => format!("cannot read {what}: {problem}"),
     }
+}
+
+/// Says that the API server at `url` cannot be reached.
+pub(super) fn unreachable(url: &str, why: &str) -> String {
+    format!("the API server {url} cannot be reached: {why}; check the cluster, --kubeconfig and --context")
 }
 
 /// Returns the namespace of an object from its name on the command line and from --namespace.

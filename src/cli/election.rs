@@ -5,11 +5,9 @@ use std::time::Duration;
 use clap::{ArgAction, Args};
 use solar_core::lease::LeaseTimes;
 use solar_core::object::is_domain_name;
+use solar_fleet::LEASE;
 
 use crate::cli::flags::{more_than_zero, namespace};
-
-/// Default name of the Lease.
-pub const LEASE: &str = "solar-controller";
 
 /// Flags for leader election.
 #[derive(Clone, Debug, Args)]

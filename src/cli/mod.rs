@@ -25,7 +25,6 @@ pub mod run;
 pub mod status;
 pub mod trace;
 pub mod ui;
-mod unwritten;
 
 use std::fmt::Display;
 use std::path::Path;
@@ -139,6 +138,13 @@ pub fn parse() -> Cli {
 /// Returns how a user calls this program: `kubectl solar` if it runs as a plugin.
 pub(crate) fn program_name() -> &'static str {
     if is_called(PLUGIN) { "kubectl solar" } else { PROGRAM }
+}
+
+/// Returns a command of the advice with the name under which this program was started.
+fn as_typed(command: &str) -> String {
+    command
+        .strip_prefix("solar-controller ")
+        .map_or_else(|| command.to_owned(), |rest| format!("{} {rest}", program_name()))
 }
 
 /// Returns whether this process was started under the file name `name`.

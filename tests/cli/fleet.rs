@@ -169,6 +169,7 @@ fn bad_input_gives_one_clear_sentence() {
         (&["trace", "target/fleet/edge-1"], 1, "cannot read Target fleet/edge-1: forbidden: user nobody"),
         (&["trace", "profile/fleet/a"], 1, "the definition of Profile is not installed in this cluster"),
         (&["trace", "target/fleet/a", "--context", "no"], 1, "the kubeconfig cannot be used"),
+        (&["status", "-n", "A/b"], 1, "no namespace can have this name"),
         (&["status", "--context", "no"], 1, "the kubeconfig cannot be used"),
         (&["report", "fleet/a", "--context", "no"], 1, "context: no; check --context"),
         (&["report", "fleet/a", "--flux-namespace", "A/b"], 2, "no namespace can have this name"),
@@ -259,10 +260,33 @@ fn status_reads_a_large_fleet_in_pages() {
     assert_eq!(fleet.server.count_requests(Verb::List, "targets"), 3);
     assert_eq!(fleet.server.count_requests(Verb::List, "leases"), 1);
     assert!(printed.contains("\nCause: Release fleet/web (for fleet/edge-1): "), "{printed}");
-    assert_eq!(fleet.server.request_count(), 12, "the cause is only read for one Target of each group");
+    assert_eq!(fleet.server.count_requests(Verb::Get, "targets"), 1, "one Target of each group is explained");
+    assert_eq!(fleet.server.count_requests(Verb::List, "renderartifacts"), 0);
     let printed: Value =
         serde_json::from_str(&fleet.prints(&["status", "-n", "fleet", "-o", "json"])).unwrap();
     assert_eq!(printed["namespaces"][0]["notReady"][0]["reason"], "ReleaseFailed");
+}
+
+#[test]
+fn status_lists_the_changes_that_wait_for_a_person_and_what_it_cannot_check() {
+    let fleet = Fleet::new(&[]);
+    let waits = ["RolledOut", "Ready"].map(|type_| condition(type_, "AwaitingApproval"));
+    let release = json!({ "componentVersionRef": { "name": "web-1" }, "rollout": {} });
+    fleet.install("Release", "web", release, json!({ "conditions": waits }));
+    let mut removing = condition("Removing", "AwaitingConfirmation");
+    removing["status"] = "True".into();
+    let status = json!({ "observedGeneration": 1, "conditions": [condition("Ready", "Ready"), removing] });
+    fleet.install("Target", "edge-1", json!({ "renderRegistryRef": { "name": "charts" } }), status);
+    fleet.forbid(forbidden().resource("profiles"));
+    let printed = fleet.prints(&["status"]);
+    for said in [
+        "\nWaiting: Release fleet/web: because of AwaitingApproval\n",
+        "\n  solar-controller rollout approve fleet/web\n",
+        "\nWaiting: Target fleet/edge-1: because of AwaitingConfirmation\n",
+        "\nNot checked: Profile (forbidden: user nobody",
+    ] {
+        assert!(printed.contains(said), "{said}: {printed}");
+    }
 }
 
 #[test]

@@ -1,5 +1,5 @@
-//! Breaks a fleet in the ways that docs/troubleshoot.md lists for objects. `status`, `trace` and `debug` must name the same
-//! cause, and name it once.
+//! Breaks a fleet in the ways that docs/troubleshoot.md lists for objects. `status`, `trace`, `debug` and `ui` must name
+//! the same cause with the same advice, whatever the messages say.
 
 use std::time::Duration;
 
@@ -11,10 +11,13 @@ use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
 use solar_controller::actors::app::Options;
 use solar_controller::cli::dev::clusters;
-use solar_controller::cli::{Cli, Command, status, trace};
+use solar_controller::cli::{Cli, Command, status, trace, ui};
 use solar_controller::http::debug::Debug;
+use solar_explain::OBSTACLES;
+use solar_fleet::Source;
 
-use crate::support::{self, REGISTRY, Simulation, object, on_paused_time, test_servers};
+use crate::docs_pages::constants;
+use crate::support::{self, OUR_KINDS, REGISTRY, Simulation, object, on_paused_time, test_servers};
 
 const API: &str = "/apis/solar.opendefense.cloud/v1alpha1/namespaces";
 const HOLD: &str = "backup.example.com/hold";
@@ -31,11 +34,151 @@ async fn run(sim: &Simulation, arguments: &[&str]) -> Value {
     serde_json::from_str(&printed.unwrap()).unwrap()
 }
 
+async fn debug_page(sim: &Simulation, path: &str) -> Value {
+    let debug = Debug { running: sim.running.clone(), metrics: None, flags: "".into() };
+    let page = debug.page(&format!("{path}?format=json").parse().unwrap(), &HeaderMap::new()).await.unwrap();
+    serde_json::from_str(&page.text).unwrap_or_else(|_| panic!("{path}: {}", page.text))
+}
+
+/// Replaces the controller by one on standby, which fills its cache and writes nothing.
+async fn freeze(sim: Simulation) -> Simulation {
+    let (server, store) = (sim.server.clone(), sim.store.clone());
+    sim.shut_down().await;
+    Simulation::over(server, store, Options { standby: true, ..support::options() })
+}
+
+/// Gives every condition of every object this message.
+async fn reword(sim: &Simulation, message: &str) {
+    for mut object in OUR_KINDS.into_iter().flat_map(|kind| sim.server.objects(kind)).collect::<Vec<_>>() {
+        let conditions = object.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
+        let Some(conditions) = conditions.filter(|all| all.iter().any(|it| it["message"] != message)) else {
+            continue;
+        };
+        for condition in conditions {
+            condition["message"] = message.into();
+        }
+        sim.server.install(object).unwrap();
+    }
+}
+
+/// Returns the subject and the advice that `trace` gives for an object. If that has failed, the others must agree.
+async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
+    let seen = |sim: &Simulation| {
+        let cache = sim.running.app.cache.read();
+        OUR_KINDS.into_iter().all(|kind| {
+            sim.server.objects(kind).all(|object| {
+                let [namespace, name, version] = ["namespace", "name", "resourceVersion"]
+                    .map(|field| object["metadata"][field].as_str().unwrap());
+                let cached =
+                    cache.table(kind).unwrap().get(&solar_core::object::ObjectName::new(namespace, name));
+                cached.is_some_and(|it| *it.meta().resource_version == *version)
+            })
+        })
+    };
+    sim.until("the cache is current", seen).await;
+    let tree = run(sim, &["trace", traced]).await;
+    let (subject, fix) =
+        (tree["cause"]["subject"].as_str()?, format!("{}.", tree["cause"]["help"]["purpose"].as_str()?));
+    let story = debug_page(sim, &format!("/debug/actors/{traced}")).await;
+    if story["waits"]["isBroken"] == true {
+        let last = story["waits"]["links"].as_array().unwrap().last().unwrap();
+        assert_eq!(
+            (&last["what"], &story["waits"]["advice"]["fix"]),
+            (&json!(subject), &json!(fix)),
+            "debug: {tree:#}"
+        );
+    }
+    let kind = tree["tree"]["kind"].as_str().unwrap();
+    if story["waits"]["isBroken"] == true && (kind == "Target" || OBSTACLES.contains(&kind)) {
+        let status = run(sim, &["status"]).await;
+        assert_eq!(status["advice"][subject]["fix"], fix, "{subject}: {status:#}");
+        let source = Source::new(sim.client.clone(), None);
+        source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
+        let path = traced.strip_prefix("target/").map_or("/".to_owned(), |name| format!("/targets/{name}"));
+        let (_, page) = ui::document(&source, "", &path.parse().unwrap()).await;
+        assert!(page.contains(subject) && page.contains(&fix), "{subject}: {fix} {page}");
+    }
+    Some((subject.to_owned(), fix))
+}
+
+/// The modules of `solar_api::conditions`, with an object that has the condition.
+const CONDITIONS: [(&str, &str, &str); 19] = [
+    ("accepted", "ReleaseBinding", "Accepted"),
+    ("available", "ComponentVersion", "Available"),
+    ("bootstrap_ready", "Target", "BootstrapReady"),
+    ("component_version_resolved", "Release", "ComponentVersionResolved"),
+    ("discovered", "Component", "Discovered"),
+    ("installed", "Target", "Installed"),
+    ("oci_cleanup", "RenderArtifact", "OCICleanup"),
+    ("profile_ready", "Profile", "Ready"),
+    ("ready", "Target", "Ready"),
+    ("registry_ready", "Registry", "Ready"),
+    ("registry_resolved", "Target", "RegistryResolved"),
+    ("release_resolved", "ReleaseBinding", "ReleaseResolved"),
+    ("releases_rendered", "Target", "ReleasesRendered"),
+    ("releases_resolved", "Target", "ReleasesResolved"),
+    ("render_task", "RenderTask", "JobFailed"),
+    ("rolled_out", "Release", "RolledOut"),
+    ("settings_valid", "Release", "SettingsValid"),
+    ("target_resolved", "ReleaseBinding", "TargetResolved"),
+    ("values_valid", "Release", "ValuesValid"),
+];
+
+#[test]
+fn no_message_changes_the_cause_or_the_advice_of_any_reason() {
+    // These are only present while they are True, repeat others, or belong to a kind that is optional.
+    let others = [
+        "",
+        "deletion_blocked",
+        "empty_selector",
+        "package_revision",
+        "removing",
+        "report_problem",
+        "summary",
+        "tag_moved",
+    ];
+    on_paused_time(move || async move {
+        let sim = Simulation::new();
+        sim.install_examples();
+        sim.until("all Targets are ready", Simulation::all_ready).await;
+        let sim = freeze(sim).await;
+        let misleading = format!(
+            "{REGISTRY}: exceeded quota: q, check Secret platform/charts-push of Release fleet/web-stable"
+        );
+        let reasons = constants("crates/solar-api/src/conditions.rs");
+        for reason in reasons.iter().filter(|it| it.name != "TYPE" && !others.contains(&&*it.module)) {
+            let (_, kind, type_) =
+                CONDITIONS.iter().find(|(module, ..)| *module == reason.module).expect(&reason.module);
+            let mut original = sim.server.objects(kind).next().unwrap();
+            original["metadata"]["resourceVersion"].take();
+            let [namespace, name] =
+                ["namespace", "name"].map(|field| original["metadata"][field].as_str().unwrap());
+            let mut verdicts = Vec::new();
+            for message in [&*misleading, "x"] {
+                let condition = |type_: &str, holds: bool| {
+                    json!({
+                        "type": type_, "status": if holds { "True" } else { "False" }, "reason": reason.value,
+                        "message": message, "lastTransitionTime": "2026-01-01T00:00:00Z",
+                    })
+                };
+                let mut conditions = vec![condition(type_, *type_ == "JobFailed")];
+                conditions.extend((*type_ != "Ready").then(|| condition("Ready", *type_ == "Installed")));
+                let mut object = original.clone();
+                object["status"]["conditions"] = conditions.into();
+                sim.server.install(object).unwrap();
+                verdicts.push(verdict(&sim, &format!("{}/{namespace}/{name}", kind.to_lowercase())).await);
+            }
+            assert_eq!(verdicts[0], verdicts[1], "{kind}: {type_}: {}", reason.value);
+            assert!(verdicts[0].is_some() || reason.value == "NoDigest", "{kind}: {type_}: {}", reason.value);
+            sim.server.install(original).unwrap();
+        }
+        sim.shut_down().await;
+    });
+}
+
 /// Returns what the problems of `debug` end at.
 async fn debugged(sim: &Simulation) -> Vec<String> {
-    let debug = Debug { running: sim.running.clone(), metrics: None, flags: "".into() };
-    let page = debug.page(&"/debug?format=json".parse().unwrap(), &HeaderMap::new()).await.unwrap();
-    let page: Value = serde_json::from_str(&page.text).unwrap();
+    let page = debug_page(sim, "/debug").await;
     let last = |problem: &Value| Some(problem["chain"].as_array()?.last()?["what"].as_str()?.to_owned());
     page["problems"].as_array().unwrap().iter().map(|problem| last(problem).unwrap_or_default()).collect()
 }
@@ -55,18 +198,29 @@ fn all_name(
         fault(&sim).await;
         tokio::time::sleep(Duration::from_secs(70)).await;
         let subject = subject.replace("HOST", REGISTRY);
-        let traced = run(&sim, &["trace", traced]).await;
-        let found = traced["cause"]["subject"].as_str().unwrap_or_default();
-        assert_eq!(found, subject, "{traced:#}");
+        let tree = run(&sim, &["trace", traced]).await;
+        assert_eq!(tree["cause"]["subject"], subject, "{tree:#}");
         let problems = debugged(&sim).await;
-        assert_eq!(problems.iter().filter(|it| *it == found).count(), 1, "{found} in debug: {problems:?}");
-        // `status` is only about Targets.
-        if traced["tree"]["kind"] == "Target" {
+        assert_eq!(
+            problems.iter().filter(|it| **it == subject).count(),
+            1,
+            "{subject} in debug: {problems:?}"
+        );
+        if tree["tree"]["kind"] == "Target" {
             let status = run(&sim, &["status"]).await;
             let causes: Vec<_> =
                 status["causes"].as_array().into_iter().flatten().map(|it| &it["subject"]).collect();
-            assert_eq!(causes, [found], "{status:#}");
+            assert_eq!(causes, [&*subject], "{status:#}");
         }
+        // The cause of these two is in no condition.
+        let is_stored = |reason| tree["cause"]["condition"]["reason"] != reason;
+        if !is_stored("StatusNotWritten") || !is_stored("Unreadable") {
+            return sim.shut_down().await;
+        }
+        let sim = freeze(sim).await;
+        reword(&sim, "x").await;
+        let fix = format!("{}.", tree["cause"]["help"]["purpose"].as_str().unwrap());
+        assert_eq!(verdict(&sim, traced).await, Some((subject, fix)));
         sim.shut_down().await;
     });
 }
@@ -217,6 +371,22 @@ fn an_object_cannot_be_parsed() {
         let failed = &status["namespaces"][0]["notReady"][0];
         assert_eq!((&status["ready"], &failed["oldest"]), (&json!(3), &json!("lab")), "{status}");
         assert!(failed["message"].as_str().unwrap().contains("spec.formerNames: invalid type"), "{status}");
+        let spec = json!({ "componentVersionRef": { "name": "podinfo-6.7.0" }, "priority": "wrong" });
+        make_unreadable(&sim, "releases", "probe", "priority").await;
+        sim.server.install(object("Release", "fleet", "never-read", spec)).unwrap();
+        let spec = json!({ "targetRef": { "name": "staging" }, "releaseRef": { "name": "never-read" } });
+        sim.server.install(object("ReleaseBinding", "fleet", "new", spec)).unwrap();
+        sim.until("it fails", |sim| {
+            sim.condition("Target", "fleet", "staging", "Ready").unwrap().0 == "False"
+        })
+        .await;
+        let said = [run(&sim, &["status"]).await, debug_page(&sim, "/debug").await].map(|it| it.to_string());
+        assert!(
+            said.iter().all(|it| it.contains("never-read") && !it.contains("never-read does not exist")),
+            "{said:?}"
+        );
+        let blockers = debug_page(&sim, "/debug").await["blockers"].to_string();
+        assert!(!blockers.contains("never-read"), "{blockers}");
         sim.shut_down().await;
     });
 }
@@ -267,5 +437,101 @@ fn tags_are_not_deleted() {
 fn an_object_is_still_in_use() {
     all_name("Registry platform/charts", "registry/platform/charts", async |sim| {
         sim.delete(&format!("{API}/platform/registries/charts")).await;
+    });
+}
+
+#[test]
+fn a_staged_release_names_a_version_that_does_not_exist() {
+    all_name("ComponentVersion fleet/none", "release/fleet/web-next", async |sim| {
+        change(sim, json!({ "rollout": { "gate": "Rendered" } })).await;
+        let is_rolled_out = |sim: &Simulation| {
+            sim.condition("Release", "fleet", "web-next", "RolledOut").is_some_and(|it| it.0 == "True")
+        };
+        sim.until("it is rolled out", is_rolled_out).await;
+        change(sim, json!({ "componentVersionRef": { "name": "none" } })).await;
+    });
+}
+
+#[test]
+fn a_profile_names_a_release_that_does_not_exist() {
+    all_name("Release fleet/none", "profile/fleet/new", async |sim| {
+        let spec =
+            json!({ "releaseRef": { "name": "none" }, "targetSelector": { "matchLabels": { "a": "b" } } });
+        sim.server.install(object("Profile", "fleet", "new", spec)).unwrap();
+    });
+}
+
+/// Lets the workload of `lab` come from the private registry of its charts, for which it has no RegistryBinding.
+async fn use_private_chart(sim: &Simulation) {
+    sim.patch("registries", "platform", "charts", json!({ "spec": { "targetPullSecretName": "pull" } }))
+        .await;
+    let mut version =
+        sim.server.get_object("ComponentVersion", "fleet", "podinfo-6.8.0").unwrap()["spec"].clone();
+    for resource in version["resources"].as_object_mut().unwrap().values_mut() {
+        resource["repository"] = format!("{REGISTRY}/charts/podinfo").into();
+    }
+    sim.server.install(object("ComponentVersion", "fleet", "private", version)).unwrap();
+    change(sim, json!({ "componentVersionRef": { "name": "private" } })).await;
+}
+
+#[test]
+fn a_cluster_cannot_fetch_a_private_chart_without_a_registry_binding() {
+    all_name("RegistryBinding for HOST", "target/fleet/lab", async |sim| {
+        use_private_chart(sim).await;
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        let name =
+            &sim.server.get_object("Release", "fleet", "web-next").unwrap()["status"]["effectiveUniqueName"];
+        let report = json!({ "observedAt": sim.running.app.clock.wall(), "releases": [{ "name": name, "state": "FetchFailed" }] });
+        sim.server.install(object("TargetReport", "fleet", "lab", report)).unwrap();
+    });
+}
+
+#[test]
+fn a_missing_registry_binding_is_not_blamed_on_the_host() {
+    on_paused_time(|| async {
+        let ((server, store), mut options) = (test_servers(), support::options());
+        options.target.strict = true;
+        let sim = Simulation::over(server, store, options);
+        sim.install_examples();
+        use_private_chart(&sim).await;
+        let is_refused = |sim: &Simulation| {
+            sim.condition("Target", "fleet", "lab", "Ready").is_some_and(|it| it.2.contains(REGISTRY))
+        };
+        sim.until("the Target names the host", is_refused).await;
+        let tree = run(&sim, &["trace", "target/fleet/lab"]).await;
+        assert_eq!(tree["cause"]["subject"], format!("RegistryBinding for {REGISTRY}"));
+        assert!(debugged(&sim).await.iter().all(|it| it.starts_with("RegistryBinding for ")));
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_crd_without_the_cause_is_named_and_causes_no_writes() {
+    on_paused_time(|| async {
+        let sim = Simulation::new();
+        for crd in solar_api::crds() {
+            let mut crd = json!(crd);
+            let status =
+                crd.pointer_mut("/spec/versions/0/schema/openAPIV3Schema/properties/status/properties");
+            status.and_then(Value::as_object_mut).map(|fields| fields.remove("cause"));
+            sim.server.apply_crd(crd).unwrap();
+        }
+        sim.install_examples();
+        sim.until("all Targets are ready", Simulation::all_ready).await;
+        change(&sim, json!({ "targetNamespace": "elsewhere" })).await;
+        sim.until("it is held back", |sim| {
+            sim.condition("Target", "fleet", "lab", "Ready").unwrap().1 == "HeldBack"
+        })
+        .await;
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        sim.server.reset_requests();
+        sim.patch("targets", "fleet", "lab", json!({ "metadata": { "labels": { "any": "change" } } })).await;
+        tokio::time::sleep(Duration::from_secs(30)).await;
+        assert_eq!(sim.server.count_requests(Verb::Patch, "targets"), 1);
+        let causes = run(&sim, &["status"]).await["causes"].to_string();
+        for said in ["would move the workload", "CRD targets.solar.opendefense.cloud", "lacks status.cause"] {
+            assert!(causes.contains(said), "{said}: {causes}");
+        }
+        sim.shut_down().await;
     });
 }

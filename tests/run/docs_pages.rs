@@ -23,15 +23,15 @@ fn pages() -> BTreeMap<String, String> {
 
 /// A constant in a source file.
 #[derive(Debug)]
-struct Constant {
+pub struct Constant {
     /// The module that contains it; empty at the top level.
-    module: String,
-    name: String,
-    value: String,
+    pub module: String,
+    pub name: String,
+    pub value: String,
 }
 
 /// Every string constant in a source file.
-fn constants(file: &str) -> Vec<Constant> {
+pub fn constants(file: &str) -> Vec<Constant> {
     let source = read(&path(file));
     let (mut module, mut constants) = (String::new(), Vec::new());
     for line in source.lines().map(str::trim) {

@@ -64,7 +64,7 @@ pub use render_task::{
     ResolvedResourceAccess,
 };
 pub use rollout::{Approval, Gate, Rollout, RolloutPhase, RolloutStatus, Stage, StageApproval, StageStatus};
-pub use shared::{JsonObject, LocalReference, ObjectReference};
+pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 pub use target::{Target, TargetSpec, TargetStatus};
 pub use target_report::{ChartState, ReportedChart, TargetReport, TargetReportSpec, TargetReportStatus};
 pub use values::{Override, TargetValues, ValueFromTarget};

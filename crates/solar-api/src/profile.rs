@@ -5,7 +5,7 @@ use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
 use crate::schema;
-use crate::shared::{JsonObject, LocalReference};
+use crate::shared::{JsonObject, LocalReference, StatusCause};
 
 /// Binds a Release to every Target whose labels match.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -56,4 +56,7 @@ pub struct ProfileStatus {
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
+    /// Why bindings are refused, if the reason of the condition does not say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<StatusCause>,
 }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::discovery::{DiscoveryFilter, DiscoveryStatus};
 use crate::schema;
-use crate::shared::LocalReference;
+use crate::shared::{LocalReference, StatusCause};
 
 /// What the controller accepts as a hostname, in any case: optional schemes and white space, a domain name, an IP address
 /// or the old address of Docker Hub, a port from 1 to 65535, a path, and slashes at the end.
@@ -144,6 +144,9 @@ pub struct RegistryStatus {
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
+    /// Why the Registry is not ready, if the reason of the condition does not say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<StatusCause>,
     /// The result of discovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub discovery: Option<DiscoveryStatus>,

@@ -5,7 +5,7 @@ use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
 use crate::schema;
-use crate::shared::ObjectReference;
+use crate::shared::{ObjectReference, StatusCause};
 
 /// A pushed OCI tag. It exists as long as a RenderBinding refers to it.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -86,4 +86,7 @@ pub struct RenderArtifactStatus {
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
+    /// Why the tag is not deleted, if the reason of the condition does not say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<StatusCause>,
 }

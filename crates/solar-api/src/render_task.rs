@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::component_version::{Entrypoint, HelmResource, ResourceAccess};
 use crate::schema;
-use crate::shared::{JsonObject, LocalReference, ObjectReference};
+use crate::shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 use crate::values::TargetValues;
 use crate::workload::WorkloadSettings;
 
@@ -350,6 +350,9 @@ pub struct RenderTaskStatus {
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
+    /// Why the last attempt failed, if the reason of the condition does not say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<StatusCause>,
     /// `oci://` address of the pushed chart.
     #[serde(default, rename = "chartURL", skip_serializing_if = "Option::is_none")]
     pub chart_url: Option<String>,

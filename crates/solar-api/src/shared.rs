@@ -39,3 +39,24 @@ pub struct LocalReference {
     #[schemars(length(min = 1, max = 253))]
     pub name: String,
 }
+
+/// What the object waits for or fails because of, for programs. The conditions say it for people.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[schemars(extend("x-kubernetes-map-type" = "atomic"))]
+pub struct StatusCause {
+    /// `Object`, `Secret`, `Host`, `Quota` or `NoRegistryBinding`. Later versions may add types.
+    #[serde(rename = "type")]
+    pub type_: String,
+    /// Kind of the object that the cause is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub kind: Option<String>,
+    /// Namespace of that object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub namespace: Option<String>,
+    /// Name of that object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    /// The registry host that the cause is about.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
+}

@@ -5,7 +5,7 @@ use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
 use crate::schema;
-use crate::shared::{JsonObject, ObjectReference};
+use crate::shared::{JsonObject, ObjectReference, StatusCause};
 
 /// A cluster on which releases are installed.
 #[derive(CustomResource, Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -99,4 +99,7 @@ pub struct TargetStatus {
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
+    /// What the Target waits for, or why it fails, if the reason of the condition does not say it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<StatusCause>,
 }

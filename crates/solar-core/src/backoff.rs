@@ -4,18 +4,22 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use crate::delivery::cause::Cause;
+
 /// Why a registry could not be examined.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FailedCheck {
     /// The cause, for people.
     pub cause: String,
+    /// The host or the Secret, if one is at fault.
+    pub blamed: Option<Cause>,
     /// The delay that the registry asked for.
     pub retry_after: Option<Duration>,
 }
 
 impl From<String> for FailedCheck {
     fn from(cause: String) -> Self {
-        Self { cause, retry_after: None }
+        Self { cause, ..Self::default() }
     }
 }
 

@@ -41,6 +41,11 @@ macro_rules! tables {
         }
 
         impl Cache {
+            /// Returns `name` if it is the name of a kind with a table.
+            pub fn kind(name: &str) -> Option<&'static str> {
+                [$(stringify!($kind)),*].into_iter().find(|kind| *kind == name)
+            }
+
             /// Returns the table of the kind with this name.
             pub fn table(&self, kind: &str) -> Option<&dyn AnyTable> {
                 match kind {

@@ -257,7 +257,7 @@ macro_rules! pack_fields {
 
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
-    api::TargetStatus { bootstrap_version, chart_url, observed_generation, report_time, conditions }
+    api::TargetStatus { bootstrap_version, chart_url, observed_generation, report_time, conditions, cause }
     api::ReleaseStatus { observed_generation, conditions, effective_unique_name, render_task_ref, targets, rollout }
     api::RolloutStatus {
         phase, revision, stable, previous, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
@@ -266,7 +266,8 @@ pack_fields! {
     api::StageStatus { name, total, done, pending, failed, silent }
     api::TargetCounts { installed, installing, failed, unknown }
     api::ComponentVersionStatus { observed_generation, conditions, descriptor_missing_since, observed_recheck }
-    api::ProfileStatus { observed_generation, matched_targets, conditions }
-    api::RenderTaskStatus { observed_generation, conditions, chart_url, digest, attempts, observed_render_request }
-    api::RenderArtifactStatus { observed_generation, chart_url, digest, conditions }
+    api::ProfileStatus { observed_generation, matched_targets, conditions, cause }
+    api::RenderTaskStatus { observed_generation, conditions, cause, chart_url, digest, attempts, observed_render_request }
+    api::RenderArtifactStatus { observed_generation, chart_url, digest, conditions, cause }
+    api::StatusCause { type_, kind, namespace, name, host }
 }

@@ -7,8 +7,8 @@
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api::conditions::{
-    FAILED, HARMLESS, REQUIRED, STALLED, accepted, available, deletion_blocked, oci_cleanup, ready,
-    release_resolved, render_task, summary,
+    FAILED, HARMLESS, REQUIRED, STALLED, accepted, available, deletion_blocked, discovered, oci_cleanup,
+    ready, release_resolved, render_task, summary,
 };
 
 use crate::condition::{self, Status, Wanted};
@@ -72,7 +72,7 @@ impl Summary {
     }
 }
 
-/// Returns whether something keeps an object from becoming ready, or it or its tag from being deleted.
+/// Returns whether something keeps an object from becoming ready or from discovering versions, or it or its tag from being deleted.
 pub fn has_problem(conditions: &[Condition]) -> bool {
     let is_harmless = |reason: &&str| ready::HARMLESS.contains(reason) || HARMLESS.contains(reason);
     let ready = condition::find(conditions, summary::READY);
@@ -80,6 +80,7 @@ pub fn has_problem(conditions: &[Condition]) -> bool {
     failed.is_some_and(|ready| !is_harmless(&&*ready.reason))
         || condition::is_true(conditions, deletion_blocked::TYPE)
         || condition::find(conditions, oci_cleanup::TYPE).is_some()
+        || condition::find(conditions, discovered::TYPE).is_some_and(|it| it.status == Status::False.as_str())
 }
 
 /// Returns the generation that `Ready` describes.

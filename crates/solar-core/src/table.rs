@@ -8,6 +8,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api::StatusCause;
 
 use crate::hash::PayloadHash;
 use crate::interner::Interner;
@@ -30,6 +31,10 @@ pub trait CachedObject: HasMeta {
     /// conditions.
     fn conditions(&self) -> Vec<Condition> {
         Vec::new()
+    }
+    /// Returns `status.cause`.
+    fn cause(&self) -> Option<StatusCause> {
+        None
     }
     /// Returns the hash of the object's payload, which the cache does not keep.
     fn payload(&self) -> Option<PayloadHash> {

@@ -1,7 +1,12 @@
 //! What to do about a problem: a sentence, a command and a page of the manual.
 
 use serde::Serialize;
-use solar_api::conditions::{oci_cleanup, registry_resolved, releases_rendered, rolled_out};
+use solar_api::conditions::{
+    accepted, available, bootstrap_ready, component_version_resolved, discovered, oci_cleanup, ready,
+    registry_resolved, release_resolved, releases_rendered, releases_resolved, removing, render_task,
+    rolled_out, target_resolved, values_valid,
+};
+use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::object::ObjectName;
 
 use crate::cause::{Cause, Explanation, Object};
@@ -34,70 +39,167 @@ impl Advice {
 /// Returns what to do about the cause of `explanation`.
 pub fn of(explanation: &Explanation) -> Advice {
     let Object { kind, name } = explanation.object();
-    match &explanation.cause {
-        Cause::InUse => deletion(kind, name),
-        Cause::Registry { name, reason } => registry(reason, name),
-        Cause::NotGranted { to, .. } if *kind == "Target" => {
-            registry(registry_resolved::NOT_GRANTED, &ObjectName::new(to.clone(), ""))
+    let (type_, reason) = explanation.condition.as_ref().map_or(("", ""), |it| (&*it.type_, &*it.reason));
+    let page = page(kind, type_);
+    let rollout = |verb| format!("solar-controller rollout {verb} {}", word(&name.to_string()));
+    let list =
+        |kind: &str, namespace: &str| format!("kubectl get {} -n {}", kind.to_lowercase(), word(namespace));
+    let report = || get("targetreport", name, "-o yaml");
+    let trace = || format!("solar-controller trace {}/{name}", kind.to_lowercase());
+    let (fix, command, page) = match (&explanation.cause, reason) {
+        (Cause::Host { .. }, oci_cleanup::DELETION_PENDING) => (
+            "Wait: the registry has accepted the deletion, and carries it out later. Targets are not affected.",
+            trace(),
+            "troubleshoot#tags-are-not-deleted",
+        ),
+        (Cause::Host { .. }, oci_cleanup::DELETE_FAILED) => (
+            "Allow deletions in the registry. It keeps unused tags until then, but ready Targets are not affected.",
+            trace(),
+            "troubleshoot#tags-are-not-deleted",
+        ),
+        (Cause::Host { host: address, is_plain }, _) => return host(address, *is_plain),
+        (Cause::Secret { name, .. }, _) => (
+            "Correct the Secret, or the Registry that names it. Everything continues by itself within five minutes.",
+            describe("secret", name),
+            "troubleshoot#a-secret",
+        ),
+        (Cause::Registry { name, .. }, registry_resolved::NOT_FOUND) => (
+            "Create the Registry, or correct spec.renderRegistryRef.",
+            list("registries", &name.namespace),
+            page,
+        ),
+        (Cause::Registry { name, .. }, _) => {
+            let fix = match reason {
+                registry_resolved::NOT_WATCHED => {
+                    "Add the namespace to --watch-namespace and restart, or use another Registry."
+                }
+                registry_resolved::INVALID_HOSTNAME => "Correct spec.hostname of the Registry.",
+                _ => "Set spec.solarSecretRef of the Registry.",
+            };
+            (fix, get("registry", name, "-o yaml"), page)
         }
-        Cause::Secret { name, .. } => secret(name),
-        Cause::Host { .. }
-            if explanation
-                .condition
-                .as_ref()
-                .is_some_and(|it| it.reason == oci_cleanup::DELETION_PENDING) =>
-        {
-            let fix = "Wait: the registry has accepted the deletion, and carries it out later. Targets are not affected.";
-            Advice { fix: fix.to_owned(), ..cleanup(name) }
+        (Cause::NotGranted { to, .. }, _) => {
+            let fix = match *kind {
+                "Target" => "Create a ReferenceGrant there, from Target and RenderArtifact to Registry.",
+                _ => "Create a ReferenceGrant there that allows the reference.",
+            };
+            (fix, list("referencegrants", to) + " -o yaml", "grants#examples")
         }
-        Cause::Host { .. } if *kind == "RenderArtifact" => cleanup(name),
-        Cause::Host { host: address, is_plain } => host(address, *is_plain),
-        Cause::Quota(quota) => Advice::new(
+        (Cause::Missing(missing), _) => {
+            ("Create it, or correct the reference to it.", list(missing.kind, &missing.name.namespace), page)
+        }
+        (Cause::NoRegistryBinding { .. }, _) => (
+            "Create a RegistryBinding from a Registry with that host to the Target, or grant the one that exists.",
+            format!(
+                "kubectl get registrybindings -A --field-selector spec.targetRef.name={}",
+                word(&name.name)
+            ),
+            "bindings",
+        ),
+        (Cause::InUse, _) => (
+            "Delete the objects that the message names, or let them refer to another one.",
+            describe(kind, name),
+            "rendering#finalizers",
+        ),
+        (Cause::Quota(quota), _) => (
             "Raise the quota, or delete objects that count against it. Everything continues by itself.",
             describe("resourcequota", quota),
             "troubleshoot#a-quota",
         ),
-        Cause::Finalizer(_) => Advice::new(
+        (Cause::Finalizer(_), _) => (
             "Find out why its program does not remove the finalizer. If that program is gone, remove it yourself.",
             get(kind, name, "-o yaml --show-managed-fields"),
             "troubleshoot#a-finalizer",
         ),
-        Cause::StatusNotWritten(_) => Advice::new(
+        (Cause::StatusNotWritten(_), _) => (
             "Let the controller write the status: correct its role, or the webhook or policy that the message names.",
             describe(kind, name),
             "troubleshoot#a-status-cannot-be-written",
         ),
-        Cause::ClusterFails => Advice::new(
+        (Cause::ClusterFails, _) => (
             "Correct the Release, or what the message names on the cluster. Flux tries again by itself.",
-            get("targetreport", name, "-o yaml"),
+            report(),
             "troubleshoot#a-release-fails-on-a-cluster",
         ),
-        Cause::ClusterSilent => Advice::new(
+        (Cause::ClusterSilent, _) => (
             "Check the agent on that cluster, or send a new report.",
-            "kubectl logs deployment/solar-agent -n flux-system --context CLUSTER",
+            "kubectl logs deployment/solar-agent -n flux-system --context CLUSTER".to_owned(),
             "troubleshoot#a-cluster-is-silent",
         ),
-        Cause::ClusterBehind => Advice::new(
-            "Wait, or look at what Flux waits for.",
-            get("targetreport", name, "-o yaml"),
-            "troubleshoot#a-cluster-stays-behind",
+        (Cause::ClusterBehind, _) => {
+            ("Wait, or look at what Flux waits for.", report(), "troubleshoot#a-cluster-stays-behind")
+        }
+        (Cause::Unprocessed, _) => (
+            "Check whether the controller is running.",
+            CHECK_CONTROLLER.to_owned(),
+            "troubleshoot#no-controller-is-running",
         ),
-        _ if explanation.condition.as_ref().is_some_and(|it| it.reason == releases_rendered::HELD_BACK) => {
-            Advice::new(
-                "Undo the edit, or reinstall the workload.",
-                describe(kind, name),
-                "clusters#changes-that-are-held-back",
-            )
+        (_, ready::SUSPENDED) => {
+            ("Resume it.", annotate(kind, name, &format!("{SUSPEND_ANNOTATION}-")), page)
         }
-        _ if explanation.condition.as_ref().is_some_and(|it| it.reason == rolled_out::BUDGET_EXCEEDED) => {
-            Advice::new(
-                "Correct the Release or the named Targets, or undo the change.",
-                format!("solar-controller rollout status {}", word(&name.to_string())),
-                "troubleshoot#a-rollout-has-stalled",
-            )
+        (_, releases_resolved::NO_RELEASE_BINDINGS) => (
+            "Bind a Release to it.",
+            format!(
+                "kubectl get releasebindings -A --field-selector spec.targetRef.name={}",
+                word(&name.name)
+            ),
+            page,
+        ),
+        (_, releases_rendered::HELD_BACK) => (
+            "Undo the edit, or reinstall the workload.",
+            describe(kind, name),
+            "clusters#changes-that-are-held-back",
+        ),
+        (_, rolled_out::BUDGET_EXCEEDED) => (
+            "Correct the Release or the named Targets, or undo the change.",
+            rollout("status"),
+            "troubleshoot#a-rollout-has-stalled",
+        ),
+        (_, rolled_out::AWAITING_APPROVAL) => ("Approve the next stage.", rollout("approve"), page),
+        (_, removing::AWAITING_CONFIRMATION) => {
+            ("Check the cluster, and confirm the removal as the message says.", describe(kind, name), page)
         }
-        _ if *kind == "RenderTask" => task(name),
-        _ => conditions(kind, name),
+        (_, rolled_out::PAUSED) => ("Resume the rollout.", rollout("resume"), page),
+        _ if type_ == rolled_out::TYPE => ("Follow the rollout.", rollout("status"), page),
+        _ if type_ == render_task::JOB_FAILED => (
+            "Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.",
+            annotate(kind, name, &format!("--overwrite {RENDER_REQUEST_ANNOTATION}=\"$(date)\"")),
+            page,
+        ),
+        // The pages do not show it, because it may quote files.
+        _ if *kind == "PackageRevision" => {
+            ("Read the message with the command, and do what it says.", describe(kind, name), page)
+        }
+        _ => ("Do what the message says. The object continues by itself.", describe(kind, name), page),
+    };
+    Advice::new(fix, command, page)
+}
+
+/// Returns the page and the section about a condition.
+fn page(kind: &str, type_: &str) -> &'static str {
+    match (kind, type_) {
+        ("RegistryBinding", registry_resolved::TYPE) => "bindings#registryresolved-of-a-registrybinding",
+        (_, registry_resolved::TYPE) => "target#registryresolved",
+        (_, releases_resolved::TYPE) => "target#releasesresolved",
+        (_, releases_rendered::TYPE) => "target#releasesrendered",
+        (_, bootstrap_ready::TYPE) => "target#bootstrapready",
+        (_, target_resolved::TYPE) => "bindings#targetresolved-of-both-kinds",
+        (_, release_resolved::TYPE) => "bindings#releaseresolved-of-a-releasebinding",
+        (_, accepted::TYPE) => "bindings#accepted-of-a-releasebinding",
+        (_, rolled_out::TYPE) => "release#rolledout",
+        (_, values_valid::TYPE) => "release#valuesvalid",
+        (_, component_version_resolved::TYPE) | ("Release", _) => "release#conditions",
+        (_, available::TYPE) | ("ComponentVersion", _) => "componentversion#conditions",
+        (_, discovered::TYPE) | ("Component", _) => "discovery#status",
+        (_, render_task::JOB_FAILED) => "rendering#failed-attempts",
+        ("Target", _) => "target#ready",
+        ("Registry", _) => "registry#ready",
+        ("Profile", _) => "profile#conditions",
+        ("ReleaseBinding" | "RegistryBinding", _) => "bindings",
+        ("PackageRevision", _) => "packages#conditions-annotations-and-labels",
+        ("RenderTask", _) => "rendering#conditions-of-a-rendertask",
+        ("RenderArtifact", _) => "rendering#conditions-of-a-renderartifact",
+        _ => "troubleshoot",
     }
 }
 
@@ -109,66 +211,12 @@ fn get(kind: &str, name: &ObjectName, options: &str) -> String {
     format!("kubectl get {} {} -n {} {options}", kind.to_lowercase(), word(&name.name), word(&name.namespace))
 }
 
-/// For a condition `RegistryResolved` with this reason.
-fn registry(reason: &str, registry: &ObjectName) -> Advice {
-    let namespace = word(&registry.namespace);
-    let show = get("registry", registry, "-o yaml");
-    let (fix, command) = match reason {
-        registry_resolved::NOT_FOUND => (
-            "Create the Registry, or correct spec.renderRegistryRef.",
-            format!("kubectl get registries -n {namespace}"),
-        ),
-        registry_resolved::NOT_GRANTED => (
-            "Create a ReferenceGrant there, from Target and RenderArtifact to Registry.",
-            format!("kubectl get referencegrants -n {namespace}"),
-        ),
-        registry_resolved::NOT_WATCHED => {
-            ("Add the namespace to --watch-namespace and restart, or use another Registry.", show)
-        }
-        registry_resolved::INVALID_HOSTNAME => ("Correct spec.hostname of the Registry.", show),
-        _ => ("Set spec.solarSecretRef of the Registry.", show),
-    };
-    Advice::new(fix, command, "target#registryresolved")
-}
-
-/// For an object whose conditions say what is wrong.
-fn conditions(kind: &str, name: &ObjectName) -> Advice {
-    let page = match kind {
-        "ReleaseBinding" | "RegistryBinding" => "bindings",
-        "PackageRevision" => "packages",
-        "Component" => "discovery#status",
-        "Target" => "target#conditions",
-        kind => &kind.to_lowercase(),
-    };
-    let fix = match kind {
-        // The page does not show it, because it may quote files.
-        "PackageRevision" => "Read the message with the command, and do what it says.",
-        _ => "Do what the message says. The object continues by itself.",
-    };
-    Advice::new(fix, describe(kind, name), page)
-}
-
-/// For an object that others still use.
-fn deletion(kind: &str, name: &ObjectName) -> Advice {
-    let fix = "Delete the objects that the message names, or let them refer to another one.";
-    Advice::new(fix, describe(kind, name), "protection")
-}
-
-/// For a RenderArtifact whose tag cannot be deleted.
-fn cleanup(name: &ObjectName) -> Advice {
-    Advice::new(
-        "Allow deletions in the registry. It keeps unused tags until then, but ready Targets are not affected.",
-        format!("solar-controller trace renderartifact/{name}"),
-        "troubleshoot#tags-are-not-deleted",
-    )
-}
-
-/// For a RenderTask that failed.
-fn task(name: &ObjectName) -> Advice {
-    Advice::new(
-        "Correct the cause. The task is tried again, unless its input is wrong.",
-        describe("rendertask", name),
-        "rendertask",
+fn annotate(kind: &str, name: &ObjectName, how: &str) -> String {
+    format!(
+        "kubectl annotate {} {} -n {} {how}",
+        kind.to_lowercase(),
+        word(&name.name),
+        word(&name.namespace)
     )
 }
 
@@ -179,15 +227,6 @@ pub fn host(host: &str, is_plain: bool) -> Advice {
         "Check that the registry works, and that the controller can reach it. Everything continues by itself.",
         format!("curl -sSi --max-time 10 {url}"),
         "troubleshoot#a-registry-host",
-    )
-}
-
-/// For a Secret with credentials.
-fn secret(secret: &ObjectName) -> Advice {
-    Advice::new(
-        "Correct the Secret, or the Registry that names it. Everything continues by itself within five minutes.",
-        describe("secret", secret),
-        "troubleshoot#a-secret",
     )
 }
 
@@ -252,6 +291,24 @@ pub fn process() -> Advice {
     )
 }
 
+/// For a controller whose clock differs from that of the API server.
+pub fn clock() -> Advice {
+    Advice::new(
+        "Synchronize the clock of the controller's node.",
+        format!("{CHECK_CONTROLLER} -o wide"),
+        "troubleshoot#status",
+    )
+}
+
+/// For a CRD that is missing or outdated.
+pub fn crds() -> Advice {
+    Advice::new(
+        "Install the CRDs of this version.",
+        "solar-controller crds | kubectl apply --server-side -f -",
+        "troubleshoot#a-watch-fails",
+    )
+}
+
 /// For another client that changes a status.
 pub fn fight(kind: &str, name: &ObjectName) -> Advice {
     Advice::new(
@@ -274,8 +331,6 @@ pub fn idle_wakes(kind: &str, name: &ObjectName) -> Advice {
 mod tests {
     use std::path::Path;
 
-    use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-
     use super::*;
 
     #[test]
@@ -297,44 +352,11 @@ mod tests {
 
     #[test]
     fn every_page_and_section_exists() {
-        let name = ObjectName::new("fleet", "edge-1");
-        let has_status = |crd: &CustomResourceDefinition| {
-            crd.spec.versions[0].subresources.as_ref().is_some_and(|it| it.status.is_some())
-        };
-        let kinds = solar_api::crds().into_iter().filter(has_status).map(|crd| crd.spec.names.kind);
-        let of_conditions = kinds.map(|kind| conditions(&kind, &name));
-        let others = [
-            registry(registry_resolved::NOT_FOUND, &name),
-            conditions("PackageRevision", &name),
-            deletion("Registry", &name),
-            cleanup(&name),
-            task(&name),
-            host("r.example.com", false),
-            secret(&name),
-            render_pool(),
-            hang(),
-            object("Target", &name),
-            watch("Target", None, ""),
-            late_watch(),
-            process(),
-            fight("Target", &name),
-            idle_wakes("Target", &name),
-        ];
-        let causes = [
-            Cause::Quota(name.clone()),
-            Cause::Finalizer("a".into()),
-            Cause::StatusNotWritten("Target"),
-            Cause::ClusterFails,
-            Cause::ClusterSilent,
-            Cause::ClusterBehind,
-        ];
-        let of_causes = causes.map(|cause| {
-            let path =
-                vec![crate::Step { object: Object::new("Target", &name), state: String::new(), since: None }];
-            of(&Explanation { path, cause, message: String::new(), condition: None })
-        });
-        for advice in of_conditions.chain(others).chain(of_causes) {
-            let page = advice.docs.strip_prefix(DOCS).unwrap();
+        let source = include_str!("advice.rs").split("#[cfg(test)]").next().unwrap();
+        let is_link = |text: &&str| text.contains('#') && !text.contains([' ', '\n']);
+        let pages: Vec<_> = source.split('"').filter(is_link).collect();
+        assert!(pages.len() > 40, "{pages:?}");
+        for page in pages {
             let (file, section) = page.split_once('#').unwrap_or((page, ""));
             let text = std::fs::read_to_string(
                 Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../docs/{file}.md")),

@@ -12,7 +12,8 @@ use solar_core::object::ObjectName;
 use solar_core::unreadable::Unreadable;
 use solar_core::{condition, target};
 
-use crate::cause::{Cause, Explanation};
+use crate::advice::{self, Advice};
+use crate::cause::Explanation;
 use crate::explain::{STATUS_NOT_WRITTEN, Unwritten};
 
 /// How long a running controller may need to notice a change, or to renew its Lease.
@@ -25,9 +26,11 @@ pub const INSTALL_FAILED: &str = "InstallFailed";
 pub const DELETING: &str = "Deleting";
 /// The longest message that is kept of each Target.
 const MAX_MESSAGE: usize = 300;
+/// The most causes in a summary, and the most changes that wait.
+const MAX_CAUSES: usize = 20;
 
-/// What a Target needs, in the order in which to look at it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+/// What an object needs, in the order in which to look at it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Phase {
     /// It needs the action of a user, or a successful retry.
@@ -36,9 +39,10 @@ pub enum Phase {
     Silent,
     /// Charts are being rendered or installed.
     Updating,
-    /// It is suspended, or has no Releases.
+    /// It waits for a person: it is suspended, has no Releases, or needs an approval.
     Idle,
     /// Nothing.
+    #[default]
     Ready,
 }
 
@@ -135,42 +139,26 @@ impl State {
                 since: last_edit(metadata, status),
             };
         };
-        if let Some(installed) =
-            condition::find(conditions, installed::TYPE).filter(|_| ready.status == "True")
-        {
-            let (phase, reason) = match &*installed.reason {
-                installed::UP_TO_DATE => (Phase::Ready, installed::UP_TO_DATE),
-                installed::FAILED => (Phase::Failed, INSTALL_FAILED),
-                installed::SILENT => (Phase::Silent, installed::SILENT),
-                _ => (Phase::Updating, installed::INSTALLING),
-            };
-            let message =
-                installed.message.chars().take(if phase == Phase::Ready { 0 } else { MAX_MESSAGE }).collect();
-            return Self {
-                phase,
-                reason: reason.to_owned(),
-                message,
-                since: Some(installed.last_transition_time.0),
-            };
-        }
-        let phase = match &*ready.reason {
-            _ if ready.status == "True" => Phase::Ready,
-            ready::SUSPENDED | solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS => Phase::Idle,
-            reason if ready::HARMLESS.contains(&reason) => Phase::Updating,
-            _ => Phase::Failed,
-        };
-        let message = if phase == Phase::Ready { "" } else { &ready.message };
+        let installed = condition::find(conditions, installed::TYPE).filter(|_| ready.status == "True");
+        let shown = installed.unwrap_or(ready);
+        let phase = Phase::of("Target", shown);
+        let reason =
+            if installed.is_some() && phase == Phase::Failed { INSTALL_FAILED } else { &shown.reason };
         Self {
             phase,
-            reason: ready.reason.clone(),
-            message: message.chars().take(MAX_MESSAGE).collect(),
-            since: target::since(conditions),
+            reason: reason.to_owned(),
+            message: shown
+                .message
+                .chars()
+                .take(if phase == Phase::Ready { 0 } else { MAX_MESSAGE })
+                .collect(),
+            since: installed.map_or_else(|| target::since(conditions), |it| Some(it.last_transition_time.0)),
         }
     }
 
     /// Returns whether the Target may have a cause to show: it is broken, or has been updating for longer than usual.
     pub fn needs_explanation(&self, now: Timestamp) -> bool {
-        self.phase <= Phase::Silent || is_overdue(self.phase, self.since, now)
+        self.phase.is_broken() || is_overdue(self.phase, self.since, now)
     }
 
     /// Returns whether the Target is ready, but no report confirms that its charts run.
@@ -219,22 +207,34 @@ pub struct Summary {
     pub failed: usize,
     /// The most urgent first.
     pub namespaces: Vec<Namespace>,
-    /// The causes of the most urgent groups, each only once.
+    /// The causes of the most urgent groups, of other objects, and those that lie in no object, each only once.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<SampledCause>,
+    /// The number of objects with a problem whose cause is not among them.
+    #[serde(rename = "moreProblems")]
+    pub more_problems: usize,
+    /// The changes that wait for a person.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub waiting: Vec<SampledCause>,
+    /// What to do, by the subjects of `causes` and `waiting`.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub advice: BTreeMap<String, Advice>,
+    /// The kinds whose problems are unknown, and why.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub unchecked: BTreeMap<&'static str, String>,
     /// Why the numbers may be out of date.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
 }
 
-/// The cause of the problem of one Target, which stands for its group.
+/// The cause of the problem of one object, which stands for its group.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct SampledCause {
     /// What has to change.
     pub subject: String,
     /// What is wrong with it.
     pub message: String,
-    /// Namespace and name of the Target.
+    /// Namespace and name of the Target. Another object also has its kind.
     pub example: String,
     /// The time of the report that shows the cause.
     #[serde(rename = "reportedAt", skip_serializing_if = "Option::is_none")]
@@ -242,6 +242,27 @@ pub struct SampledCause {
 }
 
 impl Summary {
+    /// Adds the cause of an object, unless the summary has it.
+    pub fn add(&mut self, explanation: &Explanation) {
+        let (subject, first) = (explanation.subject(), &explanation.path[0].object);
+        let example = if first.kind == "Target" { first.name.to_string() } else { first.to_string() };
+        let list = if explanation.is_broken() { &mut self.causes } else { &mut self.waiting };
+        if list.iter().any(|known| known.subject == subject) {
+            return;
+        }
+        if list.len() >= MAX_CAUSES {
+            self.more_problems += 1;
+            return;
+        }
+        self.advice.entry(subject.clone()).or_insert_with(|| advice::of(explanation));
+        list.push(SampledCause {
+            subject,
+            message: explanation.message.clone(),
+            example,
+            reported_at: explanation.reported_at(),
+        });
+    }
+
     /// Returns the oldest Target of each group that has failed or takes long, the most urgent first.
     pub fn examples(&self, now: Timestamp) -> Vec<ObjectName> {
         let mut groups: Vec<_> = self
@@ -249,7 +270,7 @@ impl Summary {
             .iter()
             .flat_map(|it| it.groups.iter().map(move |group| (&it.name, group)))
             .collect();
-        groups.retain(|(_, group)| group.phase <= Phase::Silent || group.is_overdue(now));
+        groups.retain(|(_, group)| group.phase.is_broken() || group.is_overdue(now));
         groups.sort_by_key(|(_, group)| group.urgency());
         groups.into_iter().map(|(namespace, group)| ObjectName::new(&**namespace, &*group.oldest)).collect()
     }
@@ -361,14 +382,7 @@ pub struct SharedCause {
 pub fn causes(explanations: impl IntoIterator<Item = Explanation>) -> Vec<SharedCause> {
     let mut causes: BTreeMap<String, SharedCause> = BTreeMap::new();
     for example in explanations.into_iter().filter(Explanation::is_broken) {
-        let (target, last) = (example.path[0].object.name.clone(), &example.path[example.path.len() - 1]);
-        let title = match (example.cause.shared(), &example.cause) {
-            (Some((what, state)), _) => format!("{what} {state}"),
-            (_, Cause::ClusterSilent) => "The cluster does not report".to_owned(),
-            _ if last.object.kind == "Release" => format!("{} {}", last.object, last.state),
-            // The other objects belong to one Target.
-            _ => example.message.clone(),
-        };
+        let (target, title) = (example.path[0].object.name.clone(), example.title());
         causes
             .entry(title.clone())
             .or_insert(SharedCause { title, example, targets: Vec::new() })
@@ -378,4 +392,17 @@ pub fn causes(explanations: impl IntoIterator<Item = Explanation>) -> Vec<Shared
     let mut causes: Vec<_> = causes.into_values().collect();
     causes.sort_by_key(|cause| std::cmp::Reverse(cause.targets.len()));
     causes
+}
+
+/// Returns a number with separators, such as 10,000.
+pub fn grouped(number: usize) -> String {
+    let digits = number.to_string();
+    let mut text = String::new();
+    for (at, digit) in digits.chars().enumerate() {
+        if at > 0 && (digits.len() - at).is_multiple_of(3) {
+            text.push(',');
+        }
+        text.push(digit);
+    }
+    text
 }

@@ -1,17 +1,28 @@
 //! Why an object is not ready, and what to do.
 //!
-//! [`explain`] follows an object through its references to a typed [`Cause`]. The commands `status`, `trace` and `debug`
-//! all print its result, so they cannot disagree. Nothing here reads a clock, a socket or a file.
+//! [`explain`] follows an object through its references to a typed [`Cause`], [`fleet::Phase`] says how much it matters, and
+//! [`advice`] what to do. A [`Snapshot`] has the objects of a command, and builds their [`Tree`]. `status`, `trace`, `debug` and
+//! `ui` all print these results, so they cannot disagree. Nothing here reads a clock, a socket or a file.
 //!
 //! Like `solar-core`, whose types it takes, this crate is an internal part of the program, and may change in any release.
 
 pub mod advice;
+mod branches;
 mod cause;
-pub use solar_core::escape;
 mod explain;
+mod finding;
 pub mod fleet;
 mod references;
+mod severity;
+mod snapshot;
+mod tree;
 
 pub use cause::{Cause, Explanation, Object, Step};
-pub use explain::{Facts, STATUS_NOT_WRITTEN, UNWRITTEN_FOR, Unwritten, explain, named_artifacts};
+pub use explain::{Facts, STATUS_NOT_WRITTEN, UNWRITTEN_FOR, Unwritten, explain};
+pub use finding::Finding;
+#[allow(deprecated, reason = "it stays public")]
+pub use references::named_artifacts;
 pub use references::referred;
+pub use snapshot::{Gap, Notice, OBSTACLES, Query, Snapshot};
+pub use solar_core::escape;
+pub use tree::{Node, Tree};

@@ -1,6 +1,11 @@
 //! The references between objects.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_core::cache::Cache;
+use solar_core::object::ObjectName;
+use solar_core::package_revision::source;
 use solar_core::table::IndexKey;
+use solar_core::{names, registry};
 
 use crate::cause::Object;
 
@@ -13,4 +18,40 @@ pub fn referred(key: &IndexKey) -> Option<Object> {
         IndexKey::ComponentVersion(name) => Some(Object::new("ComponentVersion", name)),
         _ => None,
     }
+}
+
+/// Returns the objects that `object` needs. A Target's bindings refer to it, and are not among them.
+pub(crate) fn needs(cache: &Cache, Object { kind, name }: &Object) -> Vec<Object> {
+    let keys = cache.table(kind).and_then(|table| Some(table.get(name)?.index())).unwrap_or_default();
+    let needed = |key: &IndexKey| match key {
+        // These are the former names of a Target.
+        IndexKey::Target(_) if *kind == "Target" => None,
+        // A revision does not need its source any more once it has files.
+        IndexKey::PackageSource(from) => source::is_waiting(&cache.package_revisions.get(name)?.object)
+            .then(|| Object::new("PackageRevision", from)),
+        IndexKey::Host(_) if *kind == "Component" => {
+            let component = cache.components.get(name)?;
+            let serving = registry::serving(
+                cache,
+                &name.namespace,
+                &component.registry.host,
+                &component.repository_on_host(),
+            );
+            Some(Object::new("Registry", &serving?.meta.name))
+        }
+        key => referred(key),
+    };
+    let mut needed: Vec<_> = keys.iter().filter_map(needed).collect();
+    needed.sort_by_key(|it| it.kind);
+    needed
+}
+
+/// Returns the RenderArtifacts that the conditions of the Target `target` name.
+#[deprecated = "read `status.cause` of the Target instead"]
+pub fn named_artifacts(target: &ObjectName, conditions: &[Condition]) -> Vec<Object> {
+    let words = conditions.iter().flat_map(|condition| condition.message.split([' ', ',', ';', '(', ')']));
+    let names = words.filter(|word| word.starts_with(names::ARTIFACT_PREFIX));
+    names
+        .map(|name| Object::new("RenderArtifact", &target.sibling(name.trim_end_matches([':', '.']))))
+        .collect()
 }

@@ -56,24 +56,34 @@ fn task(name: &str, failure: Option<&str>) -> Value {
     )
 }
 
-fn failed(message: &str) -> Vec<Value> {
-    let target = target("ReleaseFailed", &format!("Release fleet/web: {message}"));
+/// Adds `status.cause`: a type, and then a host, or a kind and a name.
+fn with(mut object: Value, cause: &str) -> Value {
+    object["status"]["cause"] = match *cause.split(' ').collect::<Vec<_>>() {
+        [type_, kind, name] => {
+            json!({ "type": type_, "kind": kind, "namespace": "fleet", "name": name, "host": "r.example.com" })
+        }
+        [type_, host] => json!({ "type": type_, "host": host }),
+        _ => Value::Null,
+    };
+    object
+}
+
+fn failed(cause: &str) -> Vec<Value> {
     vec![
-        target,
+        with(target("ReleaseFailed", ""), "Object RenderTask failed"),
         task("a-running", None),
         task("a-outdated", Some("an old error")),
-        task("failed", Some(message)),
+        with(task("failed", Some("push at r.example.com: check Secret fleet/charts")), cause),
     ]
 }
 
-fn cleanup(message: &str) -> Vec<Value> {
+fn cleanup(reason: &str, cause: &str) -> Vec<Value> {
     let spec = json!({
         "baseURL": "r.example.com", "repository": "web", "tag": "v1", "renderTaskRef": "task",
         "registryRef": { "name": "charts" },
     });
-    let artifact =
-        object("RenderArtifact", "render-art-1", spec, &[["OCICleanup", "False", "DeleteFailed", message]]);
-    vec![target("Pending", "in other words: render-art-1, for now"), artifact]
+    let artifact = object("RenderArtifact", "old", spec, &[["OCICleanup", "False", reason, ""]]);
+    vec![with(target("Pending", ""), "Object RenderArtifact old"), with(artifact, cause)]
 }
 
 fn binding() -> Value {
@@ -131,34 +141,40 @@ fn explained(objects: &[Value], unwritten: &BTreeMap<Object, Unwritten>) -> Stri
 
 #[test]
 fn every_problem_is_followed_to_what_has_to_change() {
-    let refused =
-        "push at r.example.com/web: 401: check Secret fleet/charts, which Registry fleet/charts names";
+    let refused = "Secret Secret charts";
     let registry = json!({ "hostname": "r.example.com", "solarSecretRef": { "name": "charts" } });
-    let login = object("Registry", "charts", registry, &[["Ready", "False", "LoginFailed", refused]]);
+    let login = object("Registry", "charts", registry, &[["Ready", "False", "LoginFailed", ""]]);
+    let login = with(login, refused);
     let (hold, own) = ("backup.example.com/hold", "solar.opendefense.cloud/target-finalizer");
     let missing = || target("MissingDependencies", "");
     for (objects, expected) in [
         (vec![target("Ready", ""), task("failed", Some("an old error"))], "fine"),
         (vec![target("Suspended", "")], "Target waits: Target fleet/edge"),
         (
-            vec![target("Pending", "for a"), task("a", None), task("b", Some("old"))],
+            vec![with(target("Pending", ""), "Object RenderTask a"), task("a", None), task("b", Some("old"))],
             "Target RenderTask waits: RenderTask fleet/a",
         ),
-        (failed("spec.values has no key a"), "Target RenderTask fails: RenderTask fleet/failed"),
-        (failed("Registry fleet/charts was deleted"), "Target RenderTask fails: RenderTask fleet/failed"),
-        (
-            failed("push at r.example.com/web: refused"),
-            "Target RenderTask fails: registry host r.example.com",
-        ),
+        (failed(""), "Target RenderTask fails: RenderTask fleet/failed"),
+        (failed("Later r.example.com"), "Target RenderTask fails: RenderTask fleet/failed"),
+        (failed("Host r.example.com"), "Target RenderTask fails: registry host r.example.com"),
         (failed(refused), "Target RenderTask fails: Secret fleet/charts"),
-        (vec![target("Failed", refused)], "Target fails: Secret fleet/charts"),
-        (vec![login], "Registry fails: Secret fleet/charts"),
-        (cleanup("no deletion (405)"), "Target RenderArtifact fails: registry host r.example.com"),
-        (cleanup(refused), "Target RenderArtifact fails: Secret fleet/charts"),
+        (vec![with(target("Failed", ""), refused)], "Target fails: Secret fleet/charts"),
         (
-            vec![target("Failed", "forbidden: exceeded quota: q, used: 9")],
-            "Target fails: ResourceQuota fleet/q",
+            vec![target("Failed", "r.example.com: Secret fleet/charts: exceeded quota: q")],
+            "Target fails: Target fleet/edge",
         ),
+        (
+            vec![with(
+                target("MissingRegistryBinding", "host r.example.com"),
+                "NoRegistryBinding Release web",
+            )],
+            "Target fails: RegistryBinding for r.example.com",
+        ),
+        (cleanup("AuthFailed", ""), "Target RenderArtifact fails: RenderArtifact fleet/old"),
+        (vec![login], "Registry fails: Secret fleet/charts"),
+        (cleanup("DeleteFailed", ""), "Target RenderArtifact fails: registry host r.example.com"),
+        (cleanup("DeleteFailed", refused), "Target RenderArtifact fails: Secret fleet/charts"),
+        (vec![with(target("Failed", ""), "Quota ResourceQuota q")], "Target fails: ResourceQuota fleet/q"),
         (vec![unresolved("NotFound")], "Target fails: Registry infra/charts"),
         (vec![unresolved("NotGranted")], "Target fails: ReferenceGrant in namespace infra"),
         (vec![missing(), binding()], "Target ReleaseBinding fails: Release fleet/web"),
@@ -175,11 +191,15 @@ fn every_problem_is_followed_to_what_has_to_change() {
             "Target Release fails: ReferenceGrant in namespace shop",
         ),
         (
-            vec![target("HeldBack", "because of fleet/web."), binding()],
+            vec![
+                with(target("HeldBack", ""), "Object Release web"),
+                binding(),
+                release("Progressing", "fleet"),
+            ],
             "Target Release fails: Release fleet/web",
         ),
         (
-            vec![target("AllReleaseBindingsFiltered", ""), binding()],
+            vec![with(target("AllReleaseBindingsFiltered", ""), "Object ReleaseBinding bound"), binding()],
             "Target ReleaseBinding fails: ReleaseBinding fleet/bound",
         ),
         (vec![deleted(target("Ready", ""), own)], "Target waits: Target fleet/edge"),

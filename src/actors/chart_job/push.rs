@@ -8,6 +8,7 @@ use solar_api::conditions::{render_task as reason, summary};
 use solar_api::{RenderTask, RenderTaskType};
 use solar_core::actor::ActorKey;
 use solar_core::condition;
+use solar_core::delivery::cause::Cause;
 use solar_core::object::ObjectName;
 use solar_core::registry::REGISTRY;
 use solar_core::render_artifact::{Owner, PushDecision, PushRequest, Written};
@@ -277,7 +278,13 @@ impl Push {
         let cache = self.job.app.cache.read();
         let advice =
             access::credentials_advice(&cache, self.task.registry.as_ref(), self.task.push_secret.as_ref());
-        JobEnd::Unauthorized(format!("{message}: {advice}"))
+        let message = format!("{message}: {advice}");
+        let own =
+            self.task.pushes_by_secret().map(|name| Cause::Secret { name: name.clone(), registry: None });
+        match own.or_else(|| access::refused_secret(&cache, self.task.registry.as_ref())) {
+            Some(cause) => JobEnd::Registry { cause, message, retry_after: None },
+            None => JobEnd::Unauthorized(message),
+        }
     }
 
     fn chart_url(&self) -> String {

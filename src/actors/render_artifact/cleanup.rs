@@ -5,9 +5,10 @@ use std::sync::{Arc, Mutex};
 
 use object_actors::Context;
 use oci_registry::{Digest, UntagOutcome, UntagProgress, UntagRequest, untag};
-use solar_api::RenderArtifact;
 use solar_api::conditions::oci_cleanup;
+use solar_api::{RenderArtifact, RenderArtifactStatus};
 use solar_core::condition::{self, Wanted};
+use solar_core::delivery::cause::Cause;
 use solar_core::event::NewEvent;
 use solar_core::object::{Meta, ObjectName};
 use solar_core::render_artifact::{self, CachedRenderArtifact, CleanupProblem, Delay};
@@ -142,7 +143,8 @@ pub(super) fn cleaned_up(
     metrics::counter!("solar_tag_deletions_total", "result" => label).increment(1);
     let jitter = ctx.rng.f64();
     let now = ctx.app.now();
-    let message = message(ctx, artifact, &failure);
+    let (message, cause) = describe(ctx, artifact, &failure);
+    let cause = cause.and_then(|cause| cause.to_status());
     if let Some(reason) = event {
         emit(ctx, artifact, NewEvent { warning: true, reason, note: message.clone() });
     }
@@ -153,21 +155,25 @@ pub(super) fn cleaned_up(
         jitter,
     });
     memory.core.cleanup_failed(failure.problem(), message.clone(), delay, now);
-    memory.owed_condition =
-        reason.map(|reason| (artifact.meta.uid.clone(), Wanted::no(oci_cleanup::TYPE, reason, message)));
+    memory.owed_condition = reason
+        .map(|reason| (artifact.meta.uid.clone(), Wanted::no(oci_cleanup::TYPE, reason, message), cause));
 }
 
-/// Returns why the tag was not deleted, with advice if the registry rejected the credentials.
-fn message(
+/// Returns why the tag was not deleted, and the host or Secret that is at fault.
+fn describe(
     ctx: &Context<RenderArtifactKind>,
     artifact: &CachedRenderArtifact,
     failure: &CleanupFailure,
-) -> String {
+) -> (String, Option<Cause>) {
     let message = format!("{} was not deleted: {failure}", artifact.coordinates);
     let refused = if let CleanupFailure::Untag(error) = failure { error.oci_error() } else { None };
-    match refused {
-        Some(error) => access::with_advice(&ctx.app, message, error, artifact.registry.as_ref()),
-        None => message,
+    let (app, registry) = (&ctx.app, artifact.registry.as_ref());
+    match (failure, refused) {
+        (_, Some(error)) => {
+            (access::with_advice(app, message, error, registry), access::cause_of(app, error, registry))
+        }
+        (CleanupFailure::Access(error), _) => (message, error.cause()),
+        _ => (message, None),
     }
 }
 
@@ -216,13 +222,13 @@ pub(super) fn yield_to(
 
 /// Writes the condition about the last failed attempt to delete the tag. It is kept in memory until the write succeeds.
 pub(super) async fn write_owed_condition(ctx: &Context<RenderArtifactKind>) -> Result<(), ReconcileError> {
-    let Some((uid, wanted)) = ctx.memory().owed_condition.clone() else { return Ok(()) };
+    let Some((uid, wanted, cause)) = ctx.memory().owed_condition.clone() else { return Ok(()) };
     // If the artifact has bindings again, the earlier failure no longer matters.
     let unheld = with_view(ctx, |view, _| view.artifact.clone().filter(|_| view.bindings.is_empty()));
     let artifact = unheld.filter(|artifact| artifact.meta.uid == uid);
     if let Some(artifact) = artifact {
         let stored = artifact.status.get();
-        let mut status = stored.clone();
+        let mut status = RenderArtifactStatus { cause, ..stored.clone() };
         let now = ctx.app.clock.wall();
         condition::set(&mut status.conditions, &wanted, artifact.meta.generation, now);
         if !condition::same(&status.conditions, &stored.conditions) {

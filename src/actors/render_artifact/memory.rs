@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use object_actors::Received;
 use oci_registry::{UntagOutcome, UntagProgress};
+use solar_api::StatusCause;
 use solar_core::actor::ActorKey;
 use solar_core::backoff::FailedCheck;
 use solar_core::condition::Wanted;
@@ -38,7 +39,7 @@ pub struct Memory {
     /// Requests that the current reconcile could not serve.
     pub(super) unserved: Vec<Received<ActorKey, ArtifactMessage>>,
     /// The condition about the last attempt to delete the tag that is still to be written, with the artifact's uid.
-    pub(super) owed_condition: Option<(Box<str>, Wanted)>,
+    pub(super) owed_condition: Option<(Box<str>, Wanted, Option<StatusCause>)>,
 }
 
 /// The result of a background task.

@@ -260,7 +260,7 @@ async fn perform(ctx: &mut Context<RenderArtifactKind>, step: ArtifactStep) -> R
             write_status(ctx, &artifact, &wanted).await
         }
         ArtifactStep::SetCleanupFailure(failure) => {
-            let mut wanted = artifact.status.get();
+            let mut wanted = RenderArtifactStatus { cause: None, ..artifact.status.get() };
             condition::set(&mut wanted.conditions, &failure, artifact.meta.generation, ctx.app.clock.wall());
             write_status(ctx, &artifact, &wanted).await
         }

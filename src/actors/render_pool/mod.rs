@@ -290,7 +290,7 @@ fn outcome_of(
 fn label(outcome: &JobOutcome) -> &'static str {
     match outcome {
         JobOutcome::Succeeded { .. } => "success",
-        JobOutcome::Failed { fault, .. } => consequence(Failed::Job(*fault)).label,
+        JobOutcome::Failed { fault, .. } => consequence(Failed::Job(fault)).label,
         JobOutcome::Stale => "stale",
         JobOutcome::PushDenied { .. } => "held",
     }

@@ -15,10 +15,10 @@ use serde_json::{Value, json};
 use solar_core::object::ObjectName;
 use tokio::sync::Semaphore;
 
-use super::error::{ApiError, Problem};
-use super::namespaced::{Namespaced, kind_name};
 use super::patch::merge_difference;
-use super::seen::{Seen, Whole};
+use super::{ApiError, Problem};
+use super::{Namespaced, kind_name};
+use super::{Seen, Whole};
 use crate::adapters::leadership::Leadership;
 
 /// Maximum number of concurrent requests, each of which needs a connection. It only protects the file descriptors of a
@@ -46,17 +46,6 @@ pub struct Expect<'a> {
 
 /// An object of a list.
 pub type Listed<K> = Seen<K, Whole<K>>;
-
-impl<K: Namespaced> Listed<K> {
-    /// Returns the object, or an error if it cannot be parsed.
-    pub fn whole(self) -> Result<K, ApiError> {
-        let name = self.name();
-        self.cached.map(|Whole(object)| object).map_err(|unreadable| {
-            let problem = Problem::Unreadable(unreadable.cause);
-            ApiError { verb: "list", kind: kind_name::<K>(), name: name.to_string(), problem }
-        })
-    }
-}
 
 /// The client for the API server. Cheap to clone.
 #[derive(Clone)]

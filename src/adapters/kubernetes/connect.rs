@@ -13,8 +13,8 @@ use oci_registry::ProxyRules;
 use thiserror::Error;
 use url::Url;
 
+use super::Problem;
 use super::client::layers;
-use super::error::Problem;
 use super::kubeconfig::{self, Unusable, default_files, merged};
 use super::login::{self, Source};
 use super::saved_tokens::UserEntry;

@@ -18,7 +18,7 @@ use solar_core::object::{Meta, ObjectName};
 use tokio::sync::{mpsc, oneshot};
 
 use super::api::{Api, Expect, FIELD_MANAGER};
-use super::error::{ApiError, Problem};
+use super::{ApiError, Problem};
 use crate::adapters::clock::Clock;
 
 /// Maximum number of queued events. The rest is dropped, because the first ones describe the problem well enough.

@@ -12,8 +12,8 @@ use solar_core::lease::{Candidate, LeaseStep, LeaseTimes, SeenLease};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use super::Problem;
 use super::api::FIELD_MANAGER;
-use super::error::Problem;
 use crate::adapters::clock::Clock;
 use crate::adapters::leadership::Leadership;
 

@@ -23,8 +23,8 @@ use tokio::runtime::Handle;
 use tokio::sync::Mutex;
 use tower::service_fn;
 
+use super::Problem;
 use super::client::bounded;
-use super::error::Problem;
 use super::oidc::Oidc;
 use super::saved_tokens::{SavedTokens, UserEntry};
 use crate::adapters::clock::Clock;

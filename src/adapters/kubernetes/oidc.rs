@@ -17,8 +17,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
 
+use super::chain;
 use super::connect::proxy_for;
-use super::error::chain;
 use super::kubeconfig::certificates;
 use super::saved_tokens::{SavedTokens, Tokens};
 

@@ -9,9 +9,9 @@ use lru::LruCache;
 use solar_core::object::{ObjectName, Revision};
 
 use super::api::Api;
-use super::error::{ApiError, Problem};
 use super::footprint::footprint;
-use super::namespaced::{Namespaced, kind_name};
+use super::{ApiError, Problem};
+use super::{Namespaced, kind_name};
 
 /// Maximum number of whole objects in memory.
 const KEPT: usize = 512;

@@ -10,8 +10,8 @@ use k8s_openapi::api::core::v1::Secret;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 
+use super::ApiError;
 use super::api::Api;
-use super::error::ApiError;
 
 /// How long after its start other attempts may join a read.
 const SHARED_FOR: Duration = Duration::from_secs(1);

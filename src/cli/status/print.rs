@@ -7,7 +7,7 @@ use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::escape;
 use solar_explain::fleet::{Group, NOT_RECONCILED, Namespace, Phase, SampledCause, Summary};
 
-use crate::cli::program_name;
+use crate::cli::{as_typed, program_name};
 use crate::terminal::{Cell, Color, Terminal, age, grouped, table};
 
 /// Maximum number of ready namespaces that are listed, unless all are requested.
@@ -17,9 +17,56 @@ const BAR: usize = 30;
 
 /// Returns the summary as a table, with the causes and a command below it.
 pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_all: bool) -> String {
-    if summary.targets == 0 {
-        return "There are no Targets here.\n".to_owned();
+    let mut text = match summary.targets {
+        0 => "There are no Targets here.\n".to_owned(),
+        _ => targets(summary, terminal, now, shows_all),
+    };
+    // Writing to a String does not fail.
+    for (word, color, causes) in
+        [("Cause:", Color::Bad, &summary.causes), ("Waiting:", Color::Waiting, &summary.waiting)]
+    {
+        for cause in causes {
+            let _ =
+                writeln!(text, "\n{} {}", terminal.paint(color, word), escape::line(&describe(cause, now)));
+            if let Some(advice) = summary.advice.get(&cause.subject) {
+                let _ = writeln!(text, "  {}\n  {}", advice.fix, as_typed(&advice.command));
+            }
+        }
     }
+    if summary.more_problems > 0 {
+        let _ = writeln!(
+            text,
+            "\nNot shown: {} more. Choose a namespace with --namespace.",
+            grouped(summary.more_problems)
+        );
+    }
+    if let Some(why) = summary.unchecked.values().next() {
+        let kinds: Vec<_> = summary.unchecked.keys().copied().collect();
+        let _ = writeln!(text, "\nNot checked: {} ({})", kinds.join(", "), escape::line(why));
+    }
+    if let Some(warning) = &summary.warning {
+        let _ = writeln!(text, "\n{} {}", terminal.paint(Color::Bad, "Warning:"), escape::line(warning));
+    }
+    if let Some((purpose, command)) = help(summary, now) {
+        let _ = write!(text, "\n{purpose}:\n  {command}\n");
+    }
+    text
+}
+
+fn describe(
+    SampledCause { subject, message, example, reported_at }: &SampledCause,
+    now: Timestamp,
+) -> String {
+    let reported = reported_at.map(|time| format!(", reported {} ago", age(time, now))).unwrap_or_default();
+    if example.is_empty() || example == subject || *subject == format!("Target {example}") {
+        format!("{subject}: {message}")
+    } else {
+        format!("{subject} (for {example}{reported}): {message}")
+    }
+}
+
+/// Returns the numbers of Targets, and their groups.
+fn targets(summary: &Summary, terminal: Terminal, now: Timestamp, shows_all: bool) -> String {
     let mut text = verdict(summary, terminal) + "\n";
     if summary.installed > 0 {
         let others = match summary.ready - summary.installed {
@@ -46,22 +93,6 @@ pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_
         let more = if bad.is_empty() { "" } else { "more " };
         // Writing to a String does not fail.
         let _ = writeln!(text, "All Targets of {} {more}namespaces are ready.", grouped(good.len()));
-    }
-    for (at, SampledCause { subject, message, example, reported_at }) in summary.causes.iter().enumerate() {
-        let reported =
-            reported_at.map(|time| format!(", reported {} ago", age(time, now))).unwrap_or_default();
-        let (gap, word) = (if at == 0 { "\n" } else { "" }, terminal.paint(Color::Bad, "Cause:"));
-        let _ = writeln!(
-            text,
-            "{gap}{word} {}",
-            escape::line(&format!("{subject} (for {example}{reported}): {message}"))
-        );
-    }
-    if let Some(warning) = &summary.warning {
-        let _ = writeln!(text, "\n{} {warning}", terminal.paint(Color::Bad, "Warning:"));
-    }
-    if let Some((purpose, command)) = help(summary, now) {
-        let _ = write!(text, "\n{purpose}:\n  {command}\n");
     }
     text
 }
@@ -113,14 +144,9 @@ fn add_rows(namespace: &Namespace, now: Timestamp, rows: &mut Vec<[Cell; 7]>) {
     let ready = format!("{}/{}", grouped(namespace.ready), grouped(namespace.targets));
     let mut start = [Cell::from(&*namespace.name), ready.into()];
     for group in &namespace.groups {
-        let color = match group.phase {
-            Phase::Failed | Phase::Silent => Color::Bad,
-            Phase::Updating => Color::Waiting,
-            Phase::Idle | Phase::Ready => Color::Dim,
-        };
         let since = group.since.map(|since| age(since, now)).unwrap_or_default();
         let [name, ready] = std::mem::take(&mut start);
-        let reason = Cell::colored(&*group.reason, color);
+        let reason = Cell::colored(&*group.reason, group.phase.into());
         let targets = grouped(group.targets);
         rows.push([
             name,

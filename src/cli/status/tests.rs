@@ -1,13 +1,10 @@
 //! The summary of fleets without a cluster.
 
 use jiff::Timestamp;
-use k8s_openapi::api::coordination::v1::Lease;
 use solar_core::object::ObjectName;
 use solar_explain::fleet::{Fleet, NOT_RECONCILED, Phase, State, Summary, summary};
 
-use super::lease::expired;
 use super::print;
-use crate::cli::election::LEASE;
 use crate::terminal::Terminal;
 
 /// A Target without its spec.
@@ -94,26 +91,10 @@ fn a_target_with_an_unprocessed_change_is_not_ready() {
 
 #[test]
 fn an_expired_lease_is_a_warning() {
-    let lease = |namespace: &str, renewed: Option<i64>| -> Lease {
-        let renewed = renewed.map(|second| format!("{:.6}", at(second)));
-        let metadata = serde_json::json!({ "namespace": namespace, "name": LEASE });
-        serde_json::from_value(serde_json::json!({ "metadata": metadata, "spec": { "renewTime": renewed } }))
-            .unwrap()
-    };
-    for (leases, warns) in [
-        (vec![], false),
-        (vec![lease("a", None)], false),
-        (vec![lease("a", Some(940))], false),
-        (vec![lease("a", Some(700))], true),
-        // An installation in another namespace works.
-        (vec![lease("a", Some(700)), lease("b", Some(999))], false),
-    ] {
-        assert_eq!(expired(&leases, at(1_000)).is_some(), warns, "{leases:?}");
-    }
-    let warning = expired(&[lease("a", Some(700))], at(1_000));
+    let warning = Some("no controller is working".to_owned());
     let ready = Summary { warning, ..summary(&fleet(&[("fleet", "a", "Ready", 1)])) };
     let expected = "
-Warning: no controller is working. The Lease a/solar-controller was last renewed 5m ago
+Warning: no controller is working
 
 Check whether the controller is running:
   kubectl get pods -A -l app.kubernetes.io/name=solar-controller

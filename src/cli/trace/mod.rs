@@ -1,30 +1,36 @@
 //! `solar-controller trace`: an object with everything that it depends on, and why it is not ready.
 
-mod cause;
-mod cluster;
-mod kinds;
-mod objects;
 mod print;
-mod read;
 #[cfg(test)]
 mod tests;
-mod tree;
+
+use std::fmt::Write as _;
 
 use clap::Args;
 use kube::Client;
-use serde_json::json;
 use solar_core::object::ObjectName;
-use solar_explain::{Explanation, Object, escape};
+use solar_explain::{Object, Tree, escape};
+use solar_fleet::Source;
 use tokio::time::Instant;
 
-use self::kinds::Kind;
-pub(super) use self::kinds::{Finding, State};
-pub(super) use self::print::Help;
-pub(super) use self::tree::Node;
-use self::tree::Trace;
 use crate::adapters::clock::Clock;
 use crate::cli::connect::{self, ConnectArgs, Connection};
-use crate::terminal::{self, Output, Terminal};
+use crate::terminal::{self, Color, Output, Terminal};
+
+/// The kinds that can be traced.
+const KINDS: [&str; 11] = [
+    "Target",
+    "Profile",
+    "Release",
+    "ReleaseBinding",
+    "Registry",
+    "RegistryBinding",
+    "Component",
+    "ComponentVersion",
+    "RenderTask",
+    "RenderArtifact",
+    "PackageRevision",
+];
 
 /// Flags of `trace`.
 #[derive(Debug, Args)]
@@ -53,7 +59,7 @@ pub struct TraceArgs {
 /// An object as it is named on the command line.
 #[derive(Debug, PartialEq)]
 pub(super) struct Reference<'a> {
-    kind: Kind,
+    kind: &'static str,
     namespace: Option<&'a str>,
     name: &'a str,
 }
@@ -67,14 +73,30 @@ impl TraceArgs {
             [kind, namespace, name] => (kind, Some(namespace), name),
             _ => return Err("name one object, such as target/fleet/edge-1".to_owned()),
         };
-        let kind = Kind::parse(kind)?;
+        let kind = parse_kind(kind)?;
         let namespace = connect::namespace(namespace, self.namespace.as_deref())?;
         if !ObjectName::new(namespace.unwrap_or("default"), name).is_possible() {
             let shown = [namespace.unwrap_or_default(), name].join("/");
-            return Err(format!("no {kind} can be named `{}`", shown.trim_start_matches('/')));
+            return Err(format!(
+                "no {} can be named `{}`",
+                kind.to_lowercase(),
+                shown.trim_start_matches('/')
+            ));
         }
         Ok(Reference { kind, namespace, name })
     }
+}
+
+/// Finds a kind by any name that kubectl accepts, in any case, with or without the API group.
+fn parse_kind(text: &str) -> Result<&'static str, String> {
+    let name = text.split('.').next().unwrap_or_default().to_lowercase();
+    let mut all = solar_api::crds().into_iter().chain(solar_api::package_crds()).map(|crd| crd.spec.names);
+    let named = all.find(|it| {
+        it.short_names.iter().flatten().chain(&it.singular).chain([&it.plural]).any(|it| *it == name)
+    });
+    named
+        .and_then(|named| KINDS.into_iter().find(|kind| *kind == named.kind))
+        .ok_or_else(|| format!("`{text}` cannot be traced: use one of {}", KINDS.join(", ").to_lowercase()))
 }
 
 /// Prints the tree.
@@ -91,22 +113,31 @@ pub fn run(args: &TraceArgs) -> Result<(), String> {
 /// Returns the output. With `--watch` it is printed again and again instead. `url` is the address of the API server.
 pub async fn show(args: &TraceArgs, client: &Client, url: &str, clock: &Clock) -> Result<String, String> {
     let Reference { kind, namespace, name } = args.reference()?;
-    let name = ObjectName::new(namespace.unwrap_or(client.default_namespace()), name);
-    let show = |tree: &Node, terminal| match args.output {
-        Output::Text => print::text(tree, terminal, clock.wall()),
-        Output::Json => json(tree),
+    let object =
+        Object { kind, name: ObjectName::new(namespace.unwrap_or(client.default_namespace()), name) };
+    let source = Source::new(client.clone(), Some(&object.name.namespace));
+    let show = |(tree, warnings): &(Tree, Vec<String>), terminal: Terminal| match args.output {
+        Output::Text => {
+            warnings.iter().fold(print::text(tree, terminal, clock.wall()), |mut text, warning| {
+                // Writing to a String does not fail.
+                let _ =
+                    writeln!(text, "{} {}", terminal.paint(Color::Bad, "Warning:"), escape::line(warning));
+                text
+            })
+        }
+        Output::Json => print::json(tree, warnings),
     };
     let read = async || {
-        let read = read::read(client, kind, &name, args.all, clock).await;
-        let objects = read.map_err(|why| format!("{why} (API server {url})"))?;
-        Ok(Trace::new(&objects, args.all).tree(kind, &name))
+        source.check(clock.wall()).await;
+        let tree = source.fetch(|snapshot| snapshot.tree(&object, args.all)).await;
+        Ok((tree.map_err(|why| format!("{why} (API server {url})"))?, source.snapshot().warnings()))
     };
     let first = read().await?;
     if !args.watch {
         return Ok(show(&first, Terminal::of_stdout()));
     }
     let mut shown = None;
-    let mut next: Result<Node, String> = Ok(first);
+    let mut next: Result<_, String> = Ok(first);
     loop {
         // The window may have a new size.
         let terminal = Terminal::of_stdout();
@@ -121,38 +152,4 @@ pub async fn show(args: &TraceArgs, client: &Client, url: &str, clock: &Clock) -
         next = read().await;
         terminal::pause(began.elapsed()).await;
     }
-}
-
-/// Returns why `target` is not ready. Returns `None` if it is, or if it cannot be read.
-pub(super) async fn explain_target(
-    client: &Client,
-    target: &ObjectName,
-    clock: &Clock,
-) -> Option<Explanation> {
-    let objects = read::read(client, Kind::Target, target, false, clock).await.ok()?;
-    objects.explain(&objects.cache(), &Object::new("Target", target))
-}
-
-/// Returns the whole tree of `target`.
-pub(super) async fn target_tree(client: &Client, target: &ObjectName, clock: &Clock) -> Result<Node, String> {
-    let objects = read::read(client, Kind::Target, target, true, clock).await?;
-    Ok(Trace::new(&objects, true).tree(Kind::Target, target))
-}
-
-/// Returns the tree and its cause for scripts.
-fn json(tree: &Node) -> String {
-    let cause = tree.cause().and_then(|node| {
-        let finding = node.worst()?;
-        let Node { kind, namespace, name, .. } = node;
-        Some(json!({
-            "kind": kind,
-            "namespace": namespace,
-            "name": name,
-            "subject": node.subject(),
-            "condition": finding,
-            "help": Help::of(node, tree),
-        }))
-    });
-    // All values are text, numbers and lists.
-    escape::lines(&serde_json::to_string_pretty(&json!({ "tree": tree, "cause": cause })).unwrap_or_default())
 }

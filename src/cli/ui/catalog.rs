@@ -10,10 +10,10 @@ use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
 use solar_explain::fleet::Phase;
+use solar_explain::{Object, Snapshot};
 
 use super::filter::Filter;
 use super::parts::{self, Page, badge, counted, field, link, text};
-use super::world::World;
 
 const COMPONENTS: usize = 25;
 /// The versions of each Component in the list, and on a page of its own.
@@ -21,26 +21,26 @@ const FEW: usize = 8;
 const MANY: usize = 200;
 const RELEASES: usize = 10;
 
-pub(super) fn page(world: &World, filter: &Filter) -> Page {
+pub(super) fn page(snapshot: &Snapshot, filter: &Filter) -> Page {
     // A version may name a Component that does not exist.
-    let names: BTreeSet<_> = world
+    let names: BTreeSet<_> = snapshot
         .cache
         .components
         .names()
-        .chain(world.cache.component_versions.iter().map(|it| &it.component))
+        .chain(snapshot.cache.component_versions.iter().map(|it| &it.component))
         .collect();
     let is_selected = |name: &&ObjectName| {
         let name = name.to_string();
-        filter.get("name").is_none_or(|it| name.contains(it))
+        filter.get("name").is_none_or(|it| name.contains(&it.to_lowercase()))
             && filter.get("component").is_none_or(|it| name == it)
     };
     let names: Vec<_> = names.into_iter().filter(is_selected).collect();
     let page = filter.page(names.len(), COMPONENTS);
-    let below = html! { (counted(world.cache.components.len(), "Component")) " with " (counted(world.cache.component_versions.len(), "version")) };
+    let below = html! { (counted(snapshot.cache.components.len(), "Component")) " with " (counted(snapshot.cache.component_versions.len(), "version")) };
     let body = html! {
         (parts::headline(Phase::Idle, "Catalog", below))
         form role="search" { (field(filter, "name", "Name", "contains", [])) button { "Apply" } @if filter.narrows() { a href="/catalog" { "Clear" } } }
-        @for name in names.iter().skip((page.0 - 1) * COMPONENTS).take(COMPONENTS) { (component(world, filter, name)) }
+        @for name in names.iter().skip((page.0 - 1) * COMPONENTS).take(COMPONENTS) { (component(snapshot, filter, name)) }
         @if names.is_empty() { p.soft { "No Component to show." } }
         (parts::pager(filter, page))
     };
@@ -57,32 +57,32 @@ fn order(tag: &str) -> (Vec<u64>, bool, &str) {
     )
 }
 
-fn component(world: &World, filter: &Filter, name: &ObjectName) -> Markup {
-    let mut versions: Vec<_> = world
+fn component(snapshot: &Snapshot, filter: &Filter, name: &ObjectName) -> Markup {
+    let mut versions: Vec<_> = snapshot
         .cache
         .component_versions
         .by(&IndexKey::Component(name.clone()))
-        .map(|it| (&**it, users(world, it)))
+        .map(|it| (&**it, users(snapshot, it)))
         .collect();
     versions.sort_by_cached_key(|(it, users)| (users.is_empty(), Reverse(order(&it.tag))));
     let is_alone = filter.get("component").is_some();
     let (size, page) = if is_alone { (MANY, filter.page(versions.len(), MANY)) } else { (FEW, (1, 1)) };
-    let component = world.cache.components.get(name);
+    let component = snapshot.cache.components.get(name);
     let conditions = component.map(|it| it.conditions.get()).unwrap_or_default();
     html! {
         div.panel {
             h3 { span.soft { (text(&name.namespace)) "/" } (text(&name.name)) }
             @if let Some(component) = component {
                 p.soft { (text(&component.registry.to_string())) @if component.package.is_some() { " · from a package" } @else { "/" (text(&component.repository)) } }
-            } @else if world.has_listed("Component") {
+            } @else if snapshot.is_missing(&Object::new("Component", name)) {
                 p { (badge(Phase::Failed, "The Component does not exist")) }
             }
             @if let Some(it) = condition::find(&conditions, discovered::TYPE).filter(|it| it.status != "True") {
-                p { (badge(Phase::Failed, &it.reason)) " " (text(&it.message)) }
+                p { (badge(Phase::of("Component", it), &it.reason)) " " (text(&it.message)) }
             }
             div.table { table.wide.versions {
                 thead { tr { th { "Version" } th { "Name" } th { "Availability" } th { "In use by" } } }
-                tbody { @for (version, users) in versions.iter().skip((page.0 - 1) * size).take(size) { (row(world, version, users)) } }
+                tbody { @for (version, users) in versions.iter().skip((page.0 - 1) * size).take(size) { (row(snapshot, version, users)) } }
             } }
             @if !is_alone && versions.len() > FEW {
                 p { a href=(Filter::default().link("component", &name.to_string())) { "All " (counted(versions.len(), "version")) } }
@@ -93,17 +93,17 @@ fn component(world: &World, filter: &Filter, name: &ObjectName) -> Markup {
 }
 
 /// Returns the Releases that name a version, or that have it in the stable revision of a rollout.
-fn users<'w>(world: &'w World, version: &CachedComponentVersion) -> BTreeSet<&'w ObjectName> {
+fn users<'w>(snapshot: &'w Snapshot, version: &CachedComponentVersion) -> BTreeSet<&'w ObjectName> {
     let key = IndexKey::ComponentVersion(version.meta.name.clone());
-    let revisions = world.cache.revisions.by(&key).filter(|revision| {
+    let revisions = snapshot.cache.revisions.by(&key).filter(|revision| {
         let state =
-            world.cache.releases.get(&revision.release).and_then(|it| it.rollout.as_ref()?.state.as_ref());
+            snapshot.cache.releases.get(&revision.release).and_then(|it| it.rollout.as_ref()?.state.as_ref());
         state.is_some_and(|it| it.stable == solar_core::rollout::id_in(&revision.meta.name.name))
     });
-    world.cache.releases.by(&key).map(|it| &it.meta.name).chain(revisions.map(|it| &it.release)).collect()
+    snapshot.cache.releases.by(&key).map(|it| &it.meta.name).chain(revisions.map(|it| &it.release)).collect()
 }
 
-fn row(world: &World, version: &CachedComponentVersion, users: &BTreeSet<&ObjectName>) -> Markup {
+fn row(snapshot: &Snapshot, version: &CachedComponentVersion, users: &BTreeSet<&ObjectName>) -> Markup {
     let conditions = version.status.get().conditions;
     let availability = match condition::find(&conditions, available::TYPE) {
         None => badge(Phase::Idle, "Not checked yet"),
@@ -114,7 +114,7 @@ fn row(world: &World, version: &CachedComponentVersion, users: &BTreeSet<&Object
         }
     };
     let targets =
-        |release: &ObjectName| world.cache.release_bindings.count(&IndexKey::Release(release.clone()));
+        |release: &ObjectName| snapshot.cache.release_bindings.count(&IndexKey::Release(release.clone()));
     html! {
         tr {
             th scope="row" { (text(&version.tag)) } td { (version.meta.name.name) } td { (availability) }

@@ -2,55 +2,84 @@
 
 use std::collections::BTreeMap;
 
-/// The parameters that have a value. The last one of a name counts.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Filter(BTreeMap<&'static str, String>);
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use solar_core::selector;
+use solar_explain::fleet::Phase;
 
-const PARAMETERS: [&str; 8] =
-    ["name", "namespace", "label", "release", "component", "state", "group", "page"];
+use super::parts::slug;
+
+/// The parameters that have a value.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(super) struct Filter {
+    values: BTreeMap<&'static str, String>,
+    labels: LabelSelector,
+    /// Why parameters were left out.
+    pub problems: Vec<String>,
+}
 
 impl Filter {
-    pub fn parse(query: &str) -> Self {
-        let known = form_urlencoded::parse(query.as_bytes()).filter_map(|(name, value)| {
-            Some((PARAMETERS.into_iter().find(|it| *it == name)?, value.trim().to_owned()))
-        });
-        Self(known.filter(|(_, value)| !value.is_empty()).collect())
+    /// Parses the query of the page at `path`.
+    pub fn parse(path: &str, query: &str) -> Self {
+        let known: &[&str] = match path.trim_end_matches('/') {
+            "" => &["name", "namespace", "label", "release", "state", "group", "page"],
+            "/releases" => &["name", "page"],
+            "/catalog" => &["name", "component", "page"],
+            _ => &[],
+        };
+        let mut filter = Self::default();
+        for (name, value) in
+            form_urlencoded::parse(query.as_bytes()).filter(|(_, value)| !value.trim().is_empty())
+        {
+            let set = match known.iter().find(|it| **it == name) {
+                Some(name) => filter.set(name, value.trim()),
+                None => Err(format!("this page has these filters: [{}]", known.join(", "))),
+            };
+            filter.problems.extend(set.err().map(|why| format!("{name}={value}: {why}")));
+        }
+        filter
+    }
+
+    fn set(&mut self, name: &'static str, value: &str) -> Result<(), String> {
+        let states = Phase::ALL.map(slug);
+        let value = if ["state", "namespace", "release"].contains(&name) {
+            value.to_lowercase()
+        } else {
+            value.to_owned()
+        };
+        match name {
+            _ if self.values.contains_key(name) => return Err("it is given twice".to_owned()),
+            "label" => self.labels = selector::parse(&value)?,
+            "state" if !states.contains(&&*value) => return Err(format!("use one of {}", states.join(", "))),
+            "page" if value.parse::<usize>().is_err() => return Err("it is not a number".to_owned()),
+            _ => {}
+        }
+        self.values.insert(name, value);
+        Ok(())
     }
 
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str)
+        self.values.get(name).map(String::as_str)
     }
 
     /// Returns whether it leaves out objects, other than by state.
     pub fn narrows(&self) -> bool {
-        self.0.keys().any(|name| !["state", "group", "page"].contains(name))
+        self.values.keys().any(|name| !["state", "group", "page"].contains(name))
     }
 
     /// Returns the query with another value for one parameter, on the first page. An empty value removes the parameter.
     pub fn link(&self, name: &str, value: &str) -> String {
-        let others =
-            self.0.iter().filter(|(it, _)| ![name, "page"].contains(it)).map(|(it, value)| (*it, &**value));
+        let others = self
+            .values
+            .iter()
+            .filter(|(it, _)| ![name, "page"].contains(it))
+            .map(|(it, value)| (*it, &**value));
         let pairs = others.chain((!value.is_empty()).then_some((name, value)));
         format!("?{}", form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish())
     }
 
-    /// Returns whether `labels` have all terms of the parameter `label`: `KEY`, `!KEY`, `KEY=VALUE` or `KEY!=VALUE`.
+    /// Returns whether the selector in the parameter `label` matches `labels`.
     pub fn has_labels(&self, labels: Option<&BTreeMap<String, String>>) -> bool {
-        let value = |key: &str| labels?.get(key.trim()).map(String::as_str);
-        let terms = self
-            .get("label")
-            .into_iter()
-            .flat_map(|it| it.split(','))
-            .map(str::trim)
-            .filter(|it| !it.is_empty());
-        terms.into_iter().all(|term| {
-            match (term.split_once("!="), term.split_once('='), term.strip_prefix('!')) {
-                (Some((key, other)), ..) => value(key) != Some(other.trim()),
-                (_, Some((key, wanted)), _) => value(key) == Some(wanted.trim_start_matches('=').trim()),
-                (.., Some(key)) => value(key).is_none(),
-                _ => value(term).is_some(),
-            }
-        })
+        selector::matches(&self.labels, labels.unwrap_or(&BTreeMap::new())) == Ok(true)
     }
 
     /// Returns the number of the page from 1, and the number of pages, for `count` rows.
@@ -77,9 +106,11 @@ mod tests {
             ("a!=2,c!=1", true),
             ("b=", true),
             ("c", false),
+            ("a+in+(1,2)", true),
+            ("a+notin+(1,2)", false),
         ] {
             assert_eq!(
-                Filter::parse(&format!("label={query}")).has_labels(Some(&labels)),
+                Filter::parse("/", &format!("label={query}")).has_labels(Some(&labels)),
                 expected,
                 "{query}"
             );
@@ -87,10 +118,23 @@ mod tests {
     }
 
     #[test]
+    fn a_filter_that_is_not_understood_says_so() {
+        for (path, query, problems) in [
+            ("/", "label=a&state=Failed&name=", 0),
+            ("/", "label=a+in+(", 1),
+            ("/", "label=a&label=b", 1),
+            ("/", "state=broken&page=last&lable=a", 3),
+            ("/releases", "namespace=fleet", 1),
+        ] {
+            assert_eq!(Filter::parse(path, query).problems.len(), problems, "{path}?{query}");
+        }
+    }
+
+    #[test]
     fn a_link_keeps_the_other_filters_and_starts_on_the_first_page() {
-        let filter = Filter::parse("state=failed&page=9&name=&other=1&label=a%3D%22");
-        assert_eq!(filter.link("group", "state"), "?label=a%3D%22&state=failed&group=state");
-        assert_eq!(filter.link("state", ""), "?label=a%3D%22");
+        let filter = Filter::parse("/", "state=failed&page=9&name=&other=1&label=a%3Db");
+        assert_eq!(filter.link("group", "state"), "?label=a%3Db&state=failed&group=state");
+        assert_eq!(filter.link("state", ""), "?label=a%3Db");
         assert_eq!(
             [filter.page(0, 10), filter.page(21, 10), filter.page(999, 10)],
             [(1, 1), (3, 3), (9, 100)]

@@ -1,19 +1,19 @@
 //! The first page: is the fleet fine?
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
-use solar_explain::advice;
 use solar_explain::fleet::{self, Counts, Phase, SharedCause, State};
+use solar_explain::{Explanation, Object, Snapshot, advice};
 
 use super::filter::Filter;
 use super::grid::{self, Column};
 use super::parts::{self, Page, badge, counted, field, link, slug, text};
 use super::release;
-use super::world::World;
 use crate::terminal::grouped;
 
 /// These limits keep the page small, whatever the size of the fleet.
@@ -24,34 +24,45 @@ const MORE_CAUSES: usize = 20;
 const GROUPS: usize = 50;
 const ROLLOUTS: usize = 6;
 
-type Row<'w> = (&'w ObjectName, &'w State);
+type Row<'w> = (&'w ObjectName, Cow<'w, State>);
 
-pub(super) fn page(world: &World, filter: &Filter, now: Timestamp) -> Page {
-    let scope: Vec<_> = world.targets().filter(|(name, _)| is_selected(world, filter, name)).collect();
+pub(super) fn page(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page {
+    let scope: Vec<_> = snapshot.targets().filter(|(name, _)| is_selected(snapshot, filter, name)).collect();
     let counts: Counts = scope.iter().map(|(_, state)| state.phase).collect();
     let mut rows: Vec<_> = scope
         .into_iter()
-        .filter(|(_, it)| filter.get("state").is_none_or(|state| state.eq_ignore_ascii_case(slug(it.phase))))
+        .filter(|(_, it)| filter.get("state").is_none_or(|state| state == slug(it.phase)))
         .collect();
     rows.sort_by_key(|(_, state)| (state.phase, !state.is_unconfirmed()));
     let broken = rows.iter().filter(|(_, state)| state.needs_explanation(now));
-    let causes = fleet::causes(broken.filter_map(|(name, _)| world.explain("Target", name)));
-    let (phase, title) =
-        verdict(&counts, world.has_listed("Target") && world.warning.is_none(), filter.narrows());
+    let causes = fleet::causes(broken.filter_map(|(name, _)| snapshot.explain(&Object::new("Target", name))));
+    let mut subjects: BTreeSet<_> = causes.iter().map(|it| it.example.subject()).collect();
+    let is_in_scope = |it: &Explanation| {
+        filter.get("namespace").is_none_or(|name| *name == *it.path[0].object.name.namespace)
+    };
+    let mut obstacles = snapshot.obstacles();
+    obstacles.retain(|it| it.is_broken() && is_in_scope(it) && subjects.insert(it.subject()));
+    let (phase, title) = verdict(
+        &counts,
+        snapshot.listing("Target") == Some(&Ok(())) && snapshot.warning.is_none(),
+        filter.narrows(),
+    );
+    let phase = if obstacles.is_empty() { phase } else { Phase::Failed };
     let unconfirmed = rows.iter().filter(|(_, state)| state.is_unconfirmed()).count();
-    let rollouts = world.cache.releases.by(&IndexKey::Staged).filter(|it| {
+    let rollouts = snapshot.cache.releases.by(&IndexKey::Staged).filter(|it| {
         release::is_rolling(it) && filter.get("release").is_none_or(|name| is_named(&it.meta.name, name))
     });
     let rollouts: Vec<_> = rollouts.collect();
     let below = html! {
-        (counted(world.cache.releases.len(), "Release")) " · " (counted(rollouts.len(), "open rollout"))
+        (counted(snapshot.cache.releases.len(), "Release")) " · " (counted(rollouts.len(), "open rollout"))
+        @if !obstacles.is_empty() { " · " (counted(obstacles.len(), "problem")) " in other objects" }
         @if unconfirmed > 0 { " · " (counted(unconfirmed, "ready Target")) " without a report" }
     };
     let body = html! {
         (parts::headline(phase, &title, below))
         (tiles(filter, &counts))
         div.columns {
-            div hidden[causes.is_empty()] {
+            div hidden[causes.is_empty() && obstacles.is_empty()] {
                 h2 { "Causes" }
                 @for cause in causes.iter().take(CAUSES) { (card(cause)) }
                 @if causes.len() > CAUSES {
@@ -61,6 +72,7 @@ pub(super) fn page(world: &World, filter: &Filter, now: Timestamp) -> Page {
                         @if causes.len() > CAUSES + MORE_CAUSES { p.soft { "Filter the Targets to see the rest." } }
                     }
                 }
+                @for obstacle in obstacles.iter().take(MORE_CAUSES) { (parts::cause(obstacle, &obstacle.message)) }
             }
             div hidden[rollouts.is_empty()] {
                 h2 { "Rollouts" }
@@ -71,9 +83,9 @@ pub(super) fn page(world: &World, filter: &Filter, now: Timestamp) -> Page {
             }
         }
         h2 #targets { "Targets" }
-        (form(world, filter))
-        div { @if let Some(by) = filter.get("group") { (groups(world, filter, by, &rows)) } }
-        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(world, filter, &rows)) }
+        (form(snapshot, filter))
+        div { @if let Some(by) = filter.get("group") { (groups(snapshot, filter, by, &rows)) } }
+        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(snapshot, filter, &rows)) }
     };
     Page::new(title, body)
 }
@@ -103,9 +115,9 @@ fn is_named(object: &ObjectName, text: &str) -> bool {
     })
 }
 
-fn is_selected(world: &World, filter: &Filter, target: &ObjectName) -> bool {
+fn is_selected(snapshot: &Snapshot, filter: &Filter, target: &ObjectName) -> bool {
     let has_release = |name| {
-        world
+        snapshot
             .cache
             .release_bindings
             .by(&IndexKey::Target(target.clone()))
@@ -113,7 +125,7 @@ fn is_selected(world: &World, filter: &Filter, target: &ObjectName) -> bool {
     };
     filter.get("namespace").is_none_or(|it| *it == *target.namespace)
         && filter.get("name").is_none_or(|it| target.name.contains(&it.to_lowercase()))
-        && filter.has_labels(world.cache.targets.get(target).map(|it| &it.labels))
+        && filter.has_labels(snapshot.cache.targets.get(target).map(|it| &it.labels))
         && filter.get("release").is_none_or(has_release)
 }
 
@@ -145,9 +157,9 @@ fn card(cause: &SharedCause) -> Markup {
     }
 }
 
-fn form(world: &World, filter: &Filter) -> Markup {
-    let namespaces: BTreeSet<_> = world.targets().map(|(name, _)| &name.namespace).collect();
-    let keys: BTreeSet<_> = world.cache.targets.iter().flat_map(|it| it.labels.keys()).collect();
+fn form(snapshot: &Snapshot, filter: &Filter) -> Markup {
+    let namespaces: BTreeSet<_> = snapshot.targets().map(|(name, _)| &name.namespace).collect();
+    let keys: BTreeSet<_> = snapshot.cache.targets.iter().flat_map(|it| it.labels.keys()).collect();
     let groups = ["namespace", "release", "state"]
         .map(str::to_owned)
         .into_iter()
@@ -168,7 +180,7 @@ fn form(world: &World, filter: &Filter) -> Markup {
             (field(filter, "name", "Name", "contains", []))
             (field(filter, "namespace", "Namespace", "all", namespaces.iter().map(ToString::to_string)))
             (field(filter, "label", "Labels", "key=value", keys.iter().map(|key| format!("{key}="))))
-            (field(filter, "release", "Release", "all", world.cache.releases.names().map(ToString::to_string)))
+            (field(filter, "release", "Release", "all", snapshot.cache.releases.names().map(ToString::to_string)))
             (select("state", "State", "all", Phase::ALL.map(|it| slug(it).to_owned()).into()))
             (select("group", "Group by", "nothing", groups.take(100).collect()))
             button { "Apply" }
@@ -178,16 +190,16 @@ fn form(world: &World, filter: &Filter) -> Markup {
 }
 
 /// A line for each group, the worst first. It links to the filter for the group.
-fn groups(world: &World, filter: &Filter, by: &str, rows: &[Row<'_>]) -> Markup {
+fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> Markup {
     let (parameter, key) = by.split_once(':').unwrap_or((by, ""));
     let mut groups: BTreeMap<String, Counts> = BTreeMap::new();
     for (name, state) in rows {
         let values = match parameter {
             "namespace" => vec![name.namespace.to_string()],
             "state" => vec![slug(state.phase).to_owned()],
-            "release" => grid::bindings_of(world, name).into_keys().map(ToString::to_string).collect(),
+            "release" => grid::bindings_of(snapshot, name).into_keys().map(ToString::to_string).collect(),
             "label" => {
-                let value = world.cache.targets.get(name).and_then(|it| it.labels.get(key));
+                let value = snapshot.cache.targets.get(name).and_then(|it| it.labels.get(key));
                 vec![value.map_or_else(|| format!("!{key}"), |value| format!("{key}={value}"))]
             }
             _ => return html! { p.note.idle { "Group by namespace, release, state or label:KEY." } },
@@ -220,13 +232,13 @@ fn groups(world: &World, filter: &Filter, by: &str, rows: &[Row<'_>]) -> Markup 
 }
 
 /// The grid of Targets by Releases. It has the Releases with the most Targets on this page.
-fn table(world: &World, filter: &Filter, rows: &[Row<'_>]) -> Markup {
+fn table(snapshot: &Snapshot, filter: &Filter, rows: &[Row<'_>]) -> Markup {
     let page = filter.page(rows.len(), ROWS);
     let rows: Vec<_> = rows
         .iter()
         .skip((page.0 - 1) * ROWS)
         .take(ROWS)
-        .map(|&(name, state)| (name, state, grid::bindings_of(world, name)))
+        .map(|(name, state)| (*name, state, grid::bindings_of(snapshot, name)))
         .collect();
     let mut uses: BTreeMap<&ObjectName, usize> = BTreeMap::new();
     rows.iter()
@@ -237,7 +249,7 @@ fn table(world: &World, filter: &Filter, rows: &[Row<'_>]) -> Markup {
         (filter.get("release").is_none_or(|name| !is_named(it, name)), std::cmp::Reverse(uses[it]))
     });
     let columns: BTreeMap<_, _> =
-        releases.iter().take(COLUMNS).map(|it| (*it, Column::of(world, it))).collect();
+        releases.iter().take(COLUMNS).map(|it| (*it, Column::of(snapshot, it))).collect();
     html! {
         div.table tabindex="0" role="region" aria-label="Targets by Releases" { table.wide.grid {
             thead { tr {
@@ -251,7 +263,7 @@ fn table(world: &World, filter: &Filter, rows: &[Row<'_>]) -> Markup {
                     th scope="row" { (link("targets", name)) }
                     td { (parts::state(state)) }
                     @for (release, column) in &columns {
-                        td { @if let Some(cell) = bindings.get(release).and_then(|it| grid::cell(world, it, column)) { (parts::cell(&cell)) } }
+                        td { @if let Some(cell) = bindings.get(release).and_then(|it| grid::cell(snapshot, it, column)) { (parts::cell(&cell)) } }
                     }
                 }
             } }

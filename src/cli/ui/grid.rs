@@ -9,9 +9,8 @@ use solar_core::object::ObjectName;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::table::{CachedObject as _, IndexKey};
 use solar_core::target_report::is_shown_as_silent;
+use solar_explain::Snapshot;
 use solar_explain::fleet::Phase;
-
-use super::world::World;
 
 /// A Release, as far as cells need it.
 #[derive(Clone, Debug, Default)]
@@ -22,11 +21,15 @@ pub(super) struct Column {
 }
 
 impl Column {
-    pub fn of(world: &World, release: &ObjectName) -> Self {
-        let Some(release) = world.cache.releases.get(release) else { return Self::default() };
+    pub fn of(snapshot: &Snapshot, release: &ObjectName) -> Self {
+        let Some(release) = snapshot.cache.releases.get(release) else { return Self::default() };
         Self {
             unique_name: release.status.get().effective_unique_name,
-            wanted: world.offered.get(&release.content.component_version).cloned(),
+            wanted: snapshot
+                .cache
+                .component_versions
+                .get(&release.content.component_version)
+                .map(|it| it.chart_version.clone()),
         }
     }
 }
@@ -84,24 +87,19 @@ fn judge(target: Phase, reported: Reported<'_>, wanted: Option<&str>) -> (Phase,
 
 /// Returns the cell of a binding, or `None` if its Target is unknown.
 pub(super) fn cell<'w>(
-    world: &'w World,
+    snapshot: &'w Snapshot,
     binding: &CachedReleaseBinding,
     column: &Column,
 ) -> Option<Cell<'w>> {
-    let (state, target) = (world.state(&binding.target)?, world.cache.targets.get(&binding.target)?);
+    let (state, target) = (snapshot.state(&binding.target)?, snapshot.cache.targets.get(&binding.target)?);
     let conditions = binding.conditions();
     let refusal = condition::find(&conditions, accepted::TYPE)
         .filter(|it| it.status == "False" && it.reason != accepted::MISSING_DEPENDENCIES);
-    let report = world.cache.reports.get(&binding.target).and_then(|it| it.of_target(target).ok());
-    let found = report.zip(world.installed.get(&binding.target)).and_then(|(report, versions)| {
-        report
-            .releases
-            .iter()
-            .zip(versions)
-            .find(|(chart, _)| Some(&*chart.name) == column.unique_name.as_deref())
-    });
+    let report = snapshot.cache.reports.get(&binding.target).and_then(|it| it.of_target(target).ok());
+    let found =
+        report.and_then(|it| it.releases.iter().find(|it| Some(&*it.name) == column.unique_name.as_deref()));
     let found = found.filter(|_| refusal.is_none());
-    let version = found.and_then(|(_, version)| version.as_deref());
+    let version = found.and_then(|chart| chart.version.as_deref());
     let reported = match (refusal, report, found) {
         (Some(_), ..) => Reported::Refused,
         (_, None, _) => Reported::NoReport,
@@ -109,22 +107,22 @@ pub(super) fn cell<'w>(
             Reported::Blocked
         }
         (.., None) => Reported::Absent,
-        (.., Some((chart, _))) => Reported::Chart(chart.state, version),
+        (.., Some(chart)) => Reported::Chart(chart.state, version),
     };
     // The state of a Target that is not ready does not show a silence.
     let phase = if is_shown_as_silent(target) == Some(true) { Phase::Silent } else { state.phase };
     let (phase, word) = judge(phase, reported, column.wanted.as_deref());
     let message =
-        refusal.map(|it| it.message.clone()).or_else(|| Some(found?.0.message.as_deref()?.to_owned()));
+        refusal.map(|it| it.message.clone()).or_else(|| Some(found?.message.as_deref()?.to_owned()));
     Some(Cell { phase, word, version, message })
 }
 
 /// Returns the bindings of a Target by Release.
 pub(super) fn bindings_of<'w>(
-    world: &'w World,
+    snapshot: &'w Snapshot,
     target: &ObjectName,
 ) -> BTreeMap<&'w ObjectName, &'w CachedReleaseBinding> {
-    world
+    snapshot
         .cache
         .release_bindings
         .by(&IndexKey::Target(target.clone()))
@@ -133,10 +131,13 @@ pub(super) fn bindings_of<'w>(
 }
 
 /// Returns the cells of a Release by Target.
-pub(super) fn cells_of<'w>(world: &'w World, release: &ObjectName) -> BTreeMap<&'w ObjectName, Cell<'w>> {
-    let column = Column::of(world, release);
-    let bindings = world.cache.release_bindings.by(&IndexKey::Release(release.clone()));
-    bindings.filter_map(|binding| Some((&binding.target, cell(world, binding, &column)?))).collect()
+pub(super) fn cells_of<'w>(
+    snapshot: &'w Snapshot,
+    release: &ObjectName,
+) -> BTreeMap<&'w ObjectName, Cell<'w>> {
+    let column = Column::of(snapshot, release);
+    let bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(release.clone()));
+    bindings.filter_map(|binding| Some((&binding.target, cell(snapshot, binding, &column)?))).collect()
 }
 
 #[cfg(test)]

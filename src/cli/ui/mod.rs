@@ -1,6 +1,6 @@
 //! `solar-controller ui`: the fleet in a browser.
 //!
-//! `world` follows the objects with the user's own permissions, `grid` and `filter` select from them, and the other
+//! `solar-fleet` follows the objects with the user's own permissions, `grid` and `filter` select from them, and the other
 //! modules print pages. Causes and advice come from `solar-explain`, as for `status` and `trace`.
 
 mod catalog;
@@ -11,10 +11,10 @@ mod parts;
 mod release;
 mod server;
 mod target;
-mod world;
 
 use clap::Args;
 
+pub use self::server::document;
 pub(super) use self::server::serve;
 use super::connect::{self, ConnectArgs, Connection};
 use super::say;
@@ -32,6 +32,11 @@ pub struct UiArgs {
     /// Which cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
+}
+
+/// Returns the kinds that the pages show.
+pub fn kinds() -> impl Iterator<Item = &'static str> {
+    ["Component", "Profile"].into_iter().chain(solar_fleet::DELIVERIES.iter().copied())
 }
 
 /// Parses an address that only this machine can reach.

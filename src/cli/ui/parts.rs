@@ -6,12 +6,13 @@ use http::StatusCode;
 use maud::{DOCTYPE, Markup, html};
 use solar_core::condition::fit_text;
 use solar_core::object::ObjectName;
-use solar_explain::escape;
+use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::{Counts, Phase, State};
+use solar_explain::{Explanation, Gap, Snapshot, escape};
 
 use super::filter::Filter;
 use super::grid::Cell;
-use super::world::{Listing, World};
+use crate::cli::{as_typed, connect};
 use crate::terminal::grouped;
 
 /// The longest message on a page, in bytes.
@@ -38,7 +39,7 @@ impl Page {
 }
 
 /// Returns the whole document for the page at `path`. `cluster` is the address of the API server.
-pub(super) fn frame(page: &Page, path: &str, world: &World, cluster: &str) -> Markup {
+pub(super) fn frame(page: &Page, path: &str, filter: &Filter, snapshot: &Snapshot, cluster: &str) -> Markup {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -57,42 +58,57 @@ pub(super) fn frame(page: &Page, path: &str, world: &World, cluster: &str) -> Ma
                     @for (href, name) in [("/", "Fleet"), ("/releases", "Releases"), ("/catalog", "Catalog")] {
                         a href=(href) aria-current=[(href == path).then_some("page")] { (name) }
                     }
-                    span.cluster { (cluster) @if let Some(namespace) = &world.namespace { " · " (namespace) } }
+                    span.cluster { (cluster) @if let Some(namespace) = &snapshot.namespace { " · " (namespace) } }
                 }
                 p #lost .note.failed role="alert" hidden { "The connection is lost, so this page is out of date. It keeps trying. Is solar-controller still running?" }
-                main #main { div.notes { (notes(world)) } (page.body) }
+                main #main { div.notes { (notes(filter, snapshot, cluster)) } (page.body) }
             }
         }
     }
 }
 
 /// Returns a note for each kind that is missing or out of date, and for each warning.
-fn notes(world: &World) -> Markup {
-    let mut kinds: BTreeMap<Option<&str>, Vec<&str>> = BTreeMap::new();
-    for (kind, listing) in &world.listings {
-        match listing {
-            Listing::Current => {}
-            Listing::Loading => kinds.entry(None).or_default().push(kind),
-            Listing::Failed(why) => kinds.entry(Some(why)).or_default().push(kind),
+fn notes(filter: &Filter, snapshot: &Snapshot, cluster: &str) -> Markup {
+    let mut kinds: BTreeMap<Option<String>, Vec<&str>> = BTreeMap::new();
+    for kind in super::kinds() {
+        match snapshot.listing(kind) {
+            Some(Ok(())) => {}
+            None => kinds.entry(None).or_default().push(kind),
+            Some(Err(gap)) => kinds.entry(Some(describe(gap, snapshot, cluster))).or_default().push(kind),
         }
     }
+    let unreadable = &snapshot.cache.unreadable;
+    let unreadable =
+        super::kinds().filter_map(|kind| unreadable.sentence(kind, unreadable.names(kind).next()?));
     html! {
         @for (why, kinds) in kinds {
-            @let kinds = if kinds.len() == world.listings.len() { "everything".to_owned() } else { kinds.join(", ") };
+            @let kinds = if kinds.len() == super::kinds().count() { "everything".to_owned() } else { kinds.join(", ") };
             @if let Some(why) = why {
-                p.note.failed role="status" { b { "Missing or out of date: " (kinds) ". " } "Cause: " (text(why)) "." }
+                p.note.failed role="status" { b { "Missing or out of date: " (kinds) ". " } "Cause: " (text(&why)) "." }
             } @else {
                 p.note.updating role="status" { "Still loading: " (kinds) "." }
             }
         }
-        @if let Some(warning) = &world.warning {
-            p.note.failed role="status" { b { "Warning: " } (warning) }
+        @for warning in snapshot.warnings().into_iter().chain(unreadable) {
+            p.note.failed role="status" { b { "Warning: " } (text(&warning)) }
         }
-        @for kind in world.listings.keys() {
-            @if let Some(sentence) = world.cache.unreadable.names(kind).next().and_then(|name| world.cache.unreadable.sentence(kind, name)) {
-                p.note.failed role="status" { (text(&sentence)) }
-            }
+        @for problem in &filter.problems {
+            p.note.failed role="status" { b { "This filter was not understood, and has no effect: " } (text(problem)) }
         }
+    }
+}
+
+/// Returns a text without the kind, so that kinds with the same problem share a note.
+fn describe(gap: &Gap, snapshot: &Snapshot, cluster: &str) -> String {
+    let restart = "After a change of the kubeconfig, start this command again";
+    match (gap, &snapshot.namespace) {
+        (Gap::Undefined, _) => "the CRD is not installed: apply crds/, or correct --context".to_owned(),
+        (Gap::Forbidden(_), Some(_)) => "you may not list and watch them in this namespace".to_owned(),
+        (Gap::Forbidden(_), None) => {
+            "you may not list and watch them in all namespaces: choose one with --namespace".to_owned()
+        }
+        (Gap::Unreachable(why), _) => format!("{}. {restart}", connect::unreachable(cluster, why)),
+        (gap, _) => format!("{}. {restart}", gap.describe("them")),
     }
 }
 
@@ -195,11 +211,20 @@ pub(super) fn legend(counts: &Counts, word: fn(Phase) -> &'static str) -> Markup
     }
 }
 
-/// What to do, with a command to copy and the page of the manual.
-pub(super) fn advice(fix: &str, command: &str, docs: &str) -> Markup {
+/// A cause with its message, what to do, a command to copy, and the page of the manual.
+pub(super) fn cause(explanation: &Explanation, message: &str) -> Markup {
+    let Advice { fix, command, docs } = advice::of(explanation);
+    let (first, subject) = (explanation.path[0].object.to_string(), explanation.subject());
     html! {
-        dt { "Advice" } dd { (text(fix)) " " code { (text(command)) } }
-        dt { "Manual" } dd { code { (docs) } }
+        section class=(slug(explanation.phase())) {
+            h3 { "Cause: " (text(&subject)) }
+            dl {
+                dt { "Message" } dd { (text(message)) }
+                @if first != subject { dt { "Affects" } dd { (text(&first)) } }
+                dt { "Advice" } dd { (text(&fix)) " " code { (text(&as_typed(&command))) } }
+                dt { "Manual" } dd { code { (docs) } }
+            }
+        }
     }
 }
 

@@ -6,20 +6,18 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use maud::{Markup, html};
 use solar_api::StageStatus;
-use solar_api::conditions::{STALLED, rolled_out};
+use solar_api::conditions::rolled_out;
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_core::rollout::id_in;
 use solar_core::table::IndexKey;
-use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::{Counts, Phase};
-use solar_explain::{Explanation, escape};
+use solar_explain::{Explanation, Object, Snapshot, escape};
 
 use super::filter::Filter;
 use super::grid::{self, Column};
 use super::parts::{self, Page, badge, counted, field, link, text};
-use super::world::World;
 use crate::cli::program_name;
 use crate::terminal::{age, grouped};
 
@@ -37,12 +35,7 @@ pub(super) fn is_rolling(release: &CachedRelease) -> bool {
 }
 
 fn phase_of(rollout: &Condition) -> Phase {
-    match &*rollout.reason {
-        rolled_out::COMPLETE => Phase::Ready,
-        rolled_out::PAUSED | rolled_out::AWAITING_APPROVAL => Phase::Idle,
-        reason if STALLED.contains(&reason) => Phase::Failed,
-        _ => Phase::Updating,
-    }
+    Phase::of("Release", rollout)
 }
 
 /// What a rollout waits for, and a bar for each stage.
@@ -88,12 +81,10 @@ fn word(phase: Phase) -> &'static str {
     }
 }
 
-pub(super) fn list(world: &World, filter: &Filter) -> Page {
-    let releases = world
-        .cache
-        .releases
-        .iter()
-        .filter(|it| filter.get("name").is_none_or(|name| it.meta.name.to_string().contains(name)));
+pub(super) fn list(snapshot: &Snapshot, filter: &Filter) -> Page {
+    let releases = snapshot.cache.releases.iter().filter(|it| {
+        filter.get("name").is_none_or(|name| it.meta.name.to_string().contains(&name.to_lowercase()))
+    });
     let mut releases: Vec<_> = releases.collect();
     releases.sort_by_cached_key(|it| (!is_rolling(it), it.meta.name.clone()));
     let (page, title) = (filter.page(releases.len(), ROWS), counted(releases.len(), "Release"));
@@ -104,10 +95,10 @@ pub(super) fn list(world: &World, filter: &Filter) -> Page {
             thead { tr { th { "Release" } th { "Wants" } th colspan="2" { "Targets" } th { "Rollout" } } }
             tbody { @for release in releases.iter().skip((page.0 - 1) * ROWS).take(ROWS) {
                 @let name = &release.meta.name;
-                @let counts: Counts = grid::cells_of(world, name).values().map(|it| it.phase).collect();
+                @let counts: Counts = grid::cells_of(snapshot, name).values().map(|it| it.phase).collect();
                 tr {
                     th scope="row" { (link("releases", name)) }
-                    td { (text(Column::of(world, name).wanted.as_deref().unwrap_or("unknown"))) }
+                    td { (text(Column::of(snapshot, name).wanted.as_deref().unwrap_or("unknown"))) }
                     td { (parts::bar(&counts, counts.total())) }
                     td { @if counts.total() == 0 { span.soft { "none" } } (parts::legend(&counts, word)) }
                     td { @if let Some(it) = rollout(release) { (badge(phase_of(&it), &it.reason)) } }
@@ -119,16 +110,16 @@ pub(super) fn list(world: &World, filter: &Filter) -> Page {
     Page::new("Releases", body)
 }
 
-pub(super) fn page(world: &World, name: &ObjectName, now: Timestamp) -> Page {
+pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, now: Timestamp) -> Page {
     let title = format!("Release {name}");
-    let problem = world.explain("Release", name).filter(Explanation::is_broken);
-    let Some(release) = world.cache.releases.get(name) else {
+    let problem = snapshot.explain(&Object::new("Release", name)).filter(Explanation::is_broken);
+    let Some(release) = snapshot.cache.releases.get(name) else {
         return Page::missing(
             &title,
             problem.as_ref().map_or("It does not exist, or you may not see it.", |it| &it.message),
         );
     };
-    let cells = grid::cells_of(world, name);
+    let cells = grid::cells_of(snapshot, name);
     let mut versions: BTreeMap<_, Vec<&ObjectName>> = BTreeMap::new();
     for (target, cell) in &cells {
         versions.entry((cell.phase, cell.word, cell.version)).or_default().push(target);
@@ -138,16 +129,13 @@ pub(super) fn page(world: &World, name: &ObjectName, now: Timestamp) -> Page {
     let phase = phases.chain(problem.as_ref().map(|_| Phase::Failed)).min().unwrap_or(Phase::Idle);
     let version = &release.content.component_version;
     let component =
-        world.cache.component_versions.get(version).map(|it| it.component.to_string()).unwrap_or_default();
+        snapshot.cache.component_versions.get(version).map(|it| it.component.to_string()).unwrap_or_default();
     let below = html! {
         "Wants " a href={ "/catalog" (Filter::default().link("component", &component)) } { (text(&version.to_string())) }
     };
     let body = html! {
         (parts::headline(phase, &title, below))
-        div { @if let Some(problem) = &problem {
-            @let Advice { fix, command, docs } = advice::of(problem);
-            section { h3 { "Cause: " (text(&problem.subject())) } dl { dt { "Message" } dd { (text(&problem.message)) } (parts::advice(&fix, &command, &docs)) } }
-        } }
+        div { @if let Some(problem) = &problem { (parts::cause(problem, &problem.message)) } }
         h2 { "Rollout" }
         @if release.rollout.is_some() { div.panel { (progress(release)) } } @else { p.soft { "It has no stages, so a change goes to all Targets at once." } }
         h2 { "What runs where" }
@@ -165,15 +153,15 @@ pub(super) fn page(world: &World, name: &ObjectName, now: Timestamp) -> Page {
             } }
         } }
         @if versions.len() > VERSIONS { p.soft { "And " (counted(versions.len() - VERSIONS, "other line")) "." } }
-        @if release.rollout.is_some() { (revisions(world, release, now)) }
+        @if release.rollout.is_some() { (revisions(snapshot, release, now)) }
     };
     Page::new(title, body)
 }
 
-fn revisions(world: &World, release: &CachedRelease, now: Timestamp) -> Markup {
+fn revisions(snapshot: &Snapshot, release: &CachedRelease, now: Timestamp) -> Markup {
     let state = release.status.get().rollout.unwrap_or_default();
     let mut revisions: Vec<_> =
-        world.cache.revisions.by(&IndexKey::Release(release.meta.name.clone())).collect();
+        snapshot.cache.revisions.by(&IndexKey::Release(release.meta.name.clone())).collect();
     revisions.sort_by_key(|it| std::cmp::Reverse(it.created));
     let role = |id: &str| match id {
         _ if id == state.stable => badge(Phase::Ready, "Stable"),

@@ -1,18 +1,23 @@
 //! The routes, and the headers that protect the pages.
 
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::sync::Arc;
+use std::time::Duration;
 
+use http::Uri;
 use http::request::Parts;
 use http_server::{Limits, Method, Request, Response, StatusCode, header};
 use kube::Client;
 use solar_core::object::ObjectName;
+use solar_core::table::IndexKey;
+use solar_explain::{Object, Snapshot};
+use solar_fleet::Source;
 use tokio::net::TcpListener;
 
 use super::filter::Filter;
 use super::parts::{self, Page};
-use super::world::Source;
 use super::{catalog, fleet, release, target};
-use crate::cli::trace;
+use crate::adapters::clock::Clock;
 use crate::http::pages::{STYLE, names_this_machine};
 
 /// Only this server's own files are loaded. Nothing inline runs, and no other page can embed these.
@@ -21,6 +26,8 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 const TEXT: &str = "text/plain; charset=utf-8";
 /// Without a change, a page is renewed after this many seconds, for its ages.
 const RENEWAL: i64 = 5;
+/// How often the objects that are not watched are read.
+const REFRESH: Duration = Duration::from_secs(10);
 
 /// Serves the pages for the cluster at `url`, forever.
 pub(in crate::cli) async fn serve(
@@ -29,14 +36,14 @@ pub(in crate::cli) async fn serve(
     url: String,
     namespace: Option<String>,
 ) {
-    let source = Arc::new(Source::new(client, url, namespace));
+    let (source, url) = (Arc::new(Source::new(client, namespace.as_deref())), Arc::<str>::from(url));
     let connect = || {
-        let source = source.clone();
+        let (source, url) = (source.clone(), url.clone());
         move |request: Request| {
-            let (source, (head, _)) = (source.clone(), request.into_parts());
+            let (source, url, (head, _)) = (source.clone(), url.clone(), request.into_parts());
             async move {
-                let tag = tag(&source, head.uri.path());
-                let (status, content_type, body) = respond(&source, &head, &tag).await;
+                let tag = tag(&source.snapshot(), head.uri.path());
+                let (status, content_type, body) = respond(&source, &url, &head, &tag).await;
                 Response::builder()
                     .status(status)
                     .header(header::CONTENT_TYPE, content_type)
@@ -51,7 +58,14 @@ pub(in crate::cli) async fn serve(
         }
     };
     let limits = Limits { connections: 64, ..Limits::default() };
-    tokio::join!(biased; source.follow(), http_server::serve(listener, limits, connect, std::future::pending()));
+    let refresh = async {
+        loop {
+            tokio::join!(biased; source.check(Clock::machine().wall()), source.refresh_others());
+            tokio::time::sleep(REFRESH).await;
+        }
+    };
+    let kinds: Vec<_> = super::kinds().collect();
+    tokio::join!(biased; source.watch(&kinds), refresh, http_server::serve(listener, limits, connect, std::future::pending()));
 }
 
 /// Returns the segments of a path, and the object that it names.
@@ -62,15 +76,28 @@ fn split(path: &str) -> (Vec<&str>, Option<ObjectName>) {
 }
 
 /// Returns a text that changes with the page at `path`.
-fn tag(source: &Source, path: &str) -> String {
-    let (world, (segments, name)) = (source.world(), split(path));
+fn tag(snapshot: &Snapshot, path: &str) -> String {
+    let (segments, name) = split(path);
     // The page of a Target reads from the API server, so changes of other Targets must not renew it.
-    let version =
-        name.filter(|_| segments[0] == "targets").map_or(world.changes, |name| world.version_of(&name));
-    format!("\"{version}-{}\"", source.clock.wall().as_second() / RENEWAL)
+    let version = name
+        .filter(|_| segments[0] == "targets")
+        .map_or(snapshot.changes, |name| version_of(snapshot, &name));
+    format!("\"{version}-{}\"", Clock::machine().wall().as_second() / RENEWAL)
 }
 
-async fn respond(source: &Source, head: &Parts, tag: &str) -> (StatusCode, &'static str, String) {
+/// Returns a number that changes with a Target, its report, its bindings and their Releases.
+fn version_of(snapshot: &Snapshot, target: &ObjectName) -> u64 {
+    let (cache, mut hasher) = (&snapshot.cache, DefaultHasher::new());
+    cache.targets.get(target).map(|it| &it.meta.resource_version).hash(&mut hasher);
+    cache.reports.get(target).map(|it| &it.meta.resource_version).hash(&mut hasher);
+    for binding in cache.release_bindings.by(&IndexKey::Target(target.clone())) {
+        binding.meta.resource_version.hash(&mut hasher);
+        cache.releases.get(&binding.release).map(|it| &it.meta.resource_version).hash(&mut hasher);
+    }
+    hasher.finish()
+}
+
+async fn respond(source: &Source, url: &str, head: &Parts, tag: &str) -> (StatusCode, &'static str, String) {
     if !names_this_machine(&head.headers) {
         return (
             StatusCode::FORBIDDEN,
@@ -88,28 +115,31 @@ async fn respond(source: &Source, head: &Parts, tag: &str) -> (StatusCode, &'sta
         _ if head.headers.get(header::IF_NONE_MATCH).is_some_and(|it| it == tag) => {
             (StatusCode::NOT_MODIFIED, TEXT, String::new())
         }
-        path => {
-            let page = page(source, path, &Filter::parse(head.uri.query().unwrap_or_default())).await;
-            (
-                page.status,
-                "text/html; charset=utf-8",
-                parts::frame(&page, path, &source.world(), &source.url).into_string(),
-            )
+        _ => {
+            let (status, html) = document(source, url, &head.uri).await;
+            (status, "text/html; charset=utf-8", html)
         }
     }
 }
 
+/// Returns the status and the HTML of the page at `uri`. `url` is the address of the API server.
+pub async fn document(source: &Source, url: &str, uri: &Uri) -> (StatusCode, String) {
+    let filter = Filter::parse(uri.path(), uri.query().unwrap_or_default());
+    let page = page(source, uri.path(), &filter).await;
+    (page.status, parts::frame(&page, uri.path(), &filter, &source.snapshot(), url).into_string())
+}
+
 async fn page(source: &Source, path: &str, filter: &Filter) -> Page {
     let (segments, name) = split(path);
-    let now = source.clock.wall();
+    let now = Clock::machine().wall();
     match (&*segments, name) {
-        ([], _) => fleet::page(&source.world(), filter, now),
-        (["catalog"], _) => catalog::page(&source.world(), filter),
-        (["releases"], _) => release::list(&source.world(), filter),
-        (["releases", ..], Some(name)) => release::page(&source.world(), &name, now),
+        ([], _) => fleet::page(&source.snapshot(), filter, now),
+        (["catalog"], _) => catalog::page(&source.snapshot(), filter),
+        (["releases"], _) => release::list(&source.snapshot(), filter),
+        (["releases", ..], Some(name)) => release::page(&source.snapshot(), &name, now),
         (["targets", ..], Some(name)) => {
-            match Box::pin(trace::target_tree(&source.client, &name, &source.clock)).await {
-                Ok(tree) => target::page(&source.world(), &name, &tree, now),
+            match source.fetch(|snapshot| snapshot.tree(&Object::new("Target", &name), true)).await {
+                Ok(tree) => target::page(&source.snapshot(), &name, &tree, now),
                 Err(why) => Page::missing(&format!("Target {name}"), &why),
             }
         }

@@ -8,70 +8,58 @@ use solar_api::conditions::installed;
 use solar_core::object::ObjectName;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_explain::fleet::Phase;
+use solar_explain::{Finding, Node, Snapshot, Tree};
 
 use super::filter::Filter;
 use super::grid::{self, Column};
 use super::parts::{self, Page, badge, text};
-use super::world::World;
-use crate::cli::trace::{Finding, Help, Node, State};
 use crate::terminal::age;
 
-/// Returns how a finding looks.
-fn phase(state: State) -> Phase {
-    match state {
-        State::Ready | State::Notice => Phase::Idle,
-        State::Waiting => Phase::Updating,
-        State::Failed => Phase::Failed,
-    }
+/// Returns how a finding looks. A notice must not look like a success.
+fn phase(finding: &Finding) -> Phase {
+    finding.phase.min(Phase::Idle)
 }
 
-pub(super) fn page(world: &World, name: &ObjectName, tree: &Node, now: Timestamp) -> Page {
-    let (title, state, target) = (format!("Target {name}"), world.state(name), world.cache.targets.get(name));
-    let report = target.and_then(|target| world.cache.reports.get(name)?.of_target(target).ok());
+pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Timestamp) -> Page {
+    let (title, state, target) =
+        (format!("Target {name}"), snapshot.state(name), snapshot.cache.targets.get(name));
+    let report = target.and_then(|target| snapshot.cache.reports.get(name)?.of_target(target).ok());
     let below = html! {
-        @if let Some(state) = state {
+        @if let Some(state) = &state {
             (parts::state(state)) @if let Some(since) = state.since { " for " (age(since, now)) } " · "
         }
         @if let Some(report) = report {
             "Last report " (age(report.time(), now)) " ago"
-        } @else if target.is_some() && world.has_listed("TargetReport") {
+        } @else if target.is_some() && snapshot.listing("TargetReport") == Some(&Ok(())) {
             "The cluster has sent no report"
         } @else {
             "Its report cannot be shown"
         }
     };
     let body = html! {
-        (parts::headline(state.map_or(phase(tree.state), |it| it.phase), &title, below))
+        (parts::headline(state.as_ref().map_or(tree.root.phase().min(Phase::Idle), |it| it.phase), &title, below))
         p.names { @for (key, value) in target.iter().flat_map(|it| &it.labels) {
             @let label = format!("{key}={value}");
             a.label href={ "/" (Filter::default().link("label", &label)) } { (label) }
         } }
-        div { @if let Some((cause, finding)) = tree.cause().and_then(|it| Some((it, it.worst()?))) {
-            @let Help { purpose, command, docs } = Help::of(cause, tree);
-            section class=(parts::slug(phase(finding.state))) {
-                h3 { "Cause: " (text(&cause.subject())) }
-                dl { dt { "Message" } dd { (text(&finding.message)) } (parts::advice(&format!("{purpose}:"), &command, &docs)) }
-            }
-        } }
+        div { @if let Some((explanation, _, finding)) = tree.cause() { (parts::cause(explanation, &finding.message)) } }
         h2 { "From the bindings to the workloads" }
-        div.table tabindex="0" role="region" aria-label="Tree" { ul.tree { (Tree { world, target: name, bindings: grid::bindings_of(world, name), now }.branch(tree)) } }
+        div.table tabindex="0" role="region" aria-label="Tree" { ul.tree { (Picture { snapshot, target: name, bindings: grid::bindings_of(snapshot, name), now }.branch(&tree.root)) } }
     };
     Page::new(title, body)
 }
 
-struct Tree<'a> {
-    world: &'a World,
+struct Picture<'a> {
+    snapshot: &'a Snapshot,
     target: &'a ObjectName,
     /// The Target's bindings by Release.
     bindings: BTreeMap<&'a ObjectName, &'a CachedReleaseBinding>,
     now: Timestamp,
 }
 
-impl Tree<'_> {
+impl Picture<'_> {
     fn branch(&self, node: &Node) -> Markup {
-        let workload = (node.kind == "Release")
-            .then(|| self.workload(&ObjectName::new(&*node.namespace, &*node.name)))
-            .flatten();
+        let workload = (node.kind == "Release").then(|| self.workload(&node.object().name)).flatten();
         html! {
             li {
                 (self.node(node))
@@ -86,18 +74,18 @@ impl Tree<'_> {
         if node.kind.is_empty() {
             return html! { div.node.line { (text(&node.detail)) } };
         }
-        let name = ObjectName::new(&*node.namespace, &*node.name);
+        let name = node.object().name;
         let shown =
             text(&if name.namespace == self.target.namespace { node.name.clone() } else { name.to_string() });
         // `Installed` of a Release is about all its Targets.
         let is_about_others = |it: &&Finding| node.kind == "Release" && it.type_ == installed::TYPE;
         let finding = node.worst().filter(|it| !is_about_others(it));
         html! {
-            div class={ "node " (parts::slug(finding.map_or(Phase::Ready, |it| phase(it.state)))) @if node.is_cause { " cause" } } {
+            div class={ "node " (parts::slug(finding.map_or(Phase::Ready, phase))) @if node.is_cause { " cause" } } {
                 small { (node.kind) @if node.is_cause { b { "Cause" } } }
                 @if node.kind == "Release" { a href=(parts::href("releases", &name)) { (shown) } } @else { span.name title=(shown) { (shown) } }
                 @if let Some(finding) = finding {
-                    span { (badge(phase(finding.state), &finding.reason)) @if let Some(since) = finding.since { span.soft { " " (age(since, self.now)) } } }
+                    span { (badge(phase(finding), &finding.reason)) @if let Some(since) = finding.since { span.soft { " " (age(since, self.now)) } } }
                     p title=(text(&finding.message)) { (text(&finding.message)) }
                 } @else {
                     (badge(Phase::Ready, "OK"))
@@ -108,8 +96,8 @@ impl Tree<'_> {
     }
 
     fn workload(&self, release: &ObjectName) -> Option<Markup> {
-        let (binding, column) = (self.bindings.get(release)?, Column::of(self.world, release));
-        let cell = grid::cell(self.world, binding, &column)?;
+        let (binding, column) = (self.bindings.get(release)?, Column::of(self.snapshot, release));
+        let cell = grid::cell(self.snapshot, binding, &column)?;
         Some(html! {
             div class={ "node " (parts::slug(cell.phase)) } {
                 small { "Workload" }

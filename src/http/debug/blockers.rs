@@ -58,7 +58,8 @@ impl Blockers {
     pub fn add_references(&mut self, cache: &Cache, kind: &ObjectKind) {
         let table = (kind.table)(cache);
         for (key, to) in table.keys().filter_map(|key| Some((key, referred(key)?))) {
-            let exists = cache.table(to.kind).is_some_and(|table| table.get(&to.name).is_some());
+            let exists = cache.table(to.kind).is_some_and(|table| table.get(&to.name).is_some())
+                || cache.unreadable.get(to.kind, &to.name).is_some();
             for from in table.by(key).map(HasMeta::meta).filter(|meta| !meta.terminating) {
                 let (from, namespace) = (&from.name.namespace, &to.name.namespace);
                 let cause = match (grant::allowed(cache, kind.name, from, to.kind, namespace), exists) {

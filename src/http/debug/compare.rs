@@ -66,11 +66,8 @@ impl Comparison {
 
 /// Compares all objects in `links` at the same time. It takes at most 5 s.
 pub async fn links(running: &Running, links: impl IntoIterator<Item = &Link>) -> Vec<Comparison> {
-    let compared = links.into_iter().filter_map(|link| {
-        let (kind, name) = link.what.split_once(' ')?;
-        let (namespace, name) = name.split_once('/')?;
-        Some(object(running, kind, ObjectName::new(namespace, name)))
-    });
+    let objects = links.into_iter().filter_map(|link| link.object.clone());
+    let compared = objects.map(|it| object(running, it.kind, it.name));
     join_all(compared).await.into_iter().flatten().collect()
 }
 

@@ -1,33 +1,47 @@
 //! Prints a page as HTML that needs neither other files nor scripts.
 
+use maud::{DOCTYPE, Markup, PreEscaped, html};
+
 use super::page::{Block, Document, Mark, Value};
 use crate::http::pages::STYLE;
 
 /// Returns the page as HTML. `path` is its path with the query.
 pub fn print(page: &Document, path: &str) -> String {
-    let body: String = page.blocks.iter().map(block).collect();
     let Value { text: headline, mark, .. } = &page.headline;
-    let class = class(*mark);
-    let (headline, subtitle) = (escape(headline), escape(&page.subtitle));
-    let body = format!("<header{class}><h1>{headline}</h1><p>{subtitle}</p></header>\n{body}");
-    frame(&headline, &format!("<a href=\"{}\">JSON</a> ", escape(&as_json(path))), &body)
+    let body = html! {
+        header class=[class(*mark)] { h1 { (headline) } p { (page.subtitle) } }
+        @for it in &page.blocks { (block(it)) "\n" }
+    };
+    frame(headline, Some(as_json(path)), body)
 }
 
 /// Returns a page of the manual, whose text is already HTML.
 pub fn manual(title: &str, html: &str) -> String {
-    frame(&escape(title), "", &format!("<article>\n{html}</article>"))
+    frame(title, None, html! { article { "\n" (PreEscaped(html)) } })
 }
 
-/// Puts the head and the navigation around a body. All arguments are HTML.
-fn frame(title: &str, more_links: &str, body: &str) -> String {
-    format!(
-        "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\">\
-         <meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\
-         <title>{title}</title><style>{STYLE}</style></head>\n<body>\
-         <nav><b>solar-controller</b> <a href=\"/debug\">Overview</a> <a href=\"/debug/actors\">Actors</a> {more_links}\
-         <a href=\"/debug/bundle\" download>Bundle for a bug report</a> <a href=\"/debug/docs\">Manual</a></nav>\n\
-         {body}</body></html>\n"
-    )
+/// Puts the head and the navigation around a body. `json` is the path of the page for programs.
+fn frame(title: &str, json: Option<String>, body: Markup) -> String {
+    let page = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (title) }
+                style { (PreEscaped(STYLE)) }
+            }
+            body {
+                nav {
+                    b { "solar-controller" } " " a href="/debug" { "Overview" } " " a href="/debug/actors" { "Actors" } " "
+                    @if let Some(json) = json { a href=(json) { "JSON" } " " }
+                    a href="/debug/bundle" download { "Bundle for a bug report" } " " a href="/debug/docs" { "Manual" }
+                }
+                (body)
+            }
+        }
+    };
+    page.into_string()
 }
 
 /// Returns the path of the same page as JSON.
@@ -37,67 +51,41 @@ fn as_json(path: &str) -> String {
     format!("{path}?{}", others.chain(["format=json"]).collect::<Vec<_>>().join("&"))
 }
 
-fn block(block: &Block) -> String {
-    match block {
-        Block::Heading(heading) => format!("<h2>{}</h2>\n", escape(heading)),
-        Block::Text(value) => format!("<p>{}</p>\n", inline(value)),
-        Block::Card(title, lines) => {
-            format!("<section><h3>{}</h3>{}</section>\n", inline(title), list(lines))
-        }
-        Block::Facts(facts) => format!("{}\n", list(facts)),
-        Block::Table(names, rows) => {
-            let head = names.iter().map(|name| escape(name)).collect::<Vec<_>>().join("</th><th>");
-            let rows = rows.iter().map(|row| row.iter().map(inline).collect::<Vec<_>>().join("</td><td>"));
-            let rows = rows.collect::<Vec<_>>().join("</td></tr>\n<tr><td>");
-            format!(
-                "<div class=\"table\"><table><tr><th>{head}</th></tr>\n<tr><td>{rows}</td></tr></table></div>\n"
-            )
+fn block(block: &Block) -> Markup {
+    html! {
+        @match block {
+            Block::Heading(heading) => h2 { (heading) },
+            Block::Text(value) => p { (inline(value)) },
+            Block::Card(title, lines) => section { h3 { (inline(title)) } (list(lines)) },
+            Block::Facts(facts) => (list(facts)),
+            Block::Table(names, rows) => div.table { table {
+                tr { @for name in *names { th { (name) } } }
+                @for row in rows { tr { @for value in row { td { (inline(value)) } } } }
+            } },
         }
     }
 }
 
-fn list<N: AsRef<str>>(lines: &[(N, Value)]) -> String {
-    let lines = lines
-        .iter()
-        .map(|(name, value)| format!("<dt>{}</dt><dd>{}</dd>", escape(name.as_ref()), inline(value)));
-    format!("<dl>{}</dl>", lines.collect::<String>())
+fn list<N: AsRef<str>>(lines: &[(N, Value)]) -> Markup {
+    html! { dl { @for (name, value) in lines { dt { (name.as_ref()) } dd { (inline(value)) } } } }
 }
 
-fn inline(value: &Value) -> String {
-    let text = escape(&value.text);
-    let text = match &value.href {
-        Some(href) => format!("<a href=\"{}\">{text}</a>", escape(href)),
-        None => text,
-    };
+fn inline(value: &Value) -> Markup {
+    let text =
+        html! { @if let Some(href) = &value.href { a href=(href) { (value.text) } } @else { (value.text) } };
     match value.mark {
         Mark::Plain => text,
-        Mark::Code => format!("<code>{text}</code>"),
-        mark => format!("<span{}>{text}</span>", class(mark)),
+        Mark::Code => html! { code { (text) } },
+        mark => html! { span class=[class(mark)] { (text) } },
     }
 }
 
-fn class(mark: Mark) -> &'static str {
+fn class(mark: Mark) -> Option<&'static str> {
     match mark {
-        Mark::Good => " class=\"good\"",
-        Mark::Bad => " class=\"bad\"",
-        Mark::Plain | Mark::Code => "",
+        Mark::Good => Some("good"),
+        Mark::Bad => Some("bad"),
+        Mark::Plain | Mark::Code => None,
     }
-}
-
-/// Escapes text for elements and for attributes in quotes.
-fn escape(text: &str) -> String {
-    let mut escaped = String::with_capacity(text.len());
-    for character in text.chars() {
-        match character {
-            '&' => escaped.push_str("&amp;"),
-            '<' => escaped.push_str("&lt;"),
-            '>' => escaped.push_str("&gt;"),
-            '"' => escaped.push_str("&quot;"),
-            '\'' => escaped.push_str("&#39;"),
-            other => escaped.push(other),
-        }
-    }
-    escaped
 }
 
 #[cfg(test)]
@@ -132,6 +120,6 @@ mod tests {
         };
         let html = print(&page, evil);
         assert!(!html.contains("<script") && !html.contains(evil), "{html}");
-        assert_eq!(html.matches("&quot;&#39;&gt;&lt;script&gt;").count(), 15, "{html}");
+        assert_eq!(html.matches("&quot;'&gt;&lt;script&gt;").count(), 15, "{html}");
     }
 }

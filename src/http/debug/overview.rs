@@ -21,7 +21,7 @@ use super::parts::Parts;
 use super::problems::{self, EDITS, Facts, Problem, Remark};
 use super::rates::Rate;
 use super::times::{Times, between, short};
-use super::waits::{Chain, Sources};
+use super::waits::{Chain, Link, Sources};
 use super::{Content, VERSION, View};
 use crate::actors::kinds;
 use crate::actors::root::{Running, State};
@@ -205,9 +205,9 @@ impl Survey {
                 has_more |= objects.len() == before + MAX_PROBLEMS;
             }
         }
-        let known: BTreeSet<&str> =
-            targets.iter().filter_map(|chain| Some(&*chain.links.first()?.what)).collect();
-        let objects = objects.into_iter().filter(|object| !known.contains(&*object.to_string()));
+        let known: BTreeSet<_> =
+            targets.iter().filter_map(|chain| chain.links.first()?.object.as_ref()).collect();
+        let objects = objects.into_iter().filter(|object| !known.contains(object));
         let chain = |Object { kind, name }| chain(view, &self.parts, &ActorKey::new(ActorKind(kind), name));
         (objects.map(chain).collect(), has_more)
     }
@@ -267,15 +267,13 @@ fn more(count: usize, what: &str) -> Option<Block> {
 
 /// Returns the title of a problem, with a link to an affected object.
 fn title(problem: &Problem) -> Value {
-    let href = problem.chain.first().and_then(|link| object_page(&link.what));
+    let href = problem.chain.first().and_then(object_page);
     Value { href, ..problem.title.as_str().into() }
 }
 
-/// Returns the page of an object such as `Target fleet/edge-1`. Shared parts have none.
-pub fn object_page(what: &str) -> Option<String> {
-    let (kind, name) = what.split_once(' ')?;
-    let is_object = name.contains('/') && kinds::kinds().iter().any(|known| known.name == kind);
-    is_object.then(|| format!("/debug/actors/{kind}/{name}"))
+/// Returns the page of an object. Shared parts have none.
+pub fn object_page(link: &Link) -> Option<String> {
+    link.object.as_ref().map(|Object { kind, name }| format!("/debug/actors/{kind}/{name}"))
 }
 
 /// Returns what the object of `key` waits for.

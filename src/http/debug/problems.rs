@@ -273,10 +273,8 @@ fn blocked(facts: &Facts) -> Vec<Problem> {
         } else {
             chain.cause.clone()
         };
-        // An object that others wait for is part of their problem.
-        let is_shared = last.is_shared || groups.contains_key(&last.what);
-        let group = if is_shared { last.what.clone() } else { without_names(&cause, &chain.links) };
-        let is_target = first.what.starts_with("Target ");
+        let group = if last.is_shared { last.what.clone() } else { chain.title.clone() };
+        let is_target = first.is("Target");
         let new = || Problem {
             severity: match chain.is_broken {
                 true if is_target => Severity::Blocked,
@@ -307,7 +305,7 @@ fn blocked(facts: &Facts) -> Vec<Problem> {
             (true, _) => format!("{subject} for {}", last.what),
             (false, 1) => format!("{} {}", first.what, first.state),
             (false, affected) => {
-                let state = if first.state.starts_with("is not installed") { "installed" } else { "ready" };
+                let state = if last.is("TargetReport") { "installed" } else { "ready" };
                 format!("{at_least}{affected} {objects} are not {state} for the same reason")
             }
         };
@@ -355,13 +353,7 @@ fn idle_wake(remark: &Remark) -> Problem {
     remark.problem(Severity::Warning, title, cause, "reconciles without effect", advice)
 }
 
-/// Replaces the names of the objects in `links`, so that equal causes of different objects are equal texts.
-fn without_names(cause: &str, links: &[Link]) -> String {
-    let names = links.iter().filter_map(|link| link.what.rsplit_once('/'));
-    names.fold(cause.to_owned(), |cause, (_, name)| without_name(&cause, name))
-}
-
-/// Replaces a name where it is a whole word.
+/// Replaces a name where it is a whole word, so that equal errors of different actors are equal texts.
 fn without_name(text: &str, name: &str) -> String {
     let is_part = |character: char| character.is_ascii_alphanumeric() || matches!(character, '-' | '.');
     let (mut found, mut rest) = (String::new(), text);
@@ -390,7 +382,7 @@ impl Problem {
         if let Some(since) = self.since {
             lines.push(("since", format!("{} ({since:.0})", short(between(since, now))).into()));
         }
-        let report = self.chain.iter().find(|link| link.what.starts_with("TargetReport "));
+        let report = self.chain.iter().find(|link| link.is("TargetReport"));
         if let Some(observed) = report.and_then(|report| report.since) {
             lines.push(("reported", format!("{} ago", short(between(observed, now))).into()));
         }
@@ -436,7 +428,13 @@ mod tests {
     }
 
     fn link(what: &str, since: Option<Timestamp>, is_shared: bool) -> Link {
-        Link { what: what.to_owned(), state: "is in some state".to_owned(), since, is_shared }
+        let object = what.split_once(" fleet/").and_then(|(kind, name)| {
+            Some(solar_explain::Object::new(
+                solar_core::cache::Cache::kind(kind)?,
+                &ObjectName::new("fleet", name),
+            ))
+        });
+        Link { what: what.to_owned(), state: "is in some state".to_owned(), since, is_shared, object }
     }
 
     /// A Target that has been waiting for `host` through its RenderTask.
@@ -448,7 +446,7 @@ mod tests {
         ];
         let cause =
             if is_broken { format!("push at {host}/{target}: connection refused") } else { String::new() };
-        Chain { links, is_broken, cause, advice: None }
+        Chain { links, is_broken, cause, ..Chain::default() }
     }
 
     fn remark(kind: &'static str, name: &str, text: &str, seconds: i64, count: u32) -> Remark {
@@ -546,6 +544,7 @@ mod tests {
             links: links.iter().map(|(what, is_shared)| link(what, Some(ago(9)), *is_shared)).collect(),
             is_broken: true,
             cause: cause.to_owned(),
+            title: cause.to_owned(),
             advice: None,
         };
         let missing = ("Release fleet/web", true);
@@ -554,8 +553,8 @@ mod tests {
         facts.others = vec![
             broken(&[("ReleaseBinding fleet/edge-1-web", false), missing], "not found"),
             broken(&[("Profile fleet/all", false), missing], "not found"),
-            broken(&[("Registry fleet/a", false)], "401 for a"),
-            broken(&[("Registry fleet/b", false)], "401 for b"),
+            broken(&[("Registry fleet/a", false)], "401"),
+            broken(&[("Registry fleet/b", false)], "401"),
             broken(&[("Release fleet/old", false)], "in use"),
         ];
         assert_eq!(

@@ -238,7 +238,7 @@ impl Content for Story {
             blocks: Vec::new(),
         };
         let links = self.waits.links.iter().map(|link| {
-            let what = Value { href: overview::object_page(&link.what), ..link.what.as_str().into() };
+            let what = Value { href: overview::object_page(link), ..link.what.as_str().into() };
             vec![what, link.since.map(age).into(), link.state.as_str().into()]
         });
         page.table("What it waits for", &["what", "since", "state"], links);

@@ -37,20 +37,29 @@ pub struct Link {
     /// Whether many objects may wait for it.
     #[serde(skip)]
     pub is_shared: bool,
+    /// The object, if it is one.
+    #[serde(skip)]
+    pub object: Option<Object>,
 }
 
 impl Link {
     /// An object.
-    pub fn object(kind: &str, name: &ObjectName, state: impl Into<String>, since: Option<Timestamp>) -> Self {
-        Self { what: format!("{kind} {name}"), state: state.into(), since, is_shared: false }
+    pub fn object(
+        kind: &'static str,
+        name: &ObjectName,
+        state: impl Into<String>,
+        since: Option<Timestamp>,
+    ) -> Self {
+        let object = Object::new(kind, name);
+        Self { what: object.to_string(), state: state.into(), since, is_shared: false, object: Some(object) }
     }
 
     fn actor(state: impl Into<String>, since: Option<Timestamp>) -> Self {
-        Self { what: ITS_ACTOR.to_owned(), state: state.into(), since, is_shared: false }
+        Self { what: ITS_ACTOR.to_owned(), state: state.into(), since, is_shared: false, object: None }
     }
 
     fn shared(what: impl Into<String>, state: impl Into<String>, since: Option<Timestamp>) -> Self {
-        Self { what: what.into(), state: state.into(), since, is_shared: true }
+        Self { what: what.into(), state: state.into(), since, is_shared: true, object: None }
     }
 
     /// A registry host.
@@ -81,7 +90,17 @@ impl Link {
 
     /// A cause, if many objects can share it.
     pub fn of_cause(cause: &Cause) -> Option<Self> {
-        cause.shared().map(|(what, state)| Self::shared(what, state, None))
+        let object = match cause {
+            Cause::Missing(object) => Some(object.clone()),
+            Cause::Registry { name, .. } => Some(Object::new("Registry", name)),
+            _ => None,
+        };
+        cause.shared().map(|(what, state)| Self { object, ..Self::shared(what, state, None) })
+    }
+
+    /// Returns whether it is an object of `kind`.
+    pub fn is(&self, kind: &str) -> bool {
+        self.object.as_ref().is_some_and(|object| object.kind == kind)
     }
 }
 
@@ -97,6 +116,9 @@ pub struct Chain {
     pub cause: String,
     /// What to do.
     pub advice: Option<Advice>,
+    /// The [title](Explanation::title) of the cause, by which chains are grouped.
+    #[serde(skip)]
+    pub title: String,
 }
 
 impl Chain {
@@ -153,7 +175,8 @@ impl Sources<'_> {
         chain.links.extend(links);
         chain.is_broken = explanation.is_broken();
         chain.cause.clone_from(message);
-        chain.advice = (*cause != Cause::Idle).then(|| advice::of(&explanation));
+        chain.advice = Some(advice::of(&explanation));
+        chain.title = explanation.title();
         let Object { kind, name } = explanation.object();
         match cause {
             Cause::Host { host, .. } => drop(chain.push(Link::host(self.parts, host))),
@@ -251,7 +274,7 @@ impl Sources<'_> {
     }
 
     /// An object whose conditions report no problem.
-    fn actor(&self, chain: &mut Chain, key: &ActorKey, kind: &str) {
+    fn actor(&self, chain: &mut Chain, key: &ActorKey, kind: &'static str) {
         let since = (self.actor)(key).map(|snapshot| self.times.of(snapshot.since));
         let state = (self.actor)(key).map_or("has nothing to do", |snapshot| match snapshot.state {
             "background" => "waits for a registry",
@@ -310,10 +333,14 @@ mod tests {
         })
     }
 
-    fn target(reason: &str, message: &str) -> CachedTarget {
+    fn target(reason: &str, awaited: &str) -> CachedTarget {
         let status = if reason == "Ready" { "True" } else { "False" };
         let spec = json!({ "renderRegistryRef": { "name": "charts", "namespace": "infra" } });
-        let target = object("Target", "edge", spec, &[("Ready", status, reason, message)]);
+        let mut target = object("Target", "edge", spec, &[("Ready", status, reason, "")]);
+        if let Some((kind, name)) = awaited.split_once(' ') {
+            target["status"]["cause"] =
+                json!({ "type": "Object", "kind": kind, "namespace": "fleet", "name": name });
+        }
         CachedTarget::from(&serde_json::from_value::<api::Target>(target).unwrap())
     }
 
@@ -361,8 +388,7 @@ mod tests {
             (JobState::WaitsForEqual(leader), &["RenderTask fleet/task", "RenderTask fleet/leader"]),
         ] {
             let mut cache = Cache::default();
-            let message = "Waits for release charts, among them RenderTask task of Release fleet/web";
-            cache.insert(target(releases_rendered::PENDING, message));
+            cache.insert(target(releases_rendered::PENDING, "RenderTask task"));
             cache.insert(task("task", &[]));
             // The user has corrected the values of this one.
             cache.insert(task("outdated", &[("JobFailed", "True", "JobFailed", "spec.values has no key a")]));
@@ -386,10 +412,8 @@ mod tests {
             (vec![pushed, cleanup(unsupported)], [artifact, host], true),
             (vec![pushed], [artifact, host], false),
         ] {
-            let message =
-                "Waits for RenderArtifact render-art-1 to be cleaned up: the old tag is being deleted";
             let mut cache = Cache::default();
-            cache.insert(target(releases_rendered::PENDING, message));
+            cache.insert(target(releases_rendered::PENDING, "RenderArtifact render-art-1"));
             let spec = json!({
                 "baseURL": "r.example.com", "repository": "web", "tag": "v1", "renderTaskRef": "task",
             });
@@ -505,7 +529,7 @@ mod tests {
             (fails, &["its actor"], true),
         ] {
             let mut cache = Cache::default();
-            cache.insert(target(bootstrap_ready::RENDERING, "The next bootstrap chart is being prepared"));
+            cache.insert(target(bootstrap_ready::RENDERING, ""));
             let (links, chain) = follow(&cache, None, Some(snapshot.clone()));
             assert_eq!(
                 (links.as_slice(), chain.is_broken),

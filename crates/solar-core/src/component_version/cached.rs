@@ -35,6 +35,8 @@ pub struct CachedComponentVersion {
     pub entrypoint: api::Entrypoint,
     /// The name of the entrypoint's chart; empty if there is no such resource.
     pub chart: Box<str>,
+    /// The version of that chart, or else the tag.
+    pub chart_version: Box<str>,
     /// Address of the component descriptor.
     pub descriptor: DescriptorLocation,
     /// Value of the availability recheck annotation.
@@ -92,9 +94,11 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             repositories.entry(Box::from(address)).or_insert_with(|| Box::from(name.as_str()));
         }
         let chart = spec.resources.get(&spec.entrypoint.resource_name);
+        let helm = chart.and_then(|chart| chart.helm.as_ref()).filter(|helm| !helm.version.is_empty());
         let chart = chart.map(|chart| identity::chart_name(&chart.repository, chart.helm.as_ref()));
         Self {
             chart: chart.unwrap_or_default().into(),
+            chart_version: helm.map_or(&spec.tag, |helm| &helm.version).as_str().into(),
             component: meta.name.sibling(spec.component_ref.name.as_str()),
             tag: spec.tag.as_str().into(),
             resources: PayloadHash::of(&spec.resources),

@@ -2,8 +2,10 @@
 //!
 //! | file | contains |
 //! | --- | --- |
+//! | `cause` | typed causes, and the sentence for each |
 //! | `content` | what a Release installs, its revision id, and its differences |
 
+pub mod cause;
 mod content;
 
 pub use content::Content;

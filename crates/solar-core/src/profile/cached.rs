@@ -48,6 +48,9 @@ impl CachedObject for CachedProfile {
     fn conditions(&self) -> Vec<Condition> {
         self.status.get().conditions
     }
+    fn cause(&self) -> Option<api::StatusCause> {
+        self.status.get().cause
+    }
     fn share(&mut self, with: &mut Interner) {
         with.name(&mut self.meta.name);
         with.name(&mut self.release);

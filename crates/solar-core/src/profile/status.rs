@@ -12,6 +12,7 @@ use super::cached::CachedProfile;
 use super::decide::{Bound, bind, scope, selects, unbinds};
 use crate::cache::Cache;
 use crate::condition::{self, Wanted};
+use crate::delivery::cause::Cause;
 use crate::object::ObjectName;
 use crate::selector;
 use crate::summary::Summary;
@@ -84,7 +85,12 @@ pub fn status(
     if condition::same(&conditions, &stored.conditions) && matched_targets == stored.matched_targets {
         return None;
     }
-    Some(api::ProfileStatus { observed_generation: Some(generation), matched_targets, conditions })
+    let is_refused = conditions.iter().any(|it| it.reason == reason::BINDING_REFUSED);
+    let cause = refusals.known.values().next().map_or(stored.cause, |refusal| {
+        Cause::of_refusal(&profile.meta.name.namespace, refusal).and_then(|cause| cause.to_status())
+    });
+    let cause = cause.filter(|_| is_refused);
+    Some(api::ProfileStatus { observed_generation: Some(generation), matched_targets, conditions, cause })
 }
 
 fn ready(cache: &Cache, profile: &CachedProfile, refusals: &Refusals) -> Wanted {

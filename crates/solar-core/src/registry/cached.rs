@@ -38,6 +38,8 @@ pub struct CachedRegistry {
     pub pull: Option<PullAccess>,
     /// Conditions as stored.
     pub conditions: Packed<Vec<Condition>>,
+    /// The cause as stored.
+    pub cause: Option<api::StatusCause>,
     /// What discovery reads.
     pub discovery: discovery::Settings,
     /// The annotations and the status for discovery.
@@ -104,6 +106,7 @@ impl From<&api::Registry> for CachedRegistry {
                 .as_ref()
                 .map(|status| Packed::of(&status.conditions))
                 .unwrap_or_default(),
+            cause: registry.status.as_ref().and_then(|status| status.cause.clone()),
             discovery: discovery::Settings::of(spec),
             discovered: discovery::State::of(
                 &registry.metadata,
@@ -117,6 +120,9 @@ impl From<&api::Registry> for CachedRegistry {
 impl CachedObject for CachedRegistry {
     fn conditions(&self) -> Vec<Condition> {
         self.conditions.get()
+    }
+    fn cause(&self) -> Option<api::StatusCause> {
+        self.cause.clone()
     }
     fn share(&mut self, with: &mut Interner) {
         with.name(&mut self.meta.name);

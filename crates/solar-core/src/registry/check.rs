@@ -10,6 +10,7 @@ use super::cached::CachedRegistry;
 use crate::backoff::{self, FailedCheck};
 use crate::cache::Cache;
 use crate::condition::Wanted;
+use crate::delivery::cause::Cause;
 use crate::grant;
 use crate::layout;
 use crate::moment::Moment;
@@ -156,6 +157,8 @@ impl Subject {
 pub struct Checked {
     subject: Subject,
     ready: Wanted,
+    /// The host or the Secret, if one is at fault.
+    pub blamed: Option<Cause>,
     can_push: bool,
     /// What failed, if anything did.
     failed: Option<FailedCheck>,
@@ -176,6 +179,7 @@ impl Checked {
         Self {
             subject: Subject::new(registry, scope),
             ready: finding.condition(registry, scope),
+            blamed: None,
             can_push: finding.can_push(),
             failed: finding.failed(),
             secret,
@@ -291,8 +295,8 @@ pub enum RegistryStep {
     Wait(Option<Moment>),
     /// Check the registry.
     Check(Scope, Extent),
-    /// Write these conditions.
-    Write(Vec<Condition>),
+    /// Write these conditions, with this cause.
+    Write(Vec<Condition>, Option<Cause>),
 }
 
 /// Decides the next step. Without an `interval` nothing is checked.
@@ -308,14 +312,15 @@ pub fn next(
         return RegistryStep::Wait(None);
     }
     let scope = Scope::of(cache, registry);
-    let written = |ready: &Wanted| {
+    let written = |ready: &Wanted, cause: Option<&Cause>| {
         let summary = Summary { has_own_ready: true, is_final: false };
         let stored = registry.conditions.get();
         let wanted = std::slice::from_ref(ready);
-        summary.updated(&stored, wanted, registry.meta.generation, wall).map(RegistryStep::Write)
+        let conditions = summary.updated(&stored, wanted, registry.meta.generation, wall)?;
+        Some(RegistryStep::Write(conditions, cause.cloned()))
     };
     if let Some(ready) = without_a_check(registry, &scope, interval) {
-        return written(&ready).unwrap_or(RegistryStep::Wait(None));
+        return written(&ready, None).unwrap_or(RegistryStep::Wait(None));
     }
     let subject = Subject::new(registry, &scope);
     let full = if memory.has_push_failed { Extent::WithManifest } else { Extent::Full };
@@ -325,7 +330,9 @@ pub fn next(
     let Some(last) = memory.last.as_ref().filter(|last| last.checked.subject == subject) else {
         return if memory.running { RegistryStep::Wait(None) } else { RegistryStep::Check(scope, full) };
     };
-    if let Some(step) = written(&last.checked.ready) {
+    if let Some(step) =
+        written(&last.checked.ready, last.checked.blamed.as_ref().filter(|_| last.checked.failed.is_some()))
+    {
         return step;
     }
     if memory.running {

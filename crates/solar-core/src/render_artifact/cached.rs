@@ -75,6 +75,9 @@ impl CachedRenderArtifact {
         condition::set(&mut status.conditions, &ready, generation, now);
         Summary { has_own_ready: true, is_final: false }.apply(&mut status.conditions, generation, now);
         status.observed_generation = Some(generation);
+        if condition::find(&status.conditions, api::conditions::oci_cleanup::TYPE).is_none() {
+            status.cause = None;
+        }
         status
     }
 
@@ -149,6 +152,9 @@ impl From<&api::RenderArtifact> for CachedRenderArtifact {
 impl CachedObject for CachedRenderArtifact {
     fn conditions(&self) -> Vec<Condition> {
         self.status.get().conditions
+    }
+    fn cause(&self) -> Option<api::StatusCause> {
+        self.status.get().cause
     }
     fn share(&mut self, with: &mut Interner) {
         with.name(&mut self.meta.name);

@@ -183,6 +183,9 @@ impl CachedObject for CachedRenderTask {
     fn conditions(&self) -> Vec<Condition> {
         self.status.get().conditions
     }
+    fn cause(&self) -> Option<api::StatusCause> {
+        self.status.get().cause
+    }
     fn payload(&self) -> Option<PayloadHash> {
         Some(self.content)
     }

@@ -42,6 +42,7 @@ pub struct TaskView<'a> {
 
 /// A step of the actor of a RenderTask.
 #[derive(Clone, Debug, PartialEq)]
+#[allow(clippy::large_enum_variant, reason = "a step is taken at once, and never stored")]
 pub enum TaskStep {
     /// Write the status, then record the event.
     WriteStatus(RenderTaskStatus, Option<NewEvent>),
@@ -199,7 +200,7 @@ fn before_attempt(
                  the annotation {} to a new value to try again",
                 solar_api::names::RENDER_REQUEST_ANNOTATION
             );
-            return failed_status(task, wall, &message, Fault::Input);
+            return failed_status(task, wall, &message, &Fault::Input);
         }
         // An attempt that waits for a slot cannot crash the process.
         if memory.submission != Submission::SlotReserved {

@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use solar_api::conditions::render_task as reason;
 
+use crate::delivery::cause::Cause;
 use crate::retry;
 
 /// The cause of a failed attempt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fault {
     /// The task's input. It would fail again, so there is no retry.
     Input,
@@ -19,30 +20,39 @@ pub enum Fault {
         /// The delay that the registry asked for.
         retry_after: Option<Duration>,
     },
+    /// Like `External`, with a known cause: a registry host or a Secret.
+    Registry {
+        /// The cause.
+        cause: Cause,
+        /// The delay that the registry asked for.
+        retry_after: Option<Duration>,
+    },
 }
 
 impl Fault {
     /// Returns the reason of the condition `JobFailed`.
-    pub fn reason(self) -> &'static str {
+    pub fn reason(&self) -> &'static str {
         match self {
-            Self::Input | Self::External { .. } => reason::JOB_FAILED,
+            Self::Input | Self::External { .. } | Self::Registry { .. } => reason::JOB_FAILED,
             Self::TagTaken => reason::TAG_TAKEN,
         }
     }
 
     /// Returns the shortest delay before the next attempt, or `None` if only a change or a request by a person leads to
     /// one.
-    pub fn retry_after(self) -> Option<Duration> {
+    pub fn retry_after(&self) -> Option<Duration> {
         match self {
             Self::Input => None,
             Self::TagTaken => Some(retry::JOB.longest),
-            Self::External { retry_after } => Some(retry_after.unwrap_or_default()),
+            Self::External { retry_after } | Self::Registry { retry_after, .. } => {
+                Some(retry_after.unwrap_or_default())
+            }
         }
     }
 
     /// Returns whether a person has to change something before an attempt can succeed.
-    pub fn is_final(self) -> bool {
-        !matches!(self, Self::External { .. })
+    pub fn is_final(&self) -> bool {
+        matches!(self, Self::Input | Self::TagTaken)
     }
 }
 

@@ -24,7 +24,7 @@ pub(super) fn write_result(
 ) -> Option<TaskStep> {
     match result {
         JobOutcome::Succeeded { digest, chart_url } => succeeded_status(task, wall, digest, chart_url),
-        JobOutcome::Failed { message, fault } => failed_status(task, wall, message, *fault),
+        JobOutcome::Failed { message, fault } => failed_status(task, wall, message, fault),
         JobOutcome::Stale | JobOutcome::PushDenied { .. } => None,
     }
 }
@@ -41,6 +41,7 @@ fn succeeded_status(
     let message = format!("{chart_url} has digest {digest}");
     set(&mut status, task, reason::JOB_SUCCEEDED, true, reason::JOB_SUCCEEDED, &message, wall);
     status.attempts = None;
+    status.cause = None;
     status.digest = Some(digest.to_owned());
     status.chart_url = Some(chart_url.to_owned());
     // Thousands of tasks may succeed at once. The event is only of use to people who have seen a failure.
@@ -52,12 +53,13 @@ pub(super) fn failed_status(
     task: &CachedRenderTask,
     wall: Timestamp,
     message: &str,
-    fault: Fault,
+    fault: &Fault,
 ) -> Option<TaskStep> {
     let mut status = task.status.get();
     status.conditions.retain(|condition| condition.type_ != reason::JOB_SUCCEEDED);
     status.digest = None;
     status.chart_url = None;
+    status.cause = if let Fault::Registry { cause, .. } = fault { cause.to_status() } else { None };
     status.attempts = fault.is_final().then_some(MAX_ATTEMPTS);
     set(&mut status, task, reason::JOB_FAILED, true, fault.reason(), message, wall);
     let event = NewEvent { warning: true, reason: JOB_FAILED_EVENT, note: message.to_owned() };
@@ -76,8 +78,9 @@ pub(super) fn write(
         summary.apply(&mut status.conditions, task.meta.generation, wall);
         status.observed_generation = Some(task.meta.generation);
     }
-    // Older definitions do not have this field.
-    let stored = RenderTaskStatus { observed_generation: status.observed_generation, ..task.status.get() };
+    // Older definitions do not have these fields.
+    let (observed_generation, cause) = (status.observed_generation, status.cause.clone());
+    let stored = RenderTaskStatus { observed_generation, cause, ..task.status.get() };
     (status != stored).then_some(TaskStep::WriteStatus(status, event))
 }
 

@@ -256,7 +256,7 @@ fn with_userdata(
         registry: registry.meta.name.clone(),
         repository: registry.repository(&repository).into(),
         up_to,
-        cause: view.memory.history_failure.clone(),
+        cause: view.memory.history_failure.as_ref().map(|failed| failed.cause.clone()),
     };
     let version = match version::of_input(view, owned, registry, &repository, input) {
         Version::Is(version) => version,

@@ -101,6 +101,9 @@ impl CachedObject for CachedTarget {
     fn conditions(&self) -> Vec<Condition> {
         self.status.get().conditions
     }
+    fn cause(&self) -> Option<api::StatusCause> {
+        self.status.get().cause
+    }
     fn payload(&self) -> Option<PayloadHash> {
         Some(self.userdata)
     }

@@ -12,8 +12,8 @@ use super::owned::Owned;
 use super::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::view::View;
 use super::{
-    bootstrap_chart, condition_events, conditions, deletion, outdated, registry, release_charts, releases,
-    removal, status, workloads,
+    bootstrap_chart, cause, condition_events, conditions, deletion, outdated, registry, release_charts,
+    releases, removal, status, workloads,
 };
 use crate::cache::Cache;
 use crate::object::ObjectName;
@@ -88,6 +88,8 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     };
     removals.set(view, &mut status);
     installed::set(&mut status, installed.as_ref());
+    let cause = cause::of(view, &status.conditions, &releases, &workloads, &release_charts, &bootstrap_chart);
+    status.cause = cause.and_then(|cause| cause.to_status());
     if view.target.suspended {
         let steps = status::write(view, &status).into_iter().collect();
         return TargetPlan { steps, verdicts, wake_after: ask_for_report, ..TargetPlan::default() };

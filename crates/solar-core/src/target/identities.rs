@@ -174,6 +174,23 @@ pub enum Hold {
     },
 }
 
+impl Hold {
+    /// Returns the Release that a user has to change, unless it is the Target.
+    pub fn release(&self) -> Option<&ObjectName> {
+        match self {
+            Self::Namespace { release, .. }
+            | Self::Chart { release, .. }
+            | Self::Displaced { release, .. }
+            | Self::HelmRelease { release, .. }
+            | Self::SameHelmRelease { second: release, .. }
+            | Self::NamespaceLabel { second: release, .. }
+            | Self::SameName { second: release, .. } => Some(release),
+            Self::Cycle(releases) => releases.first(),
+            Self::Annotation { .. } | Self::BootstrapName { .. } => None,
+        }
+    }
+}
+
 /// What is known about a cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct Running<'a> {

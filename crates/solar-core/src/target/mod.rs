@@ -15,7 +15,7 @@
 //! | `chart`, `release_charts`, `bootstrap_chart`, `version` | the progress of each chart, and the version of the bootstrap chart |
 //! | `begun` | the version of the charts that is finished before newer input is taken |
 //! | `outdated`, `deletion` | charts and tasks to delete |
-//! | `conditions`, `status`, `readiness` | the status, and the number of Targets by readiness |
+//! | `conditions`, `cause`, `status`, `readiness` | the status, and the number of Targets by readiness |
 //! | `installed` | what the report of the cluster means for the Target and its Releases |
 //! | `events`, `condition_events`, `acceptance` | events, and the condition `Accepted` of ReleaseBindings |
 //! | `preview` | what the Target would install, for `plan` |
@@ -26,6 +26,7 @@ mod acceptance;
 mod begun;
 mod bootstrap_chart;
 mod cached;
+mod cause;
 mod chart;
 mod condition_events;
 mod conditions;

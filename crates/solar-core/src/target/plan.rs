@@ -10,6 +10,7 @@ use solar_api as api;
 use super::acceptance::Acceptance;
 use super::begun::Begun;
 use super::installation::{Installation, Known};
+use crate::backoff::FailedCheck;
 use crate::coordinates::Coordinates;
 use crate::event::NewEvent;
 use crate::hash::PayloadHash;
@@ -88,8 +89,8 @@ pub struct TargetMemory {
     /// What the cluster runs according to that look-up, or to the last [`TargetStep::CreateBootstrapTask`]. It is dropped once
     /// the cache shows a task that supersedes it.
     pub known: Option<Known>,
-    /// Why the last such look-up failed, in one sentence.
-    pub history_failure: Option<String>,
+    /// Why the last such look-up failed.
+    pub history_failure: Option<FailedCheck>,
     /// The last assigned bootstrap version. It is set before [`TargetStep::CreateBootstrapTask`], whatever its result,
     /// and also kept if the reconcile fails. Otherwise a version whose task is not in the cache yet would seem unused,
     /// and the next version would be assigned.

@@ -87,7 +87,7 @@ struct History {
 /// A look-up of earlier bootstrap versions that failed.
 #[derive(Clone, Debug)]
 struct FailedLookUp {
-    cause: String,
+    cause: FailedCheck,
     failures: u32,
     retry_at: Moment,
     /// Registry and ReferenceGrant at the time of the failure. If they change, the next attempt is made at once.
@@ -378,7 +378,7 @@ impl TargetState {
             }
             Some(Err(failed)) => {
                 let retry_at = now + failed.delay(failures, retry::JOB, jitter);
-                let (cause, failures) = (failed.cause, failures.saturating_add(1));
+                let (cause, failures) = (failed, failures.saturating_add(1));
                 self.failed_lookup = Some(FailedLookUp { cause, failures, retry_at, fingerprint });
             }
             None => {

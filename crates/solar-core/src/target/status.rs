@@ -79,7 +79,8 @@ fn summary(stages: &[Wanted]) -> Wanted {
 pub(super) fn write(view: &View<'_>, status: &api::TargetStatus) -> Option<TargetStep> {
     let stored = view.target.status.get();
     let same = condition::same(&stored.conditions, &status.conditions)
-        && api::TargetStatus { conditions: status.conditions.clone(), ..stored } == *status;
+        && api::TargetStatus { conditions: status.conditions.clone(), cause: status.cause.clone(), ..stored }
+            == *status;
     (!same).then(|| TargetStep::WriteStatus(status.clone()))
 }
 

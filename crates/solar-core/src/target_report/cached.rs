@@ -68,6 +68,10 @@ pub struct Chart {
     pub is_handed_over: bool,
     /// The unique name of the dependency that it waits for.
     pub waits_for: Option<Box<str>>,
+    /// The version of the installed chart.
+    pub version: Option<Arc<str>>,
+    /// The version of its application.
+    pub app_version: Option<Arc<str>>,
     /// The cause of a problem.
     pub message: Option<Box<str>>,
 }
@@ -85,6 +89,8 @@ impl Chart {
             has_target_values: chart.has_target_values,
             is_handed_over: chart.is_handed_over,
             waits_for: chart.waits_for.as_deref().map(|name| escape::line(name).into()),
+            version: chart.chart_version.as_deref().map(|version| escape::line(version).into()),
+            app_version: chart.app_version.as_deref().map(|version| escape::line(version).into()),
             message: message.map(|message| escape::line(message).into()),
         }
     }
@@ -161,7 +167,9 @@ impl CachedObject for CachedReport {
     fn share(&mut self, with: &mut Interner) {
         with.name(&mut self.meta.name);
         if let Some(Observation { bootstrap, releases, .. }) = &mut self.observation {
-            releases.iter_mut().chain([bootstrap]).for_each(|chart| with.text(&mut chart.name));
+            for Chart { name, version, app_version, .. } in releases.iter_mut().chain([bootstrap]) {
+                version.iter_mut().chain(app_version).chain([name]).for_each(|text| with.text(text));
+            }
         }
     }
     fn index(&self) -> Vec<IndexKey> {

@@ -213,6 +213,8 @@ mod tests {
             has_target_values: false,
             is_handed_over: false,
             waits_for: None,
+            version: None,
+            app_version: None,
             message: Some("why".into()),
         }
     }

@@ -151,8 +151,11 @@ fn failed(problem: CleanupProblem) -> ArtifactMemory {
 /// A check of the tag with these credentials.
 fn tag_check(registry_name: &str, found: Result<Option<&str>, &str>) -> TagCheck {
     let found = found.map(|found| found.map(str::to_owned));
-    let found = found
-        .map_err(|cause| FailedCheck { cause: cause.to_owned(), retry_after: Some(Duration::from_secs(42)) });
+    let found = found.map_err(|cause| FailedCheck {
+        cause: cause.to_owned(),
+        blamed: None,
+        retry_after: Some(Duration::from_secs(42)),
+    });
     TagCheck { uid: uid().unwrap(), registry: registry(registry_name), found }
 }
 

@@ -92,7 +92,9 @@ proptest! {
         time in prop::option::of(time()),
     ) {
         let [a, b, c] = texts;
+        let cause = c.clone().map(|type_| api::StatusCause { type_, name: a.clone(), host: b.clone(), ..Default::default() });
         comes_back(api::TargetStatus {
+            cause: cause.clone(),
             bootstrap_version: numbers.0,
             chart_url: a.clone(),
             observed_generation: numbers.1,
@@ -114,11 +116,13 @@ rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec
             observed_recheck: a.clone(),
         })?;
         comes_back(api::ProfileStatus {
+            cause: cause.clone(),
             observed_generation: Some(numbers.1),
             matched_targets: numbers.0,
             conditions: conditions.clone(),
         })?;
         comes_back(api::RenderTaskStatus {
+            cause: cause.clone(),
             observed_generation: Some(numbers.1),
             conditions: conditions.clone(),
             chart_url: a.clone(),
@@ -127,6 +131,7 @@ rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec
             observed_render_request: c,
         })?;
         comes_back(api::RenderArtifactStatus {
+            cause: cause.clone(),
             observed_generation: Some(numbers.0),
             chart_url: a,
             digest: b,

@@ -39,8 +39,12 @@ fn canary() -> api::Profile {
         LabelSelector { match_labels: Some(labels(&[("ring", "canary")])), match_expressions: None };
     let mut conditions = Vec::new();
     condition::set(&mut conditions, &Wanted::yes("Ready", "Bound", ""), GENERATION, at(0));
-    profile.status =
-        Some(api::ProfileStatus { observed_generation: Some(GENERATION), matched_targets: 0, conditions });
+    profile.status = Some(api::ProfileStatus {
+        observed_generation: Some(GENERATION),
+        matched_targets: 0,
+        conditions,
+        cause: None,
+    });
     profile
 }
 

@@ -55,7 +55,7 @@ impl Play {
     fn step(&mut self, now: u64) -> RegistryStep {
         for _ in 0..2 {
             match next(&self.cache, &self.cached(), &self.memory, self.interval, seconds(now), at(1)) {
-                RegistryStep::Write(conditions) => {
+                RegistryStep::Write(conditions, _) => {
                     self.registry.status = Some(api::RegistryStatus { conditions, ..Default::default() });
                 }
                 step => return step,

@@ -234,7 +234,8 @@ fn a_failed_look_up_is_repeated_ever_later_and_at_once_in_other_surroundings() {
     fail(&mut state, now);
     state.looked_up(None, "b".into(), now, 0.0);
     assert!(state.may_look_up(now) && state.is_dispensable());
-    let throttled = FailedCheck { cause: "429".into(), retry_after: Some(Duration::from_secs(600)) };
+    let throttled =
+        FailedCheck { cause: "429".into(), blamed: None, retry_after: Some(Duration::from_secs(600)) };
     state.looked_up(Some(Err(throttled)), "a".into(), now, 0.0);
     assert_eq!(state.next_check(now, |_| 0), Some(Duration::from_secs(600)), "the registry asked for it");
 }

@@ -5,7 +5,10 @@ use std::time::Duration;
 use kube::client::AuthError;
 use thiserror::Error;
 
-use crate::adapters::leadership::NotLeading;
+/// Writes are not allowed, because the Lease is not held or has expired.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Error)]
+#[error("this process is no longer the leader and must not write")]
+pub struct NotLeading;
 
 /// A failed request.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -113,7 +116,7 @@ fn login_failure(error: &AuthError) -> String {
 }
 
 /// Returns whether the text is JSON that exceeds the nesting limit of the parser.
-pub(super) fn nests_too_deeply(error: &serde_json::Error) -> bool {
+pub(crate) fn nests_too_deeply(error: &serde_json::Error) -> bool {
     // The error type does not distinguish this case.
     error.to_string().starts_with("recursion limit exceeded")
 }

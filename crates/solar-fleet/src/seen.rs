@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{OwnerReference, Time};
 use kube::Resource;
 use kube::api::ObjectMeta;
-use kube::core::NamespaceResourceScope;
+use kube::core::{ApiResource, DynamicResourceScope, NamespaceResourceScope};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
@@ -14,8 +14,8 @@ use solar_api::names::TRACE_PARENT_ANNOTATION;
 use solar_core::object::{Meta, ObjectName};
 use solar_core::unreadable::Unreadable;
 
-use super::error::nests_too_deeply;
-use super::namespaced::Namespaced;
+use crate::error::{ApiError, Problem, nests_too_deeply};
+use crate::namespaced::{Namespaced, kind_name};
 
 /// The error for an object that exceeds the nesting limit of this program. The API server accepts ten thousand levels.
 const TOO_DEEP: &str = "its values or userdata nest deeper than 127 levels";
@@ -50,6 +50,17 @@ impl<K, R> Seen<K, R> {
 #[derive(Clone, Debug)]
 pub struct Whole<K>(pub K);
 
+impl<K: Namespaced> Seen<K, Whole<K>> {
+    /// Returns the object, or an error if it cannot be parsed.
+    pub fn whole(self) -> Result<K, ApiError> {
+        let name = self.name();
+        self.cached.map(|Whole(object)| object).map_err(|unreadable| {
+            let problem = Problem::Unreadable(unreadable.cause);
+            ApiError { verb: "list", kind: kind_name::<K>(), name: name.to_string(), problem }
+        })
+    }
+}
+
 impl<K: Clone> From<&K> for Whole<K> {
     fn from(object: &K) -> Self {
         Self(object.clone())
@@ -59,10 +70,11 @@ impl<K: Clone> From<&K> for Whole<K> {
 /// The fields that can be parsed even if the rest of an object is invalid. `managedFields` are left out, because they
 /// mirror the structure of the object and nest as deeply.
 #[derive(Deserialize)]
-struct Outline {
+struct Outline<'a> {
     #[serde(default)]
     metadata: MetaOutline,
-    status: Option<Box<RawValue>>,
+    #[serde(borrow)]
+    status: Option<&'a RawValue>,
 }
 
 #[derive(Default, Deserialize)]
@@ -108,12 +120,9 @@ where
                 (std::mem::take(object.meta_mut()), Ok(cached))
             }
             Err(cause) => {
-                let outline: Outline = serde_json::from_str(text.get()).map_err(D::Error::custom)?;
-                let meta = ObjectMeta::from(outline.metadata);
-                let status = outline.status.and_then(|status| serde_json::from_str(status.get()).ok());
-                let unreadable =
-                    Unreadable { meta: Meta::of(&meta), cause, status: status.unwrap_or_default() };
-                (meta, Err(Box::new(unreadable)))
+                let raw = Raw::new(text).map_err(D::Error::custom)?;
+                let unreadable = Box::new(raw.unreadable(cause));
+                (raw.meta, Err(unreadable))
             }
         };
         let ObjectMeta { namespace, name, uid, resource_version, owner_references, mut annotations, .. } =
@@ -131,6 +140,81 @@ where
             ..ObjectMeta::default()
         };
         Ok(Self { meta, cached, of: PhantomData })
+    }
+}
+
+/// An object of any kind as JSON text, with the metadata that identifies it.
+#[derive(Clone, Debug)]
+pub struct Raw {
+    pub(crate) meta: ObjectMeta,
+    text: Box<RawValue>,
+}
+
+impl Raw {
+    fn new(text: Box<RawValue>) -> serde_json::Result<Self> {
+        let outline: Outline<'_> = serde_json::from_str(text.get())?;
+        Ok(Self { meta: outline.metadata.into(), text })
+    }
+
+    /// Reads the metadata of an object.
+    pub fn from_json(text: &str) -> serde_json::Result<Self> {
+        serde_json::from_str(text)
+    }
+
+    /// Returns the object's name.
+    pub fn name(&self) -> ObjectName {
+        Meta::of(&self.meta).name
+    }
+
+    /// Returns the whole object.
+    pub fn json(&self) -> &str {
+        self.text.get()
+    }
+
+    /// Parses the object as a `K`.
+    pub fn parse<K: Namespaced>(&self) -> Result<K, Box<Unreadable>> {
+        read(self.json()).map_err(|cause| Box::new(self.unreadable(cause)))
+    }
+
+    fn unreadable(&self, cause: String) -> Unreadable {
+        let status = serde_json::from_str::<Outline<'_>>(self.json()).ok().and_then(|outline| outline.status);
+        let status = status.and_then(|status| serde_json::from_str(status.get()).ok());
+        Unreadable { meta: Meta::of(&self.meta), cause, status: status.unwrap_or_default() }
+    }
+}
+
+impl<'de> Deserialize<'de> for Raw {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Self::new(Box::deserialize(deserializer)?).map_err(D::Error::custom)
+    }
+}
+
+impl Resource for Raw {
+    type DynamicType = ApiResource;
+    type Scope = DynamicResourceScope;
+
+    fn kind(of: &ApiResource) -> Cow<'_, str> {
+        Cow::Borrowed(&of.kind)
+    }
+
+    fn group(of: &ApiResource) -> Cow<'_, str> {
+        Cow::Borrowed(&of.group)
+    }
+
+    fn version(of: &ApiResource) -> Cow<'_, str> {
+        Cow::Borrowed(&of.version)
+    }
+
+    fn plural(of: &ApiResource) -> Cow<'_, str> {
+        Cow::Borrowed(&of.plural)
+    }
+
+    fn meta(&self) -> &ObjectMeta {
+        &self.meta
+    }
+
+    fn meta_mut(&mut self) -> &mut ObjectMeta {
+        &mut self.meta
     }
 }
 

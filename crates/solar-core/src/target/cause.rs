@@ -1,0 +1,112 @@
+//! `status.cause` of a Target: what the reason of its condition does not say.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api::ChartState as Reported;
+use solar_api::conditions::{bootstrap_ready, installed, ready, releases_rendered as reason};
+
+use super::bootstrap_chart::BootstrapState;
+use super::chart::{ChartState, Stage};
+use super::release_charts::ReleaseCharts;
+use super::releases::Releases;
+use super::view::View;
+use super::workloads::Workloads;
+use crate::condition;
+use crate::delivery::cause::{Cause, Object};
+use crate::hostname::{host_of, is_within};
+use crate::object::ObjectName;
+use crate::registry::CachedRegistry;
+use crate::table::IndexKey;
+
+/// Returns the cause behind the new `conditions`.
+pub(super) fn of(
+    view: &View<'_>,
+    conditions: &[Condition],
+    releases: &Releases,
+    workloads: &Workloads,
+    charts: &ReleaseCharts,
+    bootstrap: &BootstrapState,
+) -> Option<Cause> {
+    let stages = || charts.charts.iter().map(|chart| (chart, &chart.state.stage));
+    match &*condition::find(conditions, ready::TYPE)?.reason {
+        ready::READY if condition::find(conditions, installed::TYPE)?.reason == installed::FAILED => {
+            anonymous_pull(view, releases)
+        }
+        reason::ALL_RELEASE_BINDINGS_FILTERED => {
+            Some(lies_in("ReleaseBinding", &releases.filtered.first()?.binding))
+        }
+        reason::REGISTRY_BINDING_CONFLICT => {
+            Some(lies_in("RegistryBinding", &releases.secrets.conflicts.first()?.second.0))
+        }
+        reason::HELD_BACK => Some(lies_in("Release", workloads.holds.first()?.release()?)),
+        reason::MISSING_REGISTRY_BINDING => {
+            let unmatched = charts.unmatched.first()?;
+            Some(Cause::NoRegistryBinding {
+                host: unmatched.host.clone(),
+                release: unmatched.release.clone(),
+            })
+        }
+        reason::RELEASE_FAILED if !releases.invalid.is_empty() => {
+            Some(lies_in("ReleaseBinding", releases.invalid.keys().next()?))
+        }
+        reason::RELEASE_FAILED => {
+            let (chart, stage) =
+                stages().find(|(_, stage)| matches!(stage, Stage::Failed { .. } | Stage::Refused { .. }))?;
+            // Values that cannot be used get no task.
+            let has_task =
+                view.cache.render_tasks.get(&view.name().sibling(chart.state.chart.task.clone())).is_some();
+            if matches!(stage, Stage::Failed { .. }) && !has_task {
+                return Some(lies_in("Release", &chart.bound.release.meta.name));
+            }
+            of_chart(view, &chart.state)
+        }
+        reason::PENDING => {
+            let cleaned = stages().find(|(_, stage)| matches!(stage, Stage::TagBeingDeleted { .. }));
+            let (chart, _) =
+                cleaned.or_else(|| stages().rfind(|(_, stage)| !matches!(stage, Stage::Rendered { .. })))?;
+            of_chart(view, &chart.state)
+        }
+        bootstrap_ready::FAILED | bootstrap_ready::RENDERING => match bootstrap {
+            BootstrapState::VersionUnknown { .. } => view.memory.history_failure.as_ref()?.blamed.clone(),
+            _ => of_chart(view, &bootstrap.wanted()?.state),
+        },
+        _ => None,
+    }
+}
+
+fn lies_in(kind: &'static str, name: &ObjectName) -> Cause {
+    Cause::LiesIn(Object::new(kind, name))
+}
+
+fn of_chart(view: &View<'_>, state: &ChartState) -> Option<Cause> {
+    match &state.stage {
+        Stage::Refused { message, .. } => Cause::of_refusal(&view.name().namespace, message),
+        Stage::TagBeingDeleted { .. } => Some(lies_in("RenderArtifact", &state.artifact)),
+        Stage::Rendered { .. } | Stage::Collision { .. } => None,
+        Stage::Preparing | Stage::WithoutTask | Stage::Rendering | Stage::Failed { .. } => {
+            Some(lies_in("RenderTask", &view.name().sibling(state.chart.task.clone())))
+        }
+    }
+}
+
+/// Returns the missing RegistryBinding of a workload that cannot be fetched, although a Registry says how to pull it.
+fn anonymous_pull(view: &View<'_>, releases: &Releases) -> Option<Cause> {
+    let report = view.cache.reports.get(view.name())?.observation.as_ref()?;
+    let is_private = |address: &str| {
+        let near = view.cache.registries.by(&IndexKey::host(&view.name().namespace, host_of(address)));
+        let protects =
+            |it: &CachedRegistry| it.pull.is_some() && is_within(address, &it.hostname.to_string());
+        near.chain(view.cache.registries.get(&view.target.registry)).any(|it| protects(it))
+    };
+    report.releases.iter().filter(|chart| chart.state == Reported::FetchFailed).find_map(|chart| {
+        let bound = releases.accepted.iter().find(|bound| *bound.unique_name() == *chart.name)?;
+        let address = bound
+            .version
+            .repositories
+            .keys()
+            .find(|it| releases.secrets.of(it).is_none() && is_private(it))?;
+        Some(Cause::NoRegistryBinding {
+            host: host_of(address).into(),
+            release: bound.release.meta.name.clone(),
+        })
+    })
+}

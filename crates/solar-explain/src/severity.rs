@@ -1,0 +1,41 @@
+//! How much a condition matters. Commands and pages judge conditions only here.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api::conditions::{
+    accepted, available, deletion_blocked, discovered, installed, ready, releases_resolved, removing,
+    render_task, rolled_out, summary,
+};
+
+use crate::fleet::Phase;
+
+impl Phase {
+    /// Returns what an object of `kind` needs because of `condition`.
+    #[allow(clippy::unnested_or_patterns, reason = "each line is a row of the table")]
+    pub fn of(kind: &str, condition: &Condition) -> Self {
+        match (&*condition.type_, &*condition.status, &*condition.reason) {
+            (deletion_blocked::TYPE | render_task::JOB_FAILED, "True", _) => Self::Failed,
+            (removing::TYPE, "True", removing::AWAITING_CONFIRMATION) => Self::Idle,
+            (render_task::JOB_SCHEDULED | removing::TYPE, "True", _) => Self::Updating,
+            // Nothing waits for these, or the Target installs another Release instead.
+            (_, "True", _)
+            | (available::TYPE, _, available::NO_DIGEST | available::REGISTRY_NOT_CONFIGURED)
+            | (.., summary::NOT_PUSHED | discovered::AWAITING_WEBHOOK)
+            | (.., accepted::UNIQUE_NAME_TAKEN | accepted::ANTI_AFFINITY) => Self::Ready,
+            // It sums up Targets, which have conditions of their own.
+            (installed::TYPE, ..) if kind == "Release" => Self::Ready,
+            (.., installed::SILENT) => Self::Silent,
+            (.., ready::SUSPENDED | releases_resolved::NO_RELEASE_BINDINGS)
+            | (.., rolled_out::AWAITING_APPROVAL | rolled_out::PAUSED) => Self::Idle,
+            (_, "Unknown", _)
+            | (.., installed::INSTALLING | rolled_out::PROGRESSING | rolled_out::SOAKING)
+            | (.., accepted::TARGET_NOT_RESOLVED) => Self::Updating,
+            (.., reason) if ready::HARMLESS.contains(&reason) => Self::Updating,
+            _ => Self::Failed,
+        }
+    }
+
+    /// Returns whether something has failed.
+    pub fn is_broken(self) -> bool {
+        self <= Self::Silent
+    }
+}

@@ -1,0 +1,201 @@
+//! What a command has read from a cluster, and what it could not read.
+
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use jiff::Timestamp;
+use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
+use solar_api::conditions::removing;
+use solar_core::cache::Cache;
+use solar_core::condition;
+use solar_core::object::ObjectName;
+use solar_core::table::IndexKey;
+
+use crate::advice::Advice;
+use crate::fleet::{Fleet, Phase, State};
+use crate::{Explanation, Facts, Object, Unwritten, explain};
+
+/// The kinds besides Targets whose problems keep a change from arriving.
+pub const OBSTACLES: [&str; 6] =
+    ["Release", "Profile", "Component", "Registry", "ReleaseBinding", "RegistryBinding"];
+
+/// A request for objects of one kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Query {
+    /// The kind.
+    pub kind: &'static str,
+    /// The namespace; `None` means all.
+    pub namespace: Option<Arc<str>>,
+    /// The name, for a single object.
+    pub name: Option<Arc<str>>,
+    /// The field selector of a list.
+    pub fields: String,
+}
+
+impl Query {
+    /// Returns the query for all objects of `kind` in `namespace`.
+    pub fn all(kind: &'static str, namespace: Option<Arc<str>>) -> Self {
+        Self { kind, namespace, ..Self::default() }
+    }
+
+    /// Returns the query for one object.
+    pub fn one(Object { kind, name }: &Object) -> Self {
+        Self { name: Some(name.name.clone()), ..Self::all(kind, Some(name.namespace.clone())) }
+    }
+
+    /// Returns whether the answer certainly contains the object `name`, if that exists.
+    pub fn covers(&self, name: &ObjectName) -> bool {
+        self.fields.is_empty()
+            && self.namespace.as_ref().is_none_or(|it| *it == name.namespace)
+            && self.name.as_ref().is_none_or(|it| *it == name.name)
+    }
+}
+
+/// Why a query has no answer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Gap {
+    /// The CRD is not installed.
+    Undefined,
+    /// The user may not read the objects.
+    Forbidden(String),
+    /// The API server does not respond.
+    Unreachable(String),
+    /// Any other cause.
+    Other(String),
+}
+
+impl Gap {
+    /// Says why objects of `kind` were not read.
+    pub fn describe(&self, kind: &str) -> String {
+        match self {
+            Self::Undefined => format!("the definition of {kind} is not installed in this cluster"),
+            Self::Forbidden(why) => format!("forbidden: {why}"),
+            Self::Unreachable(why) | Self::Other(why) => why.clone(),
+        }
+    }
+}
+
+/// A cause that lies in no object, such as an outdated CRD.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Notice {
+    /// What has to change.
+    pub subject: String,
+    /// What is wrong with it.
+    pub message: String,
+    /// What to do.
+    pub advice: Advice,
+}
+
+/// What a command has read. It also notes the queries that it is asked about and has no answer to.
+#[derive(Debug, Default)]
+pub struct Snapshot {
+    /// The objects.
+    pub cache: Cache,
+    /// The state of each Target according to its status.
+    pub states: Fleet,
+    /// Since when objects are being deleted.
+    pub deleted: BTreeMap<Object, Timestamp>,
+    /// The statuses that the API server refuses.
+    pub unwritten: BTreeMap<Object, Unwritten>,
+    /// Says that no controller is working, or that the API server does not respond.
+    pub warning: Option<String>,
+    /// The causes that lie in no object.
+    pub notices: Vec<Notice>,
+    /// The only namespace whose objects are listed.
+    pub namespace: Option<Arc<str>>,
+    /// The result of each query that was sent.
+    pub answers: BTreeMap<Query, Result<(), Gap>>,
+    /// The number of changes so far.
+    pub changes: u64,
+    wanted: Mutex<BTreeSet<Query>>,
+}
+
+impl Snapshot {
+    /// Returns the result of listing `kind`, or `None` until there is one.
+    pub fn listing(&self, kind: &'static str) -> Option<&Result<(), Gap>> {
+        self.answers.get(&Query::all(kind, self.namespace.clone()))
+    }
+
+    /// Returns the result of `query`, or of a list that includes it. Without one, the query is wanted.
+    pub fn ask(&self, query: Query) -> Option<&Result<(), Gap>> {
+        let is_listed = self.namespace.is_none() || self.namespace == query.namespace;
+        let answer = self.listing(query.kind).filter(|_| is_listed).or_else(|| self.answers.get(&query));
+        if answer.is_none() {
+            self.wanted.lock().unwrap_or_else(PoisonError::into_inner).insert(query);
+        }
+        answer
+    }
+
+    /// Returns the queries that are wanted, and forgets them.
+    pub fn take_wanted(&self) -> BTreeSet<Query> {
+        std::mem::take(&mut self.wanted.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Returns the warning and the notices, one sentence each.
+    pub fn warnings(&self) -> Vec<String> {
+        let notices =
+            self.notices.iter().map(|it| format!("{}: {}. {}", it.subject, it.message, it.advice.fix));
+        self.warning.iter().cloned().chain(notices).collect()
+    }
+
+    /// Returns whether `object` is known not to exist.
+    pub fn is_missing(&self, object: &Object) -> bool {
+        self.cache.table(object.kind).is_some_and(|table| table.get(&object.name).is_none())
+            && self.cache.unreadable.get(object.kind, &object.name).is_none()
+            && self.ask(Query::one(object)) == Some(&Ok(()))
+    }
+
+    /// Returns why `object` is not ready, as far as it has been read.
+    pub fn explain(&self, object: &Object) -> Option<Explanation> {
+        let is_missing = |object: &Object| self.is_missing(object);
+        explain(Facts { cache: &self.cache, is_missing: &is_missing, unwritten: &self.unwritten }, object)
+    }
+
+    /// Explains what keeps a change from arriving and shows in no state of a Target. It has failed, or waits for a person.
+    pub fn obstacles(&self) -> Vec<Explanation> {
+        let mut objects: Vec<_> =
+            self.unwritten.keys().filter(|it| OBSTACLES.contains(&it.kind)).cloned().collect();
+        for kind in OBSTACLES {
+            let Some(table) = self.cache.table(kind) else { continue };
+            // A rollout that waits for a person has no problem.
+            let found =
+                table.by(&IndexKey::Problem).chain(table.by(&IndexKey::Staged)).map(|it| &it.meta().name);
+            let names: BTreeSet<_> = found.chain(self.cache.unreadable.names(kind)).collect();
+            objects.extend(names.into_iter().map(|name| Object::new(kind, name)));
+        }
+        // Without reports, a person has to confirm a removal.
+        let unconfirmed = self
+            .states
+            .iter()
+            .filter(|(_, state)| state.is_unconfirmed() || state.reason == NO_RELEASE_BINDINGS);
+        let is_removing = |name: &&ObjectName| {
+            self.cache
+                .targets
+                .get(name)
+                .is_some_and(|it| condition::is_true(&it.status.get().conditions, removing::TYPE))
+        };
+        objects.extend(
+            unconfirmed.map(|(name, _)| name).filter(is_removing).map(|name| Object::new("Target", name)),
+        );
+        let explained = objects.iter().filter_map(|object| self.explain(object));
+        explained.filter(|it| it.is_broken() || it.phase() == Phase::Idle).collect()
+    }
+
+    /// Returns the state of a Target. A status that cannot be written does not count.
+    pub fn state(&self, target: &ObjectName) -> Option<Cow<'_, State>> {
+        let version = || Some(&self.cache.targets.get(target)?.meta.resource_version);
+        match self.unwritten.get(&Object::new("Target", target)) {
+            Some(refused) if version() == Some(&refused.resource_version) => {
+                Some(Cow::Owned(State::unwritten(refused)))
+            }
+            _ => self.states.get(target).map(Cow::Borrowed),
+        }
+    }
+
+    /// Returns all Targets with their states.
+    pub fn targets(&self) -> impl Iterator<Item = (&ObjectName, Cow<'_, State>)> {
+        self.states.keys().filter_map(|name| Some((name, self.state(name)?)))
+    }
+}

@@ -1,0 +1,120 @@
+//! The kinds that commands read, and how a snapshot stores each.
+
+use kube::core::ApiResource;
+use solar_api as api;
+use solar_core::cache::HasTable;
+use solar_core::object::ObjectName;
+use solar_core::{
+    component, component_version, escape, package_revision, profile, reference_grant, registry,
+    registry_binding, release, release_binding, render_artifact, render_binding, render_task, rollout,
+    target, target_report,
+};
+use solar_explain::fleet::State;
+use solar_explain::{Object, Snapshot};
+
+use crate::{Namespaced, Raw};
+
+/// The kinds that decide what each Target installs, and how far it has come.
+pub const DELIVERIES: &[&str] = &[
+    "ComponentVersion",
+    "ReferenceGrant",
+    "Registry",
+    "RegistryBinding",
+    "Release",
+    "ReleaseBinding",
+    "ReleaseRevision",
+    "RenderArtifact",
+    "RenderBinding",
+    "RenderTask",
+    "Target",
+    "TargetReport",
+];
+
+pub(crate) struct Kind {
+    pub resource: ApiResource,
+    /// Stores the object with this name, or removes it.
+    pub put: fn(&mut Snapshot, &ObjectName, Option<&Raw>),
+}
+
+impl Kind {
+    /// # Panics
+    /// If the program has no such kind.
+    pub fn named(name: &str) -> Self {
+        match name {
+            "Component" => Self::of::<api::Component, component::CachedComponent>(),
+            "ComponentVersion" => {
+                Self::of::<api::ComponentVersion, component_version::CachedComponentVersion>()
+            }
+            "PackageRevision" => Self::of::<api::PackageRevision, package_revision::CachedPackageRevision>(),
+            "Profile" => Self::of::<api::Profile, profile::CachedProfile>(),
+            "ReferenceGrant" => Self::of::<api::ReferenceGrant, reference_grant::CachedGrant>(),
+            "Registry" => Self::of::<api::Registry, registry::CachedRegistry>(),
+            "RegistryBinding" => Self::of::<api::RegistryBinding, registry_binding::CachedRegistryBinding>(),
+            "Release" => Self::of::<api::Release, release::CachedRelease>(),
+            "ReleaseBinding" => Self::of::<api::ReleaseBinding, release_binding::CachedReleaseBinding>(),
+            "ReleaseRevision" => Self::of::<api::ReleaseRevision, rollout::CachedRevision>(),
+            "RenderArtifact" => Self::of::<api::RenderArtifact, render_artifact::CachedRenderArtifact>(),
+            "RenderBinding" => Self::of::<api::RenderBinding, render_binding::CachedRenderBinding>(),
+            "RenderTask" => Self::of::<api::RenderTask, render_task::CachedRenderTask>(),
+            "Target" => Self { resource: ApiResource::erase::<api::Target>(&()), put: put_target },
+            "TargetReport" => {
+                Self { resource: ApiResource::erase::<api::TargetReport>(&()), put: put_report }
+            }
+            _ => panic!("commands do not read the kind {name}"),
+        }
+    }
+
+    fn of<K: Namespaced, R: HasTable + for<'a> From<&'a K>>() -> Self {
+        let put = |to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>| {
+            put(to, name, raw, |it: &K| R::from(it));
+        };
+        Self { resource: ApiResource::erase::<K>(&()), put }
+    }
+}
+
+/// Stores an object of `kind`, such as `Release`.
+pub fn store(snapshot: &mut Snapshot, kind: &str, object: &Raw) {
+    (Kind::named(kind).put)(snapshot, &object.name(), Some(object));
+}
+
+/// Replaces all that is known about the object `name`. Returns the object if it can be parsed.
+fn put<K: Namespaced, R: HasTable>(
+    to: &mut Snapshot,
+    name: &ObjectName,
+    raw: Option<&Raw>,
+    cached: impl Fn(&K) -> R,
+) -> Option<K> {
+    match raw.and_then(|raw| raw.meta.deletion_timestamp.as_ref()) {
+        Some(since) => to.deleted.insert(Object::new(R::KIND, name), since.0),
+        None => to.deleted.remove(&Object::new(R::KIND, name)),
+    };
+    to.cache.unreadable.remove(R::KIND, name);
+    let parsed = raw.map(Raw::parse::<K>);
+    let object = parsed.and_then(|it| it.map_err(|why| to.cache.unreadable.insert(R::KIND, *why)).ok());
+    match &object {
+        Some(object) => to.cache.insert(cached(object)),
+        None => to.cache.remove::<R>(name),
+    };
+    object
+}
+
+fn put_target(to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>) {
+    let target = put(to, name, raw, |it: &api::Target| target::CachedTarget::from(it));
+    let unreadable = || to.cache.unreadable.get("Target", name).map(|it| State::from(&**it));
+    match target.as_ref().map(State::from).or_else(unreadable) {
+        Some(state) => to.states.insert(name.clone(), state),
+        None => to.states.remove(name),
+    };
+}
+
+/// Keeps all messages. The controller only needs those of a few problems.
+fn put_report(to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>) {
+    put(to, name, raw, |report: &api::TargetReport| {
+        let mut cached = target_report::CachedReport::from(report);
+        let charts = cached.observation.iter_mut().flat_map(|observation| &mut observation.releases);
+        for (chart, reported) in charts.zip(&report.spec.releases) {
+            chart.message = reported.message.as_deref().map(|message| escape::line(message).into());
+        }
+        cached
+    });
+}

@@ -1,0 +1,18 @@
+//! Reads the objects of a management cluster into a [`Snapshot`](solar_explain::Snapshot), with the user's own permissions.
+//!
+//! A [`Source`] lists whole kinds, watches them, or fetches only what a question needs. Values, userdata and Secrets are never
+//! stored. The controller shares the parser and the errors of this crate.
+
+mod error;
+mod health;
+mod kinds;
+mod namespaced;
+mod seen;
+mod source;
+
+pub use error::{ApiError, NotLeading, Problem, cause, chain};
+pub use health::{LEASE, outdated_crds};
+pub use kinds::{DELIVERIES, store};
+pub use namespaced::{Namespaced, kind_name};
+pub use seen::{Raw, Seen, Whole};
+pub use source::Source;

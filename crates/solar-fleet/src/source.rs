@@ -1,0 +1,234 @@
+//! Lists, watches and gets.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::time::Duration;
+
+use futures::StreamExt as _;
+use futures::future::join_all;
+use kube::api::ListParams;
+use kube::runtime::watcher::{self, Event};
+use kube::{Api, Client};
+use solar_core::object::ObjectName;
+use solar_explain::{Gap, Query, Snapshot};
+
+use crate::kinds::Kind;
+use crate::{Problem, Raw};
+
+/// Objects per page of a list.
+const PAGE: u32 = 500;
+/// The most queries for one kind and namespace. Instead of more, one list is cheaper.
+const MAX_QUERIES: usize = 20;
+/// The shortest and the longest wait before a watch starts again.
+const FIRST_RETRY: Duration = Duration::from_secs(1);
+const LONGEST_RETRY: Duration = Duration::from_secs(8);
+
+/// A cluster, and what has been read from it. Failed requests become [`Gap`]s in the snapshot.
+pub struct Source {
+    pub(crate) client: Client,
+    snapshot: RwLock<Snapshot>,
+}
+
+impl Source {
+    /// Prepares to list or watch `namespace`, or all namespaces.
+    pub fn new(client: Client, namespace: Option<&str>) -> Self {
+        let mut snapshot = Snapshot::default();
+        snapshot.namespace = namespace.map(Arc::from);
+        Self { client, snapshot: RwLock::new(snapshot) }
+    }
+
+    /// Returns what has been read so far. The guard must not be held across an await.
+    pub fn snapshot(&self) -> RwLockReadGuard<'_, Snapshot> {
+        self.snapshot.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns what has been read.
+    pub fn into_snapshot(self) -> Snapshot {
+        self.snapshot.into_inner().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn change(&self, change: impl FnOnce(&mut Snapshot)) {
+        let mut snapshot = self.snapshot.write().unwrap_or_else(PoisonError::into_inner);
+        snapshot.changes += 1;
+        change(&mut snapshot);
+    }
+
+    /// Lists all objects of `kinds`. `each` sees the whole objects, of which the cache only keeps a part.
+    pub async fn list(&self, kinds: &[&'static str], each: impl Fn(&'static str, &Raw)) {
+        let namespace = self.snapshot().namespace.clone();
+        let queries: Vec<_> = kinds.iter().map(|kind| Query::all(kind, namespace.clone())).collect();
+        join_all(queries.iter().map(|query| self.read(query, std::slice::from_ref(query), &each))).await;
+    }
+
+    /// Returns the answer to `ask` from objects that are read anew. `ask` is repeated until it wants no further objects.
+    pub async fn fetch<T>(&self, ask: impl Fn(&Snapshot) -> T) -> T {
+        let fresh = Self::new(self.client.clone(), None);
+        fresh.change(|it| it.unwritten = self.snapshot().unwritten.clone());
+        loop {
+            let answer = ask(&fresh.snapshot());
+            let wanted = fresh.snapshot().take_wanted();
+            if wanted.is_empty() {
+                return answer;
+            }
+            fresh.read_all(wanted).await;
+        }
+    }
+
+    /// Reads the objects outside the namespace of this source that the snapshot has been asked for, now or earlier.
+    pub async fn refresh_others(&self) {
+        let queries = {
+            let snapshot = self.snapshot();
+            let asked = snapshot.take_wanted().into_iter().chain(snapshot.answers.keys().cloned());
+            let is_other = |it: &Query| it.namespace.is_some() && it.namespace != snapshot.namespace;
+            asked.filter(|query| snapshot.namespace.is_some() && is_other(query)).collect()
+        };
+        self.read_all(queries).await;
+    }
+
+    async fn read_all(&self, queries: BTreeSet<Query>) {
+        let mut groups: BTreeMap<Query, Vec<Query>> = BTreeMap::new();
+        for query in queries {
+            groups.entry(Query::all(query.kind, query.namespace.clone())).or_default().push(query);
+        }
+        let mut requests = Vec::new();
+        for (all, group) in &groups {
+            if group.len() > MAX_QUERIES {
+                requests.push((all, &group[..]));
+            } else {
+                requests.extend(group.iter().map(|query| (query, std::slice::from_ref(query))));
+            }
+        }
+        join_all(requests.into_iter().map(|(query, answered)| self.read(query, answered, &|_, _| ()))).await;
+    }
+
+    /// Sends `query`, and stores its result as the answer to each query in `answered`.
+    async fn read(&self, query: &Query, answered: &[Query], each: &impl Fn(&'static str, &Raw)) {
+        let kind = Kind::named(query.kind);
+        let mut unseen = self.known(query);
+        let found = |object: &Raw| {
+            let name = object.name();
+            each(query.kind, object);
+            self.change(|snapshot| (kind.put)(snapshot, &name, Some(object)));
+            unseen.remove(&name);
+        };
+        let result = request(&self.api(&kind, query), query, found).await;
+        for query in answered {
+            self.finish(query, std::mem::take(&mut unseen), result.clone());
+        }
+    }
+
+    /// Keeps all objects of `kinds` up to date, forever.
+    pub async fn watch(&self, kinds: &[&'static str]) {
+        let namespace = self.snapshot().namespace.clone();
+        join_all(kinds.iter().map(|kind| self.follow(Query::all(kind, namespace.clone())))).await;
+    }
+
+    /// Lists again after each failure, because only the end of a list shows that the objects are current.
+    async fn follow(&self, query: Query) {
+        let kind = Kind::named(query.kind);
+        let mut retry = FIRST_RETRY;
+        loop {
+            let config = watcher::Config::default().page_size(PAGE);
+            let mut events = pin!(watcher::watcher(self.api(&kind, &query), config));
+            let mut unseen = BTreeSet::new();
+            let gap = loop {
+                match events.next().await {
+                    Some(Ok(Event::Init)) => unseen = self.known(&query),
+                    Some(Ok(Event::InitApply(object) | Event::Apply(object))) => {
+                        let name = object.name();
+                        self.change(|snapshot| (kind.put)(snapshot, &name, Some(&object)));
+                        unseen.remove(&name);
+                    }
+                    Some(Ok(Event::Delete(object))) => self.change(|it| (kind.put)(it, &object.name(), None)),
+                    Some(Ok(Event::InitDone)) => {
+                        self.finish(&query, std::mem::take(&mut unseen), Ok(()));
+                        retry = FIRST_RETRY;
+                    }
+                    // The watcher lists again by itself.
+                    Some(Err(watcher::Error::WatchError(status))) if status.code == 410 => {}
+                    Some(Err(
+                        watcher::Error::InitialListFailed(error)
+                        | watcher::Error::WatchStartFailed(error)
+                        | watcher::Error::WatchFailed(error),
+                    )) => break gap(error),
+                    Some(Err(error)) => break Gap::Unreachable(error.to_string()),
+                    None => return,
+                }
+                // A long list must not delay the readers.
+                tokio::task::coop::consume_budget().await;
+            };
+            self.finish(&query, self.known(&query), Err(gap));
+            tokio::time::sleep(retry).await;
+            retry = LONGEST_RETRY.min(retry * 2);
+        }
+    }
+
+    fn api(&self, kind: &Kind, query: &Query) -> Api<Raw> {
+        match &query.namespace {
+            Some(namespace) => Api::namespaced_with(self.client.clone(), namespace, &kind.resource),
+            None => Api::all_with(self.client.clone(), &kind.resource),
+        }
+    }
+
+    /// Returns the stored objects that are gone unless `query` shows them.
+    fn known(&self, query: &Query) -> BTreeSet<ObjectName> {
+        let cache = &self.snapshot().cache;
+        let names = cache.table(query.kind).into_iter().flat_map(|table| table.names());
+        names.chain(cache.unreadable.names(query.kind)).filter(|name| query.covers(name)).cloned().collect()
+    }
+
+    /// Stores the answer, and removes the objects that it has not shown. During an outage they stay.
+    fn finish(&self, query: &Query, unseen: BTreeSet<ObjectName>, answer: Result<(), Gap>) {
+        let put = Kind::named(query.kind).put;
+        self.change(|snapshot| {
+            if matches!(answer, Ok(()) | Err(Gap::Undefined | Gap::Forbidden(_))) {
+                for name in &unseen {
+                    put(snapshot, name, None);
+                }
+            }
+            snapshot.answers.insert(query.clone(), answer);
+        });
+    }
+}
+
+/// Passes each object that `query` selects to `found`.
+async fn request(api: &Api<Raw>, query: &Query, mut found: impl FnMut(&Raw)) -> Result<(), Gap> {
+    // A reference may contain any text. In a path it could lead to another object.
+    let any = || Arc::from("any");
+    if !ObjectName::new(query.namespace.clone().unwrap_or_else(any), query.name.clone().unwrap_or_else(any))
+        .is_possible()
+    {
+        return Ok(());
+    }
+    if let Some(name) = &query.name {
+        return match api.get(name).await {
+            // Without a CRD the path is unknown, and the response names no object.
+            Err(kube::Error::Api(status))
+                if status.is_not_found() && status.details.as_ref().is_some_and(|it| !it.name.is_empty()) =>
+            {
+                Ok(())
+            }
+            result => result.map(|object| found(&object)).map_err(gap),
+        };
+    }
+    let mut params = ListParams::default().limit(PAGE).fields(&query.fields);
+    loop {
+        let page = api.list(&params).await.map_err(gap)?;
+        page.items.iter().for_each(&mut found);
+        let Some(token) = page.metadata.continue_.filter(|token| !token.is_empty()) else { return Ok(()) };
+        params = params.continue_token(&token);
+    }
+}
+
+fn gap(error: kube::Error) -> Gap {
+    // Without the CRD, the response is plain text.
+    if matches!(&error, kube::Error::Api(status) if status.code == 404) {
+        return Gap::Undefined;
+    }
+    match Problem::from(error) {
+        Problem::Forbidden(why) => Gap::Forbidden(why),
+        problem @ (Problem::Unreachable(_) | Problem::TimedOut(_)) => Gap::Unreachable(problem.to_string()),
+        problem => Gap::Other(problem.to_string()),
+    }
+}
