@@ -25,7 +25,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a refused connection is tried again, because a `kubectl port-forward` in the background needs a moment.
 const LISTENS_SOON: Duration = Duration::from_secs(2);
 /// Delay between these attempts.
-const TRY_AGAIN: Duration = Duration::from_millis(50);
+const RECONNECT_DELAY: Duration = Duration::from_millis(50);
 
 /// Flags of `debug`.
 #[derive(Clone, Debug, Args)]
@@ -185,7 +185,7 @@ async fn until_connected<T, E: Error + 'static>(
     loop {
         match request().await {
             Err(error) if is_refused(&error) && start.elapsed() < LISTENS_SOON => {
-                tokio::time::sleep(TRY_AGAIN).await;
+                tokio::time::sleep(RECONNECT_DELAY).await;
             }
             result => return result,
         }

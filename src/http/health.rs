@@ -23,7 +23,7 @@ use crate::actors::app::App;
 use crate::actors::root::{Running, State};
 
 /// Time limit for the actors to answer a health check. The default timeout of a kubelet's probe is 1 s.
-const PATIENCE: Duration = Duration::from_millis(800);
+const ANSWER_TIMEOUT: Duration = Duration::from_millis(800);
 /// How often histogram samples are sorted into buckets.
 const UPKEEP: Duration = Duration::from_secs(5);
 
@@ -131,7 +131,7 @@ pub async fn keep_small(metrics: PrometheusHandle) {
 
 /// Returns 200 if the root and every actor thread answer.
 async fn healthz(running: &Running) -> Page {
-    match running.answers(PATIENCE).await {
+    match running.answers(ANSWER_TIMEOUT).await {
         None => Page::text(StatusCode::SERVICE_UNAVAILABLE, "the actors do not answer\n"),
         Some(State::Failed(reason)) => Page::text(StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")),
         Some(_) => Page::text(StatusCode::OK, "ok\n"),
@@ -141,7 +141,7 @@ async fn healthz(running: &Running) -> Page {
 /// Returns 200 while everything runs or another process is the leader. Before that, it lists the kinds that are not
 /// listed yet, one per line, or says why the Lease cannot be acquired.
 async fn readyz(running: &Running) -> Page {
-    let state = tokio::time::timeout(PATIENCE, running.state()).await.ok().flatten();
+    let state = tokio::time::timeout(ANSWER_TIMEOUT, running.state()).await.ok().flatten();
     let shut_out = running.app.shut_out.borrow().clone().map(|(problem, _)| problem);
     ready(state, shut_out)
 }

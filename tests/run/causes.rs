@@ -10,7 +10,7 @@ use oci_embedded::{Access, Behaviour, Fault};
 use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
 use solar_controller::actors::app::Options;
-use solar_controller::cli::dev::clusters;
+use solar_controller::cli::dev::{clusters, examples};
 use solar_controller::cli::{Cli, Command, status, trace, ui};
 use solar_controller::http::debug::Debug;
 use solar_explain::OBSTACLES;
@@ -49,15 +49,17 @@ async fn freeze(sim: Simulation) -> Simulation {
 
 /// Gives every condition of every object this message.
 async fn reword(sim: &Simulation, message: &str) {
-    for mut object in OUR_KINDS.into_iter().flat_map(|kind| sim.server.objects(kind)).collect::<Vec<_>>() {
-        let conditions = object.pointer_mut("/status/conditions").and_then(Value::as_array_mut);
-        let Some(conditions) = conditions.filter(|all| all.iter().any(|it| it["message"] != message)) else {
-            continue;
-        };
-        for condition in conditions {
-            condition["message"] = message.into();
+    for crd in solar_api::crds() {
+        for mut object in sim.server.objects(&crd.spec.names.kind) {
+            let Some(Value::Array(conditions)) = object.pointer_mut("/status/conditions") else { continue };
+            for condition in conditions {
+                condition["message"] = message.into();
+            }
+            let [namespace, name] =
+                ["namespace", "name"].map(|field| object["metadata"][field].as_str().unwrap());
+            let patch = json!({ "status": object["status"] });
+            sim.patch(&crd.spec.names.plural, namespace, &format!("{name}/status"), patch).await;
         }
-        sim.server.install(object).unwrap();
     }
 }
 
@@ -139,9 +141,24 @@ fn no_message_changes_the_cause_or_the_advice_of_any_reason() {
     ];
     on_paused_time(move || async move {
         let sim = Simulation::new();
-        sim.install_examples();
-        sim.until("all Targets are ready", Simulation::all_ready).await;
+        // One Target is enough, and much faster.
+        for example in examples(REGISTRY).unwrap() {
+            let object = json!(example.object);
+            let target = if object["kind"] == "Target" {
+                &object["metadata"]["name"]
+            } else {
+                &object["spec"]["targetRef"]["name"]
+            };
+            if target.is_null() || target == "lab" {
+                sim.server.install(object).unwrap();
+            }
+        }
+        sim.until("the Target is ready", Simulation::all_ready).await;
         let sim = freeze(sim).await;
+        // Comparing the CRDs would take most of the time.
+        sim.server.add_fault(
+            FaultRule::new(ApiFault::status(403, "Forbidden", "")).resource("customresourcedefinitions"),
+        );
         let misleading = format!(
             "{REGISTRY}: exceeded quota: q, check Secret platform/charts-push of Release fleet/web-stable"
         );

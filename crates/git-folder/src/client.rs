@@ -8,7 +8,7 @@ use gix_hash::ObjectId;
 use crate::access::Access;
 use crate::blocking;
 use crate::error::{Error, ErrorKind, malformed, printable};
-use crate::folder::{self, Folder, Progress};
+use crate::folder::{self, Folder, Reading};
 use crate::http::Endpoint;
 use crate::objects::Objects;
 use crate::options::{Limits, Options};
@@ -108,12 +108,12 @@ async fn download(
                 })
                 .await?;
                 match progress {
-                    Progress::Complete(folder) => return Ok(folder),
-                    Progress::Missing(next) if filter.is_some() && next != want => {
+                    Reading::Complete(folder) => return Ok(folder),
+                    Reading::Missing(next) if filter.is_some() && next != want => {
                         want = next;
                         continue;
                     }
-                    Progress::Missing(_) => malformed("an incomplete pack"),
+                    Reading::Missing(_) => malformed("an incomplete pack"),
                 }
             }
             Err(error) => error,

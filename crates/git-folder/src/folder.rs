@@ -37,7 +37,7 @@ pub struct File {
 }
 
 /// The result of [`read`].
-pub(crate) enum Progress {
+pub(crate) enum Reading {
     Complete(Folder),
     Missing(Want),
 }
@@ -49,13 +49,13 @@ pub(crate) fn read(
     path: &[String],
     limits: Limits,
     cancellation: &Cancellation,
-) -> Result<Progress, Error> {
+) -> Result<Reading, Error> {
     let Some((commit, mut tree)) = peel(objects, tip)? else {
-        return Ok(Progress::Missing(Want::Commit(tip)));
+        return Ok(Reading::Missing(Want::Commit(tip)));
     };
     for name in path {
         let Some(content) = content_of(objects, tree, Kind::Tree)? else {
-            return Ok(Progress::Missing(Want::Parent(tree)));
+            return Ok(Reading::Missing(Want::Parent(tree)));
         };
         let mut entries = TreeRefIter::from_bytes(content, HASH);
         let found =
@@ -76,7 +76,7 @@ pub(crate) fn read(
     let folder = Folder { commit: commit.to_string(), files: BTreeMap::new(), skipped: Vec::new() };
     let mut walk = Walk { objects, limits, cancellation, folder, size: 0, directories: 0 };
     let is_complete = walk.directory(tree, "", 0)?;
-    Ok(if is_complete { Progress::Complete(walk.folder) } else { Progress::Missing(Want::Folder(tree)) })
+    Ok(if is_complete { Reading::Complete(walk.folder) } else { Reading::Missing(Want::Folder(tree)) })
 }
 
 /// Follows annotated tags, and returns the commit and its tree. Returns `None` if an object is missing.

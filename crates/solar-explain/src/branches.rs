@@ -58,7 +58,8 @@ impl Branches<'_> {
         let (object, cache) = (root.object(), &self.snapshot.cache);
         let name = &object.name;
         let plain = |referrers: Referrers, what| self.shown(referrers, what, |it| self.brief(it));
-        let needed = needs(cache, &object).into_iter().map(|it| match it.kind {
+        // The last reference of a binding is what it binds, and comes first.
+        let needed = needs(cache, &object).into_iter().rev().map(|it| match it.kind {
             "Release" => self.release(&it),
             // A RegistryBinding works whether its Target is ready or not.
             "Target" if object.kind == "RegistryBinding" => self.brief(&it).aside(),

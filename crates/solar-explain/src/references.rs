@@ -41,9 +41,7 @@ pub(crate) fn needs(cache: &Cache, Object { kind, name }: &Object) -> Vec<Object
         }
         key => referred(key),
     };
-    let mut needed: Vec<_> = keys.iter().filter_map(needed).collect();
-    needed.sort_by_key(|it| it.kind);
-    needed
+    keys.iter().filter_map(needed).collect()
 }
 
 /// Returns the RenderArtifacts that the conditions of the Target `target` name.

@@ -29,6 +29,8 @@ impl Phase {
             (_, "Unknown", _)
             | (.., installed::INSTALLING | rolled_out::PROGRESSING | rolled_out::SOAKING)
             | (.., accepted::TARGET_NOT_RESOLVED) => Self::Updating,
+            // The Release has a problem of its own.
+            (.., accepted::MISSING_DEPENDENCIES) if kind == "ReleaseBinding" => Self::Updating,
             (.., reason) if ready::HARMLESS.contains(&reason) => Self::Updating,
             _ => Self::Failed,
         }

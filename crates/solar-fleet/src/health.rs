@@ -4,6 +4,7 @@
 //! Times come from `managedFields`, which the API server writes, because the controller's clock may be wrong.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -128,21 +129,22 @@ fn unwritten(mut events: Vec<Event>, now: Timestamp) -> BTreeMap<Object, Unwritt
 /// Returns a notice for each CRD that is missing, or lacks a field of this version. The API server drops or refuses such
 /// fields.
 pub async fn outdated_crds(client: &Client) -> Vec<Notice> {
+    static OURS: LazyLock<Vec<(String, Value)>> =
+        LazyLock::new(|| solar_api::crds().iter().map(|crd| (crd.name_any(), schema(crd))).collect());
     let api = Api::<CustomResourceDefinition>::all(client.clone());
-    let schema = |crd: &CustomResourceDefinition| {
-        let version = crd.spec.versions.iter().find(|version| version.name == solar_api::VERSION);
-        json!(version.and_then(|version| version.schema.as_ref()?.open_api_v3_schema.as_ref()))
-    };
-    let check = async |ours: CustomResourceDefinition| {
-        let message = match timeout(TIMEOUT, api.get_opt(&ours.name_any())).await.ok()?.ok()? {
-            Some(theirs) => {
-                format!("it is outdated, and lacks {}", &lacking(&schema(&ours), &schema(&theirs))?[1..])
-            }
+    let check = async |(name, ours): &(String, Value)| {
+        let message = match timeout(TIMEOUT, api.get_opt(name)).await.ok()?.ok()? {
+            Some(theirs) => format!("it is outdated, and lacks {}", &lacking(ours, &schema(&theirs))?[1..]),
             None => "it is not installed".to_owned(),
         };
-        Some(Notice { subject: format!("CRD {}", ours.name_any()), message, advice: advice::crds() })
+        Some(Notice { subject: format!("CRD {name}"), message, advice: advice::crds() })
     };
-    join_all(solar_api::crds().into_iter().map(check)).await.into_iter().flatten().collect()
+    join_all(OURS.iter().map(check)).await.into_iter().flatten().collect()
+}
+
+fn schema(crd: &CustomResourceDefinition) -> Value {
+    let version = crd.spec.versions.iter().find(|version| version.name == solar_api::VERSION);
+    json!(version.and_then(|version| version.schema.as_ref()?.open_api_v3_schema.as_ref()))
 }
 
 /// Returns the path of the first field that the schema `ours` has and `theirs` lacks, such as `.spec.rollout`.

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 /// Reads and writes of the cache take much less than this.
 const HANGS_AFTER: Duration = Duration::from_secs(1);
 /// How often [`SharedCache::is_readable`] tries to read.
-const TRY_AGAIN: Duration = Duration::from_millis(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 thread_local! {
     static READING: Cell<bool> = const { Cell::new(false) };
@@ -66,7 +66,7 @@ impl SharedCache {
             if start.elapsed() >= HANGS_AFTER {
                 return false;
             }
-            tokio::time::sleep(TRY_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         true
     }

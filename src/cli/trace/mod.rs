@@ -14,6 +14,7 @@ use solar_fleet::Source;
 use tokio::time::Instant;
 
 use crate::adapters::clock::Clock;
+use crate::adapters::kubernetes::kind_of_plural;
 use crate::cli::connect::{self, ConnectArgs, Connection};
 use crate::terminal::{self, Color, Output, Terminal};
 
@@ -90,12 +91,13 @@ impl TraceArgs {
 /// Finds a kind by any name that kubectl accepts, in any case, with or without the API group.
 fn parse_kind(text: &str) -> Result<&'static str, String> {
     let name = text.split('.').next().unwrap_or_default().to_lowercase();
-    let mut all = solar_api::crds().into_iter().chain(solar_api::package_crds()).map(|crd| crd.spec.names);
-    let named = all.find(|it| {
-        it.short_names.iter().flatten().chain(&it.singular).chain([&it.plural]).any(|it| *it == name)
+    let named = crate::actors::kinds::kinds().iter().find(|kind| {
+        kind.name.eq_ignore_ascii_case(&name)
+            || kind.name == kind_of_plural(&name)
+            || kind.short_names.contains(&&*name)
     });
     named
-        .and_then(|named| KINDS.into_iter().find(|kind| *kind == named.kind))
+        .and_then(|named| KINDS.into_iter().find(|kind| *kind == named.name))
         .ok_or_else(|| format!("`{text}` cannot be traced: use one of {}", KINDS.join(", ").to_lowercase()))
 }
 

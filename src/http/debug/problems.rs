@@ -16,7 +16,7 @@ use super::times::{between, short};
 use super::waits::{Chain, ITS_ACTOR, Link};
 
 /// Work in progress is a problem after this time.
-const PATIENCE: Duration = Duration::from_secs(300);
+const SLOW_AFTER: Duration = Duration::from_secs(300);
 /// An interrupted watch is a problem after this time.
 const WATCH_PATIENCE: Duration = Duration::from_secs(60);
 /// A watch that shows changes later than this is a problem. Normally it takes milliseconds.
@@ -259,7 +259,7 @@ fn blocked(facts: &Facts) -> Vec<Problem> {
     let mut groups: BTreeMap<String, (Problem, bool)> = BTreeMap::new();
     let is_late = |chain: &&Chain| {
         let since = chain.links.first().and_then(|first| first.since);
-        !chain.is_broken && since.is_some_and(|since| between(since, facts.now) >= PATIENCE)
+        !chain.is_broken && since.is_some_and(|since| between(since, facts.now) >= SLOW_AFTER)
     };
     // Actors that hang or fail are problems of their own.
     let ends_at_actor = |chain: &Chain| chain.links.last().is_some_and(|last| last.what == ITS_ACTOR);
@@ -273,7 +273,9 @@ fn blocked(facts: &Facts) -> Vec<Problem> {
         } else {
             chain.cause.clone()
         };
-        let group = if last.is_shared { last.what.clone() } else { chain.title.clone() };
+        // An object that others wait for is part of their problem.
+        let is_shared = last.is_shared || groups.contains_key(&last.what);
+        let group = if is_shared { last.what.clone() } else { chain.title.clone() };
         let is_target = first.is("Target");
         let new = || Problem {
             severity: match chain.is_broken {

@@ -1,7 +1,7 @@
 //! Typed causes, the sentence for each, and their form in `status.cause`.
 //!
 //! The controller stores a cause if the reason of a condition does not determine it. It is part of the write that changes
-//! the conditions, and never causes a write of its own, because an outdated CRD drops the field.
+//! the conditions. Its absence never causes a write, because an outdated CRD drops the field.
 
 use std::fmt;
 use std::sync::Arc;

@@ -64,7 +64,7 @@ pub enum BindingChange {
 }
 
 /// When a Target asks again after the answer Terminating.
-const ASK_AGAIN: Duration = Duration::from_secs(5);
+const REBIND_DELAY: Duration = Duration::from_secs(5);
 
 /// Decides a request to bind. If the cleanup has no credentials, the Target's Registry is added to `memory`.
 pub fn bind(
@@ -118,7 +118,7 @@ fn cleaned_up(
 ) -> Option<BindDecision> {
     let (problem, cause) = memory.attempts().and_then(|attempts| attempts.problem.clone()).unzip();
     let mut cause = cause.unwrap_or_else(|| "the old tag is being deleted".to_owned());
-    let mut retry_after = ASK_AGAIN;
+    let mut retry_after = REBIND_DELAY;
     match problem {
         Some(CleanupProblem::NoCredentials) => {
             if let Cleanup::Open(attempts) = &mut memory.life.cleanup {
@@ -142,7 +142,7 @@ fn cleaned_up(
                 }
                 Some(Err(failed)) => {
                     cause = format!("{cause}; the tag cannot be checked: {}", failed.cause);
-                    retry_after = failed.retry_after.unwrap_or(ASK_AGAIN);
+                    retry_after = failed.retry_after.unwrap_or(REBIND_DELAY);
                 }
             }
         }

@@ -23,7 +23,7 @@ pub const SCHEDULED_AFTER: Duration = Duration::from_secs(2);
 
 /// How long a submission may stay without an answer before it is repeated. The answer may be lost with a failed
 /// reconcile. The pool ignores duplicates.
-pub const ASK_AGAIN: Duration = Duration::from_secs(30);
+pub const RESUBMIT_DELAY: Duration = Duration::from_secs(30);
 
 /// The state around a task.
 #[derive(Clone, Copy, Debug)]
@@ -237,7 +237,7 @@ fn out(
     now: Moment,
     wall: Timestamp,
 ) -> TaskStep {
-    let again = sent + ASK_AGAIN;
+    let again = sent + RESUBMIT_DELAY;
     if now >= again {
         memory.submitted(now);
         return submission(task, view, memory);

@@ -78,9 +78,10 @@ fn summary(stages: &[Wanted]) -> Wanted {
 /// Returns the step that writes `status`, if it differs from the stored one.
 pub(super) fn write(view: &View<'_>, status: &api::TargetStatus) -> Option<TargetStep> {
     let stored = view.target.status.get();
+    // An outdated CRD drops the cause, so its absence is no difference.
+    let cause = stored.cause.clone().or_else(|| status.cause.clone());
     let same = condition::same(&stored.conditions, &status.conditions)
-        && api::TargetStatus { conditions: status.conditions.clone(), cause: status.cause.clone(), ..stored }
-            == *status;
+        && api::TargetStatus { conditions: status.conditions.clone(), cause, ..stored } == *status;
     (!same).then(|| TargetStep::WriteStatus(status.clone()))
 }
 

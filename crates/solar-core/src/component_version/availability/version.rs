@@ -21,7 +21,7 @@ use crate::summary::Summary;
 /// stopped before it finished them.
 const LOOK_BACK: Duration = Duration::from_secs(30);
 /// How long after its assigned start a version asks again if the check has not started.
-const ASK_AGAIN: Duration = Duration::from_secs(2);
+const START_TOLERANCE: Duration = Duration::from_secs(2);
 /// How long after its start a check without a result is repeated. No check takes that long.
 const NO_RESULT: Duration = Duration::from_secs(20);
 
@@ -91,7 +91,7 @@ impl Memory {
     /// asks again after `interval` at the latest.
     pub fn throttled(&mut self, retry_after: Duration, now: Moment, interval: Duration) {
         if let Asked::Waiting { until, .. } = &mut self.asked {
-            *until = now + retry_after.min(interval) + ASK_AGAIN;
+            *until = now + retry_after.min(interval) + START_TOLERANCE;
         }
     }
 
@@ -175,7 +175,7 @@ pub fn next(
 
 fn ask(memory: &mut Memory, subject: &Subject, due: Moment, lane: Lane, now: Now) -> Step {
     let host = subject.host.clone();
-    memory.asked = Asked::Waiting { until: now.moment + ASK_AGAIN, due, host: host.clone(), lane };
+    memory.asked = Asked::Waiting { until: now.moment + START_TOLERANCE, due, host: host.clone(), lane };
     Step::Ask { host, due, lane }
 }
 
