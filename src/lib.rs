@@ -14,7 +14,7 @@
 //! | … of a [RenderTask](actors::render_task::RenderTaskKind) | 1 for each object | `render_task`: Admission, JobEnded | Reserve, Submit and Withdraw to the render pool |
 //! | … of a [RenderArtifact](actors::render_artifact::RenderArtifactKind) | 1 for each object, even before it exists | `render_artifact`: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed | answers to Targets and jobs |
 //! | … of the [status of a Registry](actors::registry::RegistryStatusKind) | 1 for each object | `registry`: CredentialsUsed | - |
-//! | … of a [Release](actors::release::ReleaseKind) | 1 for each object | `release`: Verdict | - |
+//! | … of a [Release](actors::release::ReleaseKind) | 1 for each object | `release`: Delivery | - |
 //! | … of a [TargetReport](actors::target_report::TargetReportKind) | 1 for each object | no messages | wakes its Target |
 //! | … of a [ReleaseBinding or RegistryBinding](actors::binding::BindingKind) | 1 for each object | `release_binding`: Acceptance, only to ReleaseBindings | - |
 //! | … of a [Profile](actors::profile::ProfileKind) | 1 for each object | `profile`: BindingResult | - |

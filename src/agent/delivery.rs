@@ -43,6 +43,7 @@ pub(super) async fn deliver(
     let (mut schedule, mut log) = (Schedule::new(agent.rng("reports")), ProblemLog::default());
     let mut writer = Writer { agent, client: None, skew: SignedDuration::ZERO };
     let (mut target, mut target_log) = (None, ProblemLog::default());
+    let reporter = format!("{:016x}", agent.rng("reporter").u64(..));
     loop {
         let has_target = match &*targets.borrow_and_update() {
             Listing::Current(found) => {
@@ -59,8 +60,8 @@ pub(super) async fn deliver(
         };
         let report =
             current(&releases.borrow_and_update(), &sources.borrow_and_update()).filter(|_| has_target);
-        let report = report
-            .map(|it| TargetReportSpec { target_uid: target.as_ref().and_then(|it| it.uid.clone()), ..it });
+        let target_uid = target.as_ref().and_then(|it| it.uid.clone());
+        let report = report.map(|it| TargetReportSpec { target_uid, reporter: Some(reporter.clone()), ..it });
         let interval = target.as_ref().map_or(DEFAULT_INTERVAL, |target| target.interval);
         let now = agent.clock.now();
         let due = report.as_ref().map(|report| schedule.due(report, interval, now));

@@ -2,8 +2,9 @@
 
 use clap::Args;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use serde_json::{Value, json};
+use serde_json::json;
 use solar_api::{TargetReport, TargetReportSpec};
+use solar_core::layout;
 
 use super::connect::{ConnectArgs, TargetArgs, explain, namespace_name};
 use crate::adapters::clock::Clock;
@@ -39,11 +40,19 @@ pub fn run(args: &ReportArgs) -> Result<(), String> {
             "warning: the cluster {url} runs no bootstrap chart. Check that --context names the target cluster"
         ));
     }
+    let own = layout::bootstrap_repository(&name);
+    if let Some(url) = spec.bootstrap_url.as_deref().filter(|url| layout::chart_path(url) != own) {
+        super::warn(&format!(
+            "warning: the cluster pulls {url}, so this report will not count for Target {name}. Check --context"
+        ));
+    }
     let mut report = TargetReport::new(&name.name, TargetReportSpec { observed_at, ..spec });
     report.metadata.namespace = Some(name.namespace.to_string());
     let mut report = json!(report);
     // `kubectl apply` would keep the fields that an agent has written, unless they are null.
-    report["spec"]["targetUID"] = Value::Null;
+    for field in ["targetUID", "reporter", "bootstrapURL"] {
+        report["spec"][field] = report["spec"][field].take();
+    }
     for field in ["since", "digest", "attemptedDigest", "message"] {
         report["spec"]["bootstrap"][field] = report["spec"]["bootstrap"][field].take();
     }

@@ -1,10 +1,10 @@
 //! Messages to the actor of a Release.
 
-use solar_core::release::Verdict;
+use solar_core::delivery::Delivery;
 
-/// A message to the actor of a Release, from the actor of a Target with a report.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// A message to the actor of a Release, from the actor of a Target.
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReleaseMessage {
-    /// The state of the Release on the Target's cluster.
-    Verdict(Verdict),
+    /// The state of the Release on that Target.
+    Delivery(Delivery),
 }

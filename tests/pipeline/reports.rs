@@ -456,3 +456,63 @@ fn without_the_permission_for_reports_changes_go_on_and_no_chart_of_a_cluster_is
         sim.until("the report counts again", |sim| state(sim) == "False Installing").await;
     });
 }
+
+#[test]
+fn a_report_from_the_cluster_of_another_target_does_not_count() {
+    on_paused_time(|| async {
+        let (sim, report) = up_to_date().await;
+        for (url, expected) in [
+            ("oci://host/fleet/bootstrap-two", ("Unknown Silent", "OtherTarget")),
+            ("oci://host/other/bootstrap-one", ("Unknown Silent", "OtherTarget")),
+            ("oci://mirror/solar/host_5000/fleet/bootstrap-one", ("True UpToDate", "")),
+        ] {
+            send(&sim, "one", &TargetReportSpec { bootstrap_url: Some(url.into()), ..report.clone() }).await;
+            assert_eq!((&*state(&sim), &*problem(&sim, "one")), expected, "{url}");
+            assert_eq!(installed(&sim, "Release", "web"), expected.0);
+        }
+    });
+}
+
+#[test]
+fn two_clusters_that_report_in_turn_are_named_but_a_restarted_agent_is_not() {
+    on_paused_time(|| async {
+        let (sim, good) = up_to_date().await;
+        let bad = failing(good.clone(), "out of memory");
+        for (reporter, report, expected) in [
+            ("first", &good, "True UpToDate"),
+            ("second", &bad, "False Failed"),
+            ("third", &good, "True UpToDate"),
+            ("clone", &bad, "False Failed"),
+            ("third", &good, "Unknown Silent"),
+            ("third", &good, "Unknown Silent"),
+            ("clone", &bad, "Unknown Silent"),
+            ("third", &good, "Unknown Silent"),
+        ] {
+            send(&sim, "one", &TargetReportSpec { reporter: Some(reporter.into()), ..report.clone() }).await;
+            assert_eq!(state(&sim), expected, "{reporter}");
+        }
+        assert!(
+            message(&sim).starts_with("Two clusters report") && problem(&sim, "one") == "SeveralClusters"
+        );
+        for _ in 0..3 {
+            pass(Duration::from_mins(5)).await;
+            send(&sim, "one", &TargetReportSpec { reporter: Some("third".into()), ..good.clone() }).await;
+        }
+        assert_eq!((&*state(&sim), &*problem(&sim, "one")), ("True UpToDate", ""));
+    });
+}
+
+#[test]
+fn a_failure_stays_visible_after_a_newer_edit() {
+    on_paused_time(|| async {
+        let (sim, report) = up_to_date().await;
+        change(&sim, 2).await;
+        send(&sim, "one", &failing(report, "out of memory")).await;
+        assert_eq!(state(&sim), "False Installing");
+        let said = message(&sim);
+        assert!(
+            said.ends_with("An earlier chart of Release fleet/web fails on the cluster: out of memory"),
+            "{said}"
+        );
+    });
+}

@@ -138,7 +138,9 @@ fn with_reports_a_dependency_goes_when_its_dependents_are_gone() {
 #[test]
 fn without_reports_a_dependency_goes_one_removal_delay_after_its_dependent() {
     on_paused_time(|| async {
-        let sim = ready().await;
+        let (mut sim, mut delayed) = (ready().await, options());
+        delayed.target.removal_delay = Duration::from_secs(30);
+        kill_and_start(&mut sim, "controller", "second", delayed);
         bind(&sim, "shop", after("web"));
         pass(LONG).await;
         let before = version(&sim);
@@ -148,7 +150,7 @@ fn without_reports_a_dependency_goes_one_removal_delay_after_its_dependent() {
             .await;
         let began = tokio::time::Instant::now();
         sim.until("the dependency goes", |sim| version(sim) == before + 2).await;
-        assert!(began.elapsed() + Duration::from_secs(1) >= options().target.removal_delay);
+        assert!(began.elapsed() >= Duration::from_secs(29));
         pass(LONG).await;
         assert_eq!((&*chart(&sim), version(&sim)), ("", before + 2));
     });

@@ -11,6 +11,8 @@ use std::time::Duration;
 use kube_embedded::{Fault, FaultPlan};
 use serde_json::json;
 use solar_api::names::SIMULATE_LABEL;
+use solar_core::delivery::{Contact, State};
+use solar_core::target::deliveries;
 
 use crate::scene::{HERE, kill_and_start, pass};
 use crate::staged_fleet::{
@@ -125,6 +127,33 @@ async fn pass_checking(story: &mut Story, sim: &Simulation, times: u32, step: Du
     }
 }
 
+/// Checks that the gates, the counts, the conditions of the Targets and the deliveries behind the page agree.
+fn check_agreement(sim: &Simulation, story: &Story) {
+    let (status, app) = (release(sim)["status"].take(), &sim.running.app);
+    let (cache, wanted) = (app.cache.read(), status["rollout"]["revision"].as_str());
+    let mut counts = json!({ "installed": 0, "installing": 0, "failed": 0, "unknown": 0 });
+    for target in cache.targets.iter() {
+        let [delivery] = &deliveries(&cache, target, app.clock.wall())[..] else { panic!("{target:?}") };
+        let count = &mut counts[format!("{:?}", delivery.count(wanted)).to_lowercase()];
+        *count = json!(count.as_u64().unwrap() + 1);
+        let shown =
+            sim.condition("Target", "fleet", &target.meta.name.name, "Installed").unwrap_or_default().1;
+        let expected = match (&delivery.state, delivery.contact) {
+            (_, Contact::None) => "",
+            (_, Contact::Lost(_)) => "Silent",
+            (State::Installed, _) => "UpToDate",
+            (State::Failed(_), _) => "Failed",
+            _ => "Installing",
+        };
+        assert_eq!(shown, expected, "{delivery:?}: {:#?}", story.steps);
+    }
+    // A Target that the cursor has not passed may have the revision, too.
+    let stages = status["rollout"]["stages"].as_array().into_iter().flatten();
+    let done: u64 = stages.filter_map(|stage| stage["done"].as_u64()).sum();
+    assert!(Some(done) <= counts["installed"].as_u64(), "{status}: {:#?}", story.steps);
+    assert_eq!(status["targets"], counts, "{:#?}", story.steps);
+}
+
 async fn tell(seed: u64) {
     let (mut rng, names) = (fastrand::Rng::with_seed(seed), ["c-0", "c-1", "r-1", "r-4", "r-7"]);
     let mut sim = fleet(&names).await;
@@ -150,6 +179,7 @@ async fn tell(seed: u64) {
     }
     sim.server.set_faults(FaultPlan::new());
     pass_checking(&mut story, &sim, 30, Duration::from_secs(30)).await;
+    check_agreement(&sim, &story);
     let said = message(&sim);
     let names_target = story.edges.keys().any(|name| said.contains(&format!("fleet/{name}")));
     assert!(reason(&sim, "RolledOut") == "Complete" || names_target, "{said}: {:#?}", story.steps);
@@ -162,6 +192,7 @@ async fn tell(seed: u64) {
     pass_checking(&mut story, &sim, 60, Duration::from_secs(1)).await;
     assert_eq!(reason(&sim, "RolledOut"), "Complete", "{}: {:#?}", message(&sim), story.steps);
     assert!(story.edges.values().all(|edge| edge.count == last), "{:#?}", story.steps);
+    check_agreement(&sim, &story);
 }
 
 /// Runs the story of `seed`. The error is the message of the failed check.

@@ -213,6 +213,10 @@ pub mod report_problem {
     pub const TARGET_NOT_FOUND: &str = "TargetNotFound";
     /// The report is about an earlier Target with this name.
     pub const EARLIER_TARGET: &str = "EarlierTarget";
+    /// The cluster pulls the bootstrap charts of another Target.
+    pub const OTHER_TARGET: &str = "OtherTarget";
+    /// Two agents write the report in turn, and contradict each other.
+    pub const SEVERAL_CLUSTERS: &str = "SeveralClusters";
     /// A newer report has arrived before.
     pub const OUTDATED: &str = "Outdated";
     /// The report has too many messages. It counts nevertheless.

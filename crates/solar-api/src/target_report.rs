@@ -38,6 +38,14 @@ pub struct TargetReportSpec {
     #[serde(default, rename = "targetUID", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub target_uid: Option<String>,
+    /// A random name of the agent's process. It shows when two clusters report for one Target.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub reporter: Option<String>,
+    /// The address from which the cluster pulls its bootstrap charts. A report does not count for another Target.
+    #[serde(default, rename = "bootstrapURL", skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
+    pub bootstrap_url: Option<String>,
     /// Version of the installed bootstrap chart; 0 if there is none. Digests decide what is current.
     #[serde(default)]
     pub bootstrap_version: i64,

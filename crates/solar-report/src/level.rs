@@ -101,7 +101,7 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
     let names_attempt =
         |it: &&Condition| release.attempted_version.as_ref().is_some_and(|v| it.message.contains(v));
     let released = failure(release.released.as_ref()).filter(|_| has_tried).filter(names_attempt);
-    let failed = failure(ready).filter(|ready| {
+    let failed = failure(ready).filter(|ready| !ready.is_cancelled()).filter(|ready| {
         if ACTIONS.iter().any(|action| ready.reason.starts_with(action)) {
             has_tried
         } else {

@@ -42,6 +42,11 @@ impl Condition {
         (*generation == object["metadata"]["generation"]).then(|| Self::of(found))
     }
 
+    /// Returns whether Flux has ended an attempt because a newer revision had arrived.
+    pub fn is_cancelled(&self) -> bool {
+        self.reason == "HealthCheckCanceled" || self.message.ends_with("context canceled")
+    }
+
     fn of(found: &Value) -> Self {
         Self {
             holds: found["status"].as_str().and_then(|status| status.to_lowercase().parse().ok()),
@@ -149,7 +154,7 @@ impl From<&Value> for HelmRelease {
         let history = status["history"].as_array().into_iter().flatten();
         let deployed =
             history.enumerate().find(|(_, it)| it["status"] == "deployed").map(|(at, it)| Deployed {
-                digest: text(&it["ociDigest"]),
+                digest: digest_of(it, status),
                 chart_version: text(&it["chartVersion"]),
                 app_version: text(&it["appVersion"]),
                 is_latest: at == 0 && it["configDigest"] == status["lastAttemptedConfigDigest"],
@@ -168,12 +173,35 @@ impl From<&Value> for HelmRelease {
             source: text(&object["spec"]["chartRef"]["name"]),
             has_tried_spec: status["lastAttemptedGeneration"] == object["metadata"]["generation"],
             has_finished_spec: status["observedGeneration"] == object["metadata"]["generation"],
-            released: Condition::current(object, "Released"),
+            released: Condition::current(object, "Released").filter(|it| !is_superseded(it, object)),
             deployed,
             attempted_version: text(&status["lastAttemptedRevision"]),
             attempted_digest: text(&status["lastAttemptedRevisionDigest"]),
         }
     }
+}
+
+/// Returns the digest of the chart in an entry of the history. Flux 2.6 records none for a rollback, but the chart's
+/// version contains the start of its digest, and so finds it elsewhere.
+fn digest_of(entry: &Value, status: &Value) -> Option<String> {
+    let history =
+        status["history"].as_array().into_iter().flatten().map(|it| (&it["chartVersion"], &it["ociDigest"]));
+    let mut known =
+        history.chain([(&status["lastAttemptedRevision"], &status["lastAttemptedRevisionDigest"])]);
+    let same_version =
+        || known.find_map(|(version, digest)| text(digest).filter(|_| *version == entry["chartVersion"]));
+    text(&entry["ociDigest"]).or_else(same_version)
+}
+
+/// Returns whether `released` is the result of an attempt that was cancelled, or that had other values than the running one.
+fn is_superseded(released: &Condition, object: &Value) -> bool {
+    let (status, is_running) =
+        (&object["status"], condition(object, "Ready").is_some_and(|it| it["status"] == "Unknown"));
+    let last = &status["history"][0];
+    released.is_cancelled()
+        || is_running
+            && last["status"] == "failed"
+            && last["configDigest"] != status["lastAttemptedConfigDigest"]
 }
 
 /// Returns the failure of an install hook, unless the release chart has prepared another installation since.
@@ -192,6 +220,8 @@ fn failed_hook(object: &Value) -> Option<Condition> {
 #[derive(Clone, Debug, PartialEq)]
 pub struct OciRepository {
     pub(crate) common: Common,
+    /// Its address.
+    pub(crate) url: Option<String>,
     /// The digest in its spec.
     pub(crate) pinned: Option<String>,
     /// What it has fetched: `TAG@DIGEST`, or a digest.
@@ -202,6 +232,7 @@ impl From<&Value> for OciRepository {
     fn from(object: &Value) -> Self {
         Self {
             common: Common::of(object),
+            url: text(&object["spec"]["url"]),
             pinned: text(&object["spec"]["ref"]["digest"]),
             revision: text(&object["status"]["artifact"]["revision"]),
         }

@@ -56,6 +56,10 @@ pub fn report(flux: Flux<'_>) -> TargetReportSpec {
     let version = top.deployed.as_ref().and_then(|it| it.chart_version.as_deref()?.split('+').next());
     let version = version.and_then(|version| version.rsplit('.').next()?.parse().ok());
     TargetReportSpec {
+        bootstrap_url: flux
+            .source(top)
+            .and_then(|it| it.url.as_deref())
+            .map(|it| fit(it, ReportedChart::MAX_MESSAGE)),
         bootstrap_version: version.unwrap_or_default(),
         bootstrap: Some(flux.with_digests(chart(BOOTSTRAP, flux.level(top)), top)),
         releases,

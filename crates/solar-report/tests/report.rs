@@ -320,3 +320,36 @@ fn a_workload_is_handed_over_once_its_helm_release_is_suspended() {
     let kept = json!({ "metadata": { "annotations": { "helm.sh/resource-policy": "keep" } } });
     assert_eq!(after(&[(MIDDLE, json!({ "kind": "gone" })), (INNER, kept)]).releases, []);
 }
+
+#[test]
+fn a_cancelled_or_superseded_attempt_is_no_failure_of_the_current_values() {
+    let running = || condition("Ready", "Unknown", "Progressing", "");
+    let released = |cause: &str| {
+        condition("Released", "False", "UpgradeFailed", &format!("chart app@6.7.1+3333: {cause}"))
+    };
+    for (conditions, failed_values, expected) in [
+        (vec![running(), released("timeout")], "c", Failed),
+        (vec![running(), released("timeout")], "earlier", Installing),
+        (vec![running(), released("context canceled")], "c", Installing),
+        (
+            vec![condition("Ready", "False", "HealthCheckCanceled", "New reconciliation triggered")],
+            "c",
+            Installing,
+        ),
+    ] {
+        let history =
+            json!({ "status": { "history": [{ "status": "failed", "configDigest": failed_values }] } });
+        assert_eq!(entry_with(&conditions, history).state, expected, "{conditions:?} {failed_values}");
+    }
+}
+
+#[test]
+fn a_rollback_without_a_digest_is_installed_if_its_version_is_the_wanted_one() {
+    for (version, expected) in [("6.7.1+3333", Installed), ("6.7.1+9999", Installing)] {
+        let entry = json!({ "status": "deployed", "chartVersion": version, "configDigest": "c" });
+        assert_eq!(
+            after(&[(INNER, json!({ "status": { "history": [entry] } }))]).releases[0].state,
+            expected
+        );
+    }
+}

@@ -10,9 +10,9 @@ use solar_api::names::{COMPONENT_VERSION_REF_FINALIZER, RELEASE_FINALIZER};
 use solar_api::{ComponentVersion, Release};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
+use solar_core::delivery::Roster;
 use solar_core::object::ObjectName;
-use solar_core::release::{self, CachedRelease, RELEASE, Resolved, Tally, Verdicts};
-use solar_core::rollout::Roster;
+use solar_core::release::{self, CachedRelease, RELEASE, Resolved};
 use solar_core::target::TARGET;
 
 use super::app::App;
@@ -27,25 +27,18 @@ use crate::messages::release::ReleaseMessage;
 /// The actors of Releases.
 pub struct ReleaseKind;
 
-/// How far the Targets of a Release have come.
-#[derive(Debug, Default)]
-pub struct Progress {
-    verdicts: Verdicts,
-    roster: Roster,
-}
-
 impl Reconciler for ReleaseKind {
     const KIND: &'static str = RELEASE.0;
     type App = App;
     type Message = ReleaseMessage;
-    type Memory = ObjectMemory<CachedRelease, Progress>;
+    type Memory = ObjectMemory<CachedRelease, Roster>;
     type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         while let Some(received) = ctx.next_message() {
-            let ReleaseMessage::Verdict(verdict) = received.message;
-            ctx.memory().core.verdicts.insert(received.from.object.clone(), verdict);
+            let ReleaseMessage::Delivery(delivery) = received.message;
+            ctx.memory().core.insert(received.from.object.clone(), delivery);
         }
         catch_up::<_, _, _, Release>(ctx).await?;
         if unreadable::report::<_, Release>(ctx).await? {
@@ -75,17 +68,17 @@ impl Reconciler for ReleaseKind {
             let held = protect::<ComponentVersion>(&app, &version, COMPONENT_VERSION_REF_FINALIZER).await;
             or_keep(held, &mut failed)?;
         }
-        let (tally, count_again) = count_targets(ctx, &release);
-        let mut roster = std::mem::take(&mut ctx.memory().core.roster);
+        let (is_counted, count_again) = count_targets(ctx, &release);
+        let mut roster = std::mem::take(&mut ctx.memory().core);
         let (decision, decide_again) =
             rollout::decide(&app, &release, &resolved, &mut roster, &mut failed).await;
-        ctx.memory().core.roster = roster;
+        ctx.memory().core = roster;
         let release = rollout::copy_cursor(ctx, release, decision.as_ref()).await?;
         let status = release::status(
             &app.cache.read(),
             &release,
             &resolved,
-            tally,
+            is_counted.then_some(&ctx.memory().core),
             decision.as_ref(),
             app.clock.wall(),
         );
@@ -113,26 +106,21 @@ impl Reconciler for ReleaseKind {
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         let is_gone = app.cache.read().releases.get(&key.object).is_none();
-        is_gone
-            || has_caught_up(app, &key.object, &mut memory.pending)
-                && memory.core.verdicts.is_empty()
-                && memory.core.roster.is_empty()
+        is_gone || has_caught_up(app, &key.object, &mut memory.pending) && memory.core.is_empty()
     }
 }
 
-/// Counts the Targets of `release`. Soon after a start, the stored numbers stay until all Targets have sent their
-/// verdicts; then it returns when to count again instead.
-fn count_targets(ctx: &Context<ReleaseKind>, release: &CachedRelease) -> (Option<Tally>, Option<Duration>) {
+/// Updates the roster, and returns whether its counts can be written. Soon after a start, the stored numbers stay until all
+/// Targets have sent their deliveries; then it also returns when to count again.
+fn count_targets(ctx: &Context<ReleaseKind>, release: &CachedRelease) -> (bool, Option<Duration>) {
     if !ctx.app.options.runs(TARGET) {
-        return (None, None);
+        return (false, None);
     }
-    let tally = release::tally(&ctx.app.cache.read(), release, &mut ctx.memory().core.verdicts);
+    let roster = &mut ctx.memory().core;
+    roster.update(&ctx.app.cache.read(), release);
     let warm_in = (ctx.app.began() + release::WARM_UP).duration_since(ctx.app.now());
-    if tally.is_complete || warm_in.is_zero() || release.status.get().targets.is_none() {
-        (Some(tally), None)
-    } else {
-        (None, Some(warm_in))
-    }
+    let is_counted = roster.is_complete() || warm_in.is_zero() || release.status.get().targets.is_none();
+    (is_counted, (!is_counted).then_some(warm_in))
 }
 
 impl Explain for ReleaseKind {

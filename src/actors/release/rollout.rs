@@ -13,8 +13,9 @@ use solar_api::{
 };
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::condition::{self, Wanted};
+use solar_core::delivery::Roster;
 use solar_core::release::{CachedRelease, Resolved};
-use solar_core::rollout::{self, CachedRollout, Decision, Roster, Running};
+use solar_core::rollout::{self, CachedRollout, Decision, Running};
 use solar_core::target::TARGET;
 
 use super::ReleaseKind;
@@ -48,7 +49,6 @@ pub(super) async fn decide(
     failed: &mut Result<(), ReconcileError>,
 ) -> (Option<Decision>, Option<Duration>) {
     let Some(rollout) = release.rollout.as_deref().filter(|_| !release.meta.terminating) else {
-        *roster = Roster::default();
         return (None, None);
     };
     let now = app.clock.wall();
@@ -118,7 +118,7 @@ async fn advance(
             format!("Waits for ComponentVersion {}", release.content.component_version),
         ));
     };
-    let (name, wanted) = (&release.meta.name, release.content.id(&version));
+    let wanted = release.content.id(&version);
     if !is_stored(app, release, &wanted) {
         store(app, release, live(app, release, &version).await?).await?;
     }
@@ -139,9 +139,10 @@ async fn advance(
     }
     let now = app.clock.wall();
     let state = rollout::begin(state, &wanted, stages, now);
-    match state.phase {
-        RolloutPhase::Complete => *roster = Roster::default(),
-        _ => roster.update(&app.cache.read(), name, stages, &wanted, now),
+    roster.update(&app.cache.read(), release);
+    // The ComponentVersion may have changed meanwhile, which wakes this actor.
+    if !roster.is_for(&wanted) {
+        return Err(awaited(&wanted));
     }
     Ok(rollout::advance(stages, state, roster, now))
 }

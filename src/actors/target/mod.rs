@@ -13,8 +13,9 @@ use solar_api::names::{REGISTRY_REF_FINALIZER, TARGET_FINALIZER};
 use solar_api::{Registry, RenderBinding, RenderTask, Target};
 use solar_core::actor::ActorKey;
 use solar_core::backoff::FailedCheck;
+use solar_core::delivery::Delivery;
 use solar_core::object::ObjectName;
-use solar_core::release::{RELEASE, Verdict};
+use solar_core::release::RELEASE;
 use solar_core::release_binding::RELEASE_BINDING;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::target::{
@@ -58,7 +59,7 @@ impl Reconciler for TargetKind {
         store_lookup_result(ctx, &target);
         let plan = plan(ctx, &target);
         let told = tell_bindings(ctx, &target, &plan.acceptances)?;
-        tell_releases(ctx, &plan.verdicts)?;
+        tell_releases(ctx, plan.deliveries)?;
         if take_steps(ctx, target, plan.steps).await? {
             // The refusal has to be written to the status.
             return Ok(Action::requeue(Duration::ZERO));
@@ -163,14 +164,11 @@ fn tell_bindings(
     Ok(next.map(|next| next.duration_since(now)))
 }
 
-/// Tells Releases their state on the cluster, so that they can count their Targets.
-fn tell_releases(
-    ctx: &Context<TargetKind>,
-    verdicts: &[(ObjectName, Verdict)],
-) -> Result<(), ReconcileError> {
-    for (release, verdict) in verdicts {
-        let to = ActorKey::new(RELEASE, release.clone());
-        match ctx.send(&to, ReleaseMessage::Verdict(*verdict)) {
+/// Sends Releases their deliveries, for their counts and their gates.
+fn tell_releases(ctx: &Context<TargetKind>, deliveries: Vec<Delivery>) -> Result<(), ReconcileError> {
+    for delivery in deliveries {
+        let to = ActorKey::new(RELEASE, delivery.release.clone());
+        match ctx.send(&to, ReleaseMessage::Delivery(delivery)) {
             Ok(()) | Err(Undelivered::NotRunning) => {}
             Err(undelivered) => return Err(ReconcileError::Undelivered { to, undelivered }),
         }

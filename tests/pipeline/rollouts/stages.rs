@@ -273,3 +273,16 @@ fn stages_cost_a_target_no_further_request() {
         assert!(staged <= plain + 60, "{staged} requests with stages, {plain} without");
     });
 }
+
+#[test]
+fn a_report_from_before_a_change_and_its_undo_passes_no_gate() {
+    on_paused_time(|| async {
+        let sim = fleet(&["c-1"]).await;
+        edit(&sim, stages(json!({}), json!({}))).await;
+        label(&sim, "c-1", SIMULATE_LABEL, "silent").await;
+        for count in [2, 1] {
+            edit(&sim, replicas(count)).await;
+        }
+        assert_eq!((&*reason(&sim, "Installed"), &*reason(&sim, "RolledOut")), ("Installing", "Progressing"));
+    });
+}

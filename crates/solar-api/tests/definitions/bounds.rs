@@ -69,9 +69,11 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
             // Thousands of complete entries would be too large for etcd.
             let mut one = fields.values().next().unwrap().clone();
             if let Some(entry) = one.as_object_mut() {
-                entry.remove("helm");
-                entry.remove("pullOptions");
-                entry.remove("targetValues");
+                for large in
+                    ["helm", "pullOptions", "targetValues", "removal", "namespaceLabels", "dependsOn"]
+                {
+                    entry.remove(large);
+                }
             }
             Value::Object((0..count).map(|n| (format!("r{n}"), one.clone())).collect::<Map<_, _>>())
         }

@@ -55,8 +55,26 @@ fn reported_chart() -> Value {
     let digest = format!("sha256:{:064}", 0);
     json!({
         "name": "web", "state": "Failed", "since": "2026-01-02T03:04:05Z", "digest": digest, "attemptedDigest": digest,
-        "chartVersion": "1.0.0", "appVersion": "1.0", "message": "why",
+        "chartVersion": "1.0.0", "appVersion": "1.0", "message": "why", "waitsFor": "db", "isHandedOver": true,
     })
+}
+
+/// Adds the settings of a workload to `spec`.
+fn with_settings(mut spec: Value) -> Value {
+    let target = json!({
+        "group": "apps", "version": "v1", "kind": "Deployment", "name": "web", "namespace": "apps",
+        "labelSelector": "a=b", "annotationSelector": "c",
+    });
+    spec["dependsOn"] = json!([{ "name": "db" }]);
+    spec["valuesFrom"] = json!([{ "kind": "Secret", "name": "login", "valuesKey": "key", "targetPath": "a.b[0]", "optional": true }]);
+    spec["deletionPolicy"] = json!("Keep");
+    spec["helm"] = json!({
+        "releaseName": "web", "storageNamespace": "apps", "timeout": "20m", "test": false, "crds": "Skip",
+        "takeOwnership": true, "serviceAccountName": "installer", "namespaceLabels": { "team": "web" },
+        "driftDetection": { "mode": "warn", "ignore": [{ "paths": ["/spec/replicas"], "target": target }] },
+        "patches": [{ "patch": "[]", "target": target }],
+    });
+    spec
 }
 
 fn any() -> Value {
@@ -125,7 +143,7 @@ fn release_revision() -> Full {
     Full {
         kind: "ReleaseRevision",
         plural: "releaserevisions",
-        spec: json!({
+        spec: with_settings(json!({
             "releaseRef": { "name": "web" },
             "componentVersionRef": reference("web-1"),
             "targetNamespace": "apps",
@@ -135,7 +153,7 @@ fn release_revision() -> Full {
             "componentRef": { "name": "web" },
             "resources": { "chart": resource() },
             "entrypoint": { "resourceName": "chart", "type": "helm" },
-        }),
+        })),
         status: Value::Null,
         cells: json!(["web", "web-1"]),
     }
@@ -151,6 +169,7 @@ fn release_input() -> Value {
         },
         "targetNamespace": "apps",
         "values": any(),
+        "settings": with_settings(json!({})),
     })
 }
 
@@ -159,6 +178,11 @@ fn bootstrap_input() -> Value {
     release["digest"] = json!("sha256:00");
     release["identity"] = json!("web/release-web/web/apps/web");
     release["identityAssumed"] = json!(true);
+    release["dependsOn"] = json!(["db"]);
+    release["namespaceLabels"] = json!({ "team": "web" });
+    release["keep"] = json!(true);
+    release["removal"] =
+        json!({ "step": "Dependents", "afterVersion": 2, "dependents": { "shop": "bootstrap-shop-app" } });
     release["revision"] = json!("default/web-r1");
     release["targetValues"] =
         json!({ "release": "default/web", "rules": rules(), "metadata": { "name": "t" }, "lists": any() });
@@ -252,7 +276,7 @@ fn catalog() -> Vec<Full> {
         Full {
             kind: "Release",
             plural: "releases",
-            spec: json!({
+            spec: with_settings(json!({
                 "componentVersionRef": reference("web-1"),
                 "targetNamespace": "apps",
                 "uniqueName": "web",
@@ -263,7 +287,7 @@ fn catalog() -> Vec<Full> {
                 "overrides": overrides(),
                 "valuesFromTarget": rules(),
                 "rollout": rollout(),
-            }),
+            })),
             status: json!({
                 "conditions": [condition("ComponentVersionResolved", "True", "Resolved"), condition("RolledOut", "False", "Paused")],
                 "effectiveUniqueName": "web",
@@ -355,6 +379,8 @@ fn rendering() -> Vec<Full> {
             spec: json!({
                 "observedAt": "2999-01-02T03:04:05Z",
                 "targetUID": "uid",
+                "reporter": "agent",
+                "bootstrapURL": "oci://registry.example/default/bootstrap-t",
                 "bootstrapVersion": 3,
                 "bootstrap": reported_chart(),
                 "releases": [reported_chart()],

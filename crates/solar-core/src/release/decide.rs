@@ -9,9 +9,10 @@ use solar_api::conditions::{
 };
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
-use super::tally::{self, Tally};
+use super::counts;
 use crate::cache::Cache;
 use crate::condition::{self, Wanted};
+use crate::delivery::Roster;
 use crate::grant;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
@@ -62,13 +63,13 @@ pub fn resolve(cache: &Cache, release: &CachedRelease, watched: Option<&[Arc<str
     }
 }
 
-/// Returns the new status, or `None` if it has not changed. Without a `tally`, what it says about Targets stays,
+/// Returns the new status, or `None` if it has not changed. Without a `roster`, what it says about Targets stays,
 /// and likewise without a decision about its `rollout`.
 pub fn status(
     cache: &Cache,
     release: &CachedRelease,
     resolved: &Resolved,
-    tally: Option<Tally>,
+    roster: Option<&Roster>,
     rollout: Option<&Decision>,
     now: Timestamp,
 ) -> Option<ReleaseStatus> {
@@ -92,11 +93,11 @@ pub fn status(
         condition::set(&mut status.conditions, &decision.condition, generation, now);
     }
     Summary::default().apply(&mut status.conditions, generation, now);
-    if let Some(Tally { counts, .. }) = tally {
-        status.targets = counts;
-        match counts {
+    if let Some(roster) = roster {
+        status.targets = roster.counts();
+        match status.targets {
             Some(counts) => {
-                condition::set(&mut status.conditions, &tally::condition(counts), generation, now);
+                condition::set(&mut status.conditions, &counts::condition(counts), generation, now);
             }
             None => status.conditions.retain(|condition| condition.type_ != installed::TYPE),
         }

@@ -1,11 +1,10 @@
 //! Releases.
 
 mod cached;
+mod counts;
 mod decide;
-mod tally;
 pub(crate) mod triggers;
 
 pub use cached::{CachedRelease, RELEASE};
+pub use counts::{WARM_UP, debounce};
 pub use decide::{Resolved, resolve, status};
-pub use tally::{Tally, Verdict, Verdicts, WARM_UP, debounce, tally};
-pub(crate) use tally::{bindings, changed_targets, is_refused};

@@ -13,7 +13,6 @@ use crate::interner::Interner;
 use crate::object::{ControllerRef, Meta, ObjectName, OwnerKind, SharedList, annotation};
 use crate::packed::Packed;
 use crate::pull_access::PullAccess;
-use crate::rollout::InstalledRevision;
 use crate::table::{CachedObject, IndexKey};
 use crate::{content, layout, names};
 
@@ -34,7 +33,7 @@ pub struct InstalledRelease {
     /// The tag of its chart, if the identity lacks the part that this chart contains.
     pub incomplete: Option<Arc<str>>,
     /// Its revision, if the Release has a rollout.
-    pub revision: Option<Arc<InstalledRevision>>,
+    pub revision: Option<Arc<ObjectName>>,
     /// Whether its Release is unbound, and its removal has begun.
     pub is_unbound: bool,
     /// Its entry in the chart, as JSON. Most Targets share this text.
@@ -48,6 +47,7 @@ impl InstalledRelease {
         let repository = &*layout::chart_path(repository);
         let recorded = release.identity.as_deref().and_then(Identity::parse);
         let identity = recorded.unwrap_or_else(|| Identity::of_earlier_template(name, repository, None));
+        let revision = release.revision.as_deref().and_then(|revision| revision.split_once('/'));
         Self {
             name: name.into(),
             repository: repository.into(),
@@ -55,7 +55,7 @@ impl InstalledRelease {
             // A cluster that is behind may have other names from the time when they could still change.
             is_assumed: release.identity_assumed || recorded.is_none(),
             incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
-            revision: InstalledRevision::of(release).map(Arc::new),
+            revision: revision.map(|(namespace, name)| Arc::new(ObjectName::new(namespace, name))),
             is_unbound: release.removal.is_some(),
             entry: serde_json::to_string(release).unwrap_or_default().into(),
         }
@@ -213,9 +213,7 @@ impl CachedObject for CachedRenderTask {
         let mut keys = vec![IndexKey::Owner(self.owner.clone()), IndexKey::Artifact(self.artifact.clone())];
         keys.extend(self.registry.clone().map(IndexKey::Registry));
         keys.extend(
-            self.installs
-                .iter()
-                .filter_map(|it| Some(IndexKey::Revision(it.revision.as_ref()?.name.clone()))),
+            self.installs.iter().filter_map(|it| Some(IndexKey::Revision(it.revision.as_deref()?.clone()))),
         );
         if self.pushes_by_secret().is_some() {
             keys.push(IndexKey::host(&self.meta.name.namespace, &self.coordinates.base_url));

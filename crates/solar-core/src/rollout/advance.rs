@@ -10,9 +10,10 @@ use solar_api::conditions::rolled_out::{
 use solar_api::{RolloutPhase, RolloutStatus, StageStatus};
 
 use super::cursor::{has_passed, is_up_to, position};
-use super::members::{Members, Roster, Standing};
 use super::stages::{OTHERS, Stages};
 use crate::condition::Wanted;
+use crate::delivery::roster::Members;
+use crate::delivery::{Roster, State};
 use crate::object::ObjectName;
 
 /// How long a restored rollout waits for the rest of the backup. Without their Targets, stages would be skipped.
@@ -122,17 +123,18 @@ impl<'a> Run<'a> {
         let is_current =
             self.state.phase != RolloutPhase::Staged || position(self.stages, &self.state) == Some(stage);
         let batch_time = self.state.batch_time.get_or_insert(Time(self.now)).0;
-        for (name, standing) in open.iter().take_while(|(name, _)| names[..passed].last() >= Some(name)) {
+        for (name, (state, own)) in open.iter().take_while(|(name, _)| names[..passed].last() >= Some(name)) {
             tally.done -= 1;
             let is_in_batch = is_current && !is_up_to(name, self.state.previous_cursor.as_ref());
-            match standing {
-                Standing::Done => tally.done += 1,
-                Standing::Silent(why) => tally.silent.push((name, why)),
-                Standing::Blocked(_) if is_in_batch && self.until(batch_time, STALE_FAILURE).is_some() => {
+            match state {
+                State::Suspended => tally.silent.push((name, "is suspended")),
+                State::Rendered => tally.silent.push((name, "has no TargetReport")),
+                State::Silent(_) => tally.silent.push((name, "is silent")),
+                State::Blocked(_) if is_in_batch && self.until(batch_time, STALE_FAILURE).is_some() => {
                     tally.pending.push(name);
                 }
-                Standing::Blocked(why) | Standing::Failed(why) => tally.failed.push((name, why)),
-                Standing::Pending(own) => {
+                State::Blocked(why) | State::Failed(why) => tally.failed.push((name, why)),
+                State::Refused(_) | State::Rendering | State::Installing | State::Installed => {
                     let since = (*own).max(is_in_batch.then_some(batch_time)).unwrap_or(self.now);
                     match self.stages.list[stage].deadline {
                         Some(deadline) if self.until(since, deadline).is_none() => {
@@ -339,15 +341,16 @@ mod tests {
             let mut members = Roster::default();
             members.stages.resize_with(2, Members::default);
             for ((stage, letter), name) in letters.zip('a'..) {
-                let standing = match letter {
-                    'd' => Standing::Done,
-                    'p' => Standing::Pending(Some(Timestamp::UNIX_EPOCH)),
-                    'b' => Standing::Blocked("why".into()),
-                    'f' => Standing::Failed("why".into()),
-                    's' => Standing::Silent("is silent"),
+                let state = match letter {
+                    'd' => None,
+                    'p' => Some(State::Installing),
+                    'b' => Some(State::Blocked("why".into())),
+                    'f' => Some(State::Failed("why".into())),
+                    's' => Some(State::Rendered),
                     _ => continue,
                 };
-                members.stages[stage].set(&ObjectName::new("n", name.to_string()), Some(standing));
+                let open = state.map(|state| (state, Some(Timestamp::UNIX_EPOCH)));
+                members.stages[stage].insert(&ObjectName::new("n", name.to_string()), open);
             }
             let now = Timestamp::from_second(*second).unwrap();
             let decision = advance(stages, state, &members, now);

@@ -5,14 +5,15 @@ use std::collections::BTreeMap;
 
 use solar_api::{self as api, ReleaseRevisionSpec, RenderTaskSpec};
 
-use super::members::{bootstraps, targets};
 use super::revision;
 use crate::cache::Cache;
+use crate::delivery::roster::members;
 use crate::hash::PayloadHash;
 use crate::layout;
 use crate::object::{Meta, ObjectName};
 use crate::release::CachedRelease;
 use crate::table::IndexKey;
+use crate::target::newest_bootstrap;
 
 /// The most Targets whose tasks are read. They stand for different charts.
 const MAX_SAMPLES: usize = 32;
@@ -40,15 +41,13 @@ pub struct Sample {
 /// Returns what the Targets of `release` have. `wanted` is the revision of its spec.
 pub fn running(cache: &Cache, release: &CachedRelease, wanted: &str) -> Running {
     let (mut revisions, mut samples) = (BTreeMap::<&str, usize>::new(), BTreeMap::new());
-    for target in targets(cache, &release.meta.name).into_iter().filter(|target| !target.suspended) {
+    for target in members(cache, &release.meta.name).into_iter().filter(|target| !target.suspended) {
         let name = &target.meta.name;
         let repository = layout::release_repository(&name.namespace, &release.meta.name);
-        let Some(bootstrap) = bootstraps(cache, name).into_iter().next() else { continue };
+        let Some(bootstrap) = newest_bootstrap(cache, name) else { continue };
         let Some(entry) = bootstrap.installs.iter().find(|it| *it.repository == repository) else { continue };
-        if let Some(installed) =
-            entry.revision.as_ref().filter(|it| revision::find(cache, &it.name).is_some())
-        {
-            *revisions.entry(revision::id_in(&installed.name.name)).or_default() += 1;
+        if let Some(installed) = entry.revision.as_ref().filter(|it| revision::find(cache, it).is_some()) {
+            *revisions.entry(revision::id_in(&installed.name)).or_default() += 1;
             continue;
         }
         let tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone()));

@@ -5,7 +5,6 @@
 //! | `revision` | the cached ReleaseRevisions, their names, and which ones to delete |
 //! | `stages` | `spec.rollout`, checked and parsed |
 //! | `cursor` | the Targets that a stored status allows a revision |
-//! | `members` | how far each Target has come |
 //! | `advance` | the next status |
 //! | `first` | the first stable revision, from the charts that already run |
 //! | `events` | events about a changed status |
@@ -14,7 +13,6 @@ mod advance;
 mod cursor;
 mod events;
 mod first;
-mod members;
 mod revision;
 mod stages;
 
@@ -23,6 +21,5 @@ pub use cursor::{CachedRollout, durable};
 pub(crate) use cursor::{wake_passed, wake_rollouts_of};
 pub use events::events;
 pub use first::{Running, Sample, recover, running};
-pub use members::{Roster, Standing};
-pub use revision::{CachedRevision, InstalledRevision, find, id_in, id_of_spec, name, objects, unused};
+pub use revision::{CachedRevision, find, id_in, id_of_spec, name, objects, unused};
 pub use stages::Stages;

@@ -10,7 +10,6 @@ use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::delivery::Content;
 use crate::fit::fit;
-use crate::hash::PayloadHash;
 use crate::object::{Meta, ObjectName};
 use crate::protection::Protected;
 use crate::release::triggers::targets_of_release;
@@ -38,28 +37,6 @@ pub struct CachedRevision {
     pub content: Content,
     /// The ComponentVersion as it was.
     pub version: Arc<CachedComponentVersion>,
-}
-
-/// The revision of a release in a bootstrap chart.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InstalledRevision {
-    /// The ReleaseRevision.
-    pub name: ObjectName,
-    /// The digest of its release chart.
-    pub digest: Option<PayloadHash>,
-    /// Whether the bootstrap chart has values for it.
-    pub takes_values: bool,
-}
-
-impl InstalledRevision {
-    pub(crate) fn of(release: &api::BootstrapRelease) -> Option<Self> {
-        let (namespace, name) = release.revision.as_deref()?.split_once('/')?;
-        Some(Self {
-            name: ObjectName::new(namespace, name),
-            digest: PayloadHash::of_digest(&release.digest),
-            takes_values: release.target_values.is_some(),
-        })
-    }
 }
 
 /// Returns the [id](Content::id) of a revision in `namespace`.

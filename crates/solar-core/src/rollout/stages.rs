@@ -16,7 +16,7 @@ const MAX_STAGES: usize = 20;
 
 /// A number of Targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Share {
+pub(crate) enum Share {
     Count(usize),
     Percent(usize),
 }
@@ -41,7 +41,7 @@ impl Share {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Stage {
+pub(crate) struct Stage {
     pub name: String,
     selector: LabelSelector,
     pub is_manual: bool,
@@ -91,13 +91,13 @@ impl Stage {
 /// A valid `spec.rollout`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Stages {
-    pub(super) gate: api::Gate,
+    pub(crate) gate: api::Gate,
     pub(super) is_paused: bool,
     pub(super) approvals: Vec<api::StageApproval>,
     /// The last one selects all Targets.
-    pub(super) list: Vec<Stage>,
+    pub(crate) list: Vec<Stage>,
     /// Identifies the names and selectors.
-    pub(super) hash: String,
+    pub(crate) hash: String,
 }
 
 impl Stages {

@@ -4,18 +4,22 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::bootstrap_chart::Parts;
+use super::bootstrap_chart::{self, BootstrapState, Parts};
 use super::cached::CachedTarget;
+use super::conditions::{self, ReleasesRendered};
 use super::installation::Record;
 use super::installed::{self, Installed};
 use super::owned::Owned;
 use super::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
+use super::registry::{self, RenderRegistry};
+use super::release_charts::{self, ReleaseCharts};
+use super::releases::{self, Releases};
+use super::removal::{self, Removals};
 use super::view::View;
-use super::{
-    bootstrap_chart, cause, condition_events, conditions, deletion, outdated, registry, release_charts,
-    releases, removal, status, workloads,
-};
+use super::workloads::{self, Workloads};
+use super::{cause, condition_events, deletion, outdated, status};
 use crate::cache::Cache;
+use crate::delivery::Delivery;
 use crate::object::ObjectName;
 use crate::table::IndexKey;
 
@@ -56,54 +60,69 @@ pub fn debounce(cache: &Cache, target: &ObjectName) -> Duration {
     if wait < SHORTEST_DEBOUNCE { Duration::ZERO } else { wait.min(LONGEST_DEBOUNCE) }
 }
 
+/// Returns the deliveries of `target` as [`decide`] does, for a cache without an actor.
+pub fn deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) -> Vec<Delivery> {
+    let view =
+        &View { cache, target, memory: &TargetMemory::default(), options: &TargetOptions::default(), now };
+    let owned = Owned::of(view);
+    let examined = Examined::of(view, &owned);
+    Installed::of(view, &owned, examined.parts(), &BootstrapState::Unknown)
+        .deliveries(&target.status.get().conditions)
+}
+
+/// The results of the decisions that precede the bootstrap chart.
+pub(super) struct Examined {
+    pub(super) registry: RenderRegistry,
+    record: Record,
+    pub(super) releases: Releases,
+    workloads: Workloads,
+    release_charts: ReleaseCharts,
+    pub(super) rendered: ReleasesRendered,
+    removals: Removals,
+}
+
+impl Examined {
+    pub(super) fn of(view: &View<'_>, owned: &Owned) -> Self {
+        let registry = registry::resolve(view);
+        let record = Record::of(&owned.tasks, view.memory.known.as_ref());
+        let releases = releases::collect(view, owned, &record);
+        let workloads = workloads::plan(view, owned, &record, &releases);
+        let release_charts =
+            release_charts::plan(view, owned, registry.usable.as_deref(), &releases, &workloads);
+        let rendered = conditions::releases_rendered(view, &registry, &releases, &workloads, &release_charts);
+        let removals = removal::plan(view, owned, &record, &releases, &workloads);
+        Self { registry, record, releases, workloads, release_charts, rendered, removals }
+    }
+
+    fn parts(&self) -> Parts<'_> {
+        let Self { releases, workloads, release_charts, removals, .. } = self;
+        Parts { releases, workloads, release_charts, removals }
+    }
+}
+
 fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
-    let registry = registry::resolve(view);
-    let record = Record::of(&owned.tasks, view.memory.known.as_ref());
-    let releases = releases::collect(view, owned, &record);
-    let workloads = workloads::plan(view, owned, &record, &releases);
-    let release_charts = release_charts::plan(view, owned, registry.usable.as_deref(), &releases, &workloads);
-    let rendered = conditions::releases_rendered(view, &registry, &releases, &workloads, &release_charts);
-    let removals = removal::plan(view, owned, &record, &releases, &workloads);
-    let parts = Parts {
-        releases: &releases,
-        workloads: &workloads,
-        release_charts: &release_charts,
-        removals: &removals,
-    };
-    let bootstrap_chart = bootstrap_chart::plan(
-        view,
-        owned,
-        registry.usable.as_deref(),
-        &record,
-        parts,
-        rendered.all_rendered(),
-    );
-    let installed = Installed::of(view, owned, &releases, &release_charts, &bootstrap_chart);
-    let verdicts = installed.as_ref().map(|installed| installed.verdicts(&releases)).unwrap_or_default();
+    let examined = Examined::of(view, owned);
+    let Examined { registry, record, releases, workloads, release_charts, rendered, removals } = &examined;
+    let (usable, parts) = (registry.usable.as_deref(), examined.parts());
+    let bootstrap_chart = bootstrap_chart::plan(view, owned, usable, record, parts, rendered.all_rendered());
+    let installed = installed::is_followed(view).then(|| Installed::of(view, owned, parts, &bootstrap_chart));
     let ask_for_report = installed.as_ref().and_then(Installed::ask_again);
     let mut status = if view.target.suspended {
         status::suspended(view)
     } else {
-        status::of(view, owned, &registry, &releases, &rendered, &bootstrap_chart)
+        status::of(view, owned, registry, releases, rendered, &bootstrap_chart)
     };
     removals.set(view, &mut status);
     installed::set(&mut status, installed.as_ref());
-    let cause = cause::of(view, &status.conditions, &releases, &workloads, &release_charts, &bootstrap_chart);
+    let cause = cause::of(view, &status.conditions, releases, workloads, release_charts, &bootstrap_chart);
     status.cause = cause.and_then(|cause| cause.to_status());
+    let deliveries = installed.as_ref().map(|it| it.deliveries(&status.conditions)).unwrap_or_default();
     if view.target.suspended {
         let steps = status::write(view, &status).into_iter().collect();
-        return TargetPlan { steps, verdicts, wake_after: ask_for_report, ..TargetPlan::default() };
+        return TargetPlan { steps, deliveries, wake_after: ask_for_report, ..TargetPlan::default() };
     }
     let needed = installed.as_ref().map(Installed::needed).unwrap_or_default();
-    let outdated = outdated::plan(
-        view,
-        owned,
-        registry.usable.as_deref(),
-        &releases,
-        &release_charts,
-        &bootstrap_chart,
-        &needed,
-    );
+    let outdated = outdated::plan(view, owned, usable, releases, release_charts, &bootstrap_chart, &needed);
 
     let mut steps = Vec::new();
     if !view.target.meta.has_finalizer(solar_api::names::TARGET_FINALIZER) {
@@ -138,12 +157,12 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let is_faulty = registry.usable.is_none()
         || !workloads.holds.is_empty()
         || !(releases.missing.is_empty() && releases.invalid.is_empty() && releases.ungranted.is_empty());
-    let removed = releases.removed.into_iter().chain(removals.missing).filter(|_| !is_faulty);
+    let removed = releases.removed.iter().chain(&removals.missing).filter(|_| !is_faulty);
     TargetPlan {
         steps,
-        missing: removed.chain(release_charts.lost_secrets).collect(),
-        acceptances: releases.acceptances,
-        verdicts,
+        missing: removed.chain(&release_charts.lost_secrets).cloned().collect(),
+        acceptances: releases.acceptances.clone(),
+        deliveries,
         begun: begun.unwrap_or_default(),
         is_preparing,
         wake_after: earliest(waits),

@@ -1,113 +1,259 @@
-//! What the report of a cluster means for its Target and the Target's Releases.
+//! The deliveries of a Target, and its condition `Installed`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api as api;
-use solar_api::conditions::installed::{INSTALLING, SILENT, TYPE};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UP_TO_DATE};
+use solar_api::conditions::ready;
 use solar_api::conditions::render_task::JOB_SUCCEEDED;
+use solar_api::{self as api, ChartState};
 
-use super::bootstrap_chart::BootstrapState;
+use super::bootstrap_chart::{BootstrapState, Parts};
 use super::chart::Stage;
 use super::owned::Owned;
-use super::release_charts::ReleaseCharts;
-use super::releases::Releases;
+use super::release_charts::ReleaseChart;
+use super::releases::{BoundRelease, Releases, repository};
+use super::status;
 use super::view::View;
-use crate::condition::{self, Wanted};
+use crate::condition::{self, Status, Wanted};
+use crate::content;
+use crate::delivery::{Contact, Delivery, Evidence, Facts, Pushed, State};
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
-use crate::release::Verdict;
 use crate::retry;
-use crate::target_report::{
-    self, CachedReport, Expected, ExpectedRelease, Observation, Progress, Silence, standing,
-};
+use crate::table::IndexKey;
+use crate::target_report::{self, Chart, Silence, last_observation, standing};
 
-/// The report of a Target, beside its current charts.
+/// The report of a Target, beside its charts.
 pub(super) struct Installed<'a> {
     view: View<'a>,
-    report: Option<&'a CachedReport>,
-    observation: Result<&'a Observation, Silence>,
-    expected: Expected<'a>,
+    releases: &'a Releases,
+    contact: Contact,
+    evidence: Option<Evidence<'a>>,
+    /// The entries of the report, by unique name.
+    reported: BTreeMap<&'a str, &'a Chart>,
+    /// The accepted releases whose current content is in the last pushed bootstrap chart.
+    pushed: BTreeMap<&'a ObjectName, Pushed>,
+    /// The chart paths in the newest bootstrap chart.
+    planned: BTreeSet<&'a str>,
+    /// The version of the last pushed bootstrap chart, if it has the current input.
+    current: Option<i64>,
 }
 
 impl<'a> Installed<'a> {
-    /// Returns `None` if the Target has no report.
     pub(super) fn of(
         view: &View<'a>,
-        owned: &Owned,
-        releases: &'a Releases,
-        charts: &ReleaseCharts,
+        owned: &'a Owned,
+        parts: Parts<'a>,
         bootstrap: &BootstrapState,
-    ) -> Option<Self> {
-        let report = view.cache.reports.get(view.name()).map(AsRef::as_ref);
-        let observation = match report {
-            Some(report) => standing(report, view.target, view.now).map(|(observation, _)| observation),
-            None if has_hidden_report(view) => Err(Silence::Forbidden),
-            None => return None,
+    ) -> Self {
+        let report = view.cache.reports.get(view.name());
+        let contact = match report.map(|report| standing(report, view.target, view.now)) {
+            Some(Ok(_)) => Contact::Live,
+            Some(Err(silence)) => Contact::Lost(silence),
+            None if has_hidden_report(view) => Contact::Lost(Silence::Forbidden),
+            None => Contact::None,
         };
-        let digest = |stage: &Stage, is_superseded: bool| match stage {
-            Stage::Rendered { digest } if !is_superseded => PayloadHash::of_digest(digest),
-            _ => None,
-        };
-        let current =
-            bootstrap.wanted().and_then(|it| Some((it.version, digest(&it.state.stage, it.is_superseded)?)));
-        let accepted = releases.accepted.iter().map(|bound| {
-            (
-                bound.unique_name(),
-                ExpectedRelease {
-                    name: &bound.release.meta.name,
-                    digest: None,
-                    since: None,
-                    takes_values: bound.release.content.takes_values(),
-                },
-            )
+        let digest = owned.pushed_and_pending().0.and_then(|task| task.status.get().digest);
+        let evidence = report.and_then(|it| last_observation(it, view.target).ok()).map(|report| Evidence {
+            report,
+            bootstrap: digest.as_deref().and_then(PayloadHash::of_digest),
+            has_chart: digest.is_some() || view.target.status.get().chart_url.is_some(),
         });
-        let has_chart = current.is_some() || view.target.status.get().chart_url.is_some();
-        let mut expected = Expected { has_chart, bootstrap: current, releases: accepted.collect() };
-        for chart in &charts.charts {
-            if let Some(release) = expected.releases.get_mut(chart.bound.unique_name()) {
-                release.digest = digest(&chart.state.stage, chart.is_superseded);
-                let task = owned.task_at(&chart.state.chart.coordinates).map(|task| task.status.get());
-                let pushed = task.as_ref().and_then(|task| condition::find(&task.conditions, JOB_SUCCEEDED));
-                release.since = pushed.map(|pushed| pushed.last_transition_time.0);
-            }
+        let current = bootstrap.wanted().filter(
+            |it| matches!(&it.state.stage, Stage::Rendered { digest: own } if Some(own) == digest.as_ref()),
+        );
+        Self {
+            view: *view,
+            releases: parts.releases,
+            contact,
+            evidence,
+            reported: evidence.iter().flat_map(|it| &it.report.releases).map(|it| (&*it.name, it)).collect(),
+            pushed: pushed(view, owned, parts),
+            planned: owned.planned().unwrap_or_default().iter().map(|it| &*it.repository).collect(),
+            current: current.filter(|it| !it.is_superseded).map(|it| it.version),
         }
-        Some(Self { view: *view, report, observation, expected })
     }
 
-    /// Returns the state of each accepted Release.
-    pub(super) fn verdicts(&self, releases: &Releases) -> Vec<(ObjectName, Verdict)> {
-        let progress =
-            self.observation.map(|observation| self.expected.progress(observation)).unwrap_or_default();
-        let verdicts = releases.accepted.iter().map(|bound| {
-            let progress = progress.get(bound.unique_name()).copied().unwrap_or(Progress::Unknown);
-            (bound.release.meta.name.clone(), Verdict::new(&bound.release, &bound.version, progress))
-        });
-        verdicts.collect()
+    fn facts<'f>(&'f self, bound: &BoundRelease, standstill: Option<&'f State>) -> Facts<'f> {
+        Facts {
+            pushed: self.pushed.get(&bound.release.meta.name).copied(),
+            standstill,
+            contact: self.contact,
+            evidence: self.evidence,
+            chart: self.reported.get(bound.unique_name()).copied(),
+        }
+    }
+
+    /// Returns a delivery for each bound Release. `conditions` are those of the Target.
+    pub(super) fn deliveries(&self, conditions: &[Condition]) -> Vec<Delivery> {
+        let view = &self.view;
+        let failure = || status::failure(conditions).map(|it| State::Blocked(it.message.as_str().into()));
+        let standstill = if view.target.suspended { Some(State::Suspended) } else { failure() };
+        let mut open = [TYPE, ready::TYPE].into_iter().filter_map(|it| condition::find(conditions, it));
+        let since = open.find(|it| it.status != Status::True.as_str()).map(|it| it.last_transition_time.0);
+        let delivery = |release: &ObjectName, content, state| Delivery {
+            release: release.clone(),
+            content,
+            state,
+            is_pushed: self.pushed.contains_key(release),
+            since,
+            contact: self.contact,
+            report: view.cache.reports.get(view.name()).map(|report| report.version),
+        };
+        let mut deliveries = BTreeMap::new();
+        for bound in &self.releases.accepted {
+            let (name, content) = (&bound.release.meta.name, bound.release.content.id(&bound.version));
+            let state = State::of(self.facts(bound, standstill.as_ref()));
+            deliveries.insert(name, delivery(name, Some(content.into()), state));
+        }
+        let answers: BTreeMap<_, _> =
+            self.releases.acceptances.iter().map(|it| (&it.binding, &it.accepted)).collect();
+        for binding in view.cache.release_bindings.by(&IndexKey::Target(view.name().clone())) {
+            deliveries.entry(&binding.release).or_insert_with(|| {
+                let has_it = self.planned.contains(&*repository(view, &binding.release));
+                let state = match answers.get(&binding.meta.name) {
+                    Some(it) if it.status == Status::Unknown => State::Blocked(it.message.as_str().into()),
+                    // A typo that makes Targets refuse the Release must not empty their stages.
+                    _ if has_it => standstill.clone().unwrap_or(State::Rendering),
+                    Some(refusal) => State::Refused(refusal.message.as_str().into()),
+                    None => State::Refused("No ReferenceGrant allows the ReleaseBinding".into()),
+                };
+                delivery(&binding.release, None, state)
+            });
+        }
+        deliveries.into_values().collect()
     }
 
     /// Returns when to check again whether reports can be read. No event announces that for a Target without one.
     pub(super) fn ask_again(&self) -> Option<Duration> {
-        self.report.is_none().then_some(retry::LONGEST)
+        (self.contact == Contact::Lost(Silence::Forbidden)).then_some(retry::LONGEST)
     }
 
     /// Returns which of the Target's old charts the cluster may still need.
     pub(super) fn needed(&self) -> Needed {
-        let Some(report) = self.report.filter(|_| self.observation != Err(Silence::Outdated)) else {
-            return Needed::All;
-        };
-        let Ok(observation) = report.of_target(self.view.target) else { return Needed::default() };
-        let mut digests: BTreeSet<_> = observation.digests().collect();
-        // The cluster pulls the current charts from the current registry, so their copies in an earlier one can go.
-        if self.expected.bootstrap.is_some_and(|(_, digest)| observation.bootstrap.installed == Some(digest))
+        if let Contact::Lost(Silence::Forbidden | Silence::Outdated | Silence::SeveralClusters) = self.contact
         {
-            for digest in self.expected.releases.values().filter_map(|release| release.digest) {
-                digests.remove(&digest);
+            return Needed::All;
+        }
+        let Some(evidence) = self.evidence else { return Needed::default() };
+        let mut digests: BTreeSet<_> = evidence.report.digests().collect();
+        // The cluster pulls the current charts from the current registry, so their copies in an earlier one can go.
+        if self.current.is_some() && evidence.has_bootstrap() {
+            for pushed in self.pushed.values() {
+                digests.remove(&pushed.digest);
             }
         }
         Needed::Digests(digests)
     }
+
+    /// Returns the problems in the report: those of the current charts, and those of earlier ones.
+    fn problems(&self, evidence: Evidence<'_>) -> (Vec<String>, Vec<String>) {
+        let accepted: BTreeMap<_, _> =
+            self.releases.accepted.iter().map(|it| (it.unique_name(), it)).collect();
+        let (mut current, mut earlier) = (Vec::from_iter(evidence.obstacle()), Vec::new());
+        for chart in evidence.report.releases.iter().filter(|chart| chart.state.is_problem()) {
+            match accepted.get(&*chart.name).map(|bound| &bound.release.meta.name) {
+                Some(name) if evidence.of_chart(chart, self.pushed.get(name).copied()).is_problem() => {
+                    current.push(chart.describe_problem(&format!("Release {name}")));
+                }
+                Some(name) => {
+                    earlier.push(chart.describe_problem(&format!("An earlier chart of Release {name}")));
+                }
+                None if self.current.is_some() && evidence.runs_bootstrap() => {
+                    current.push(chart.describe_problem(&format!("The unbound release {}", chart.name)));
+                }
+                None => {}
+            }
+        }
+        (current, earlier)
+    }
+
+    /// Returns the condition `Installed` for a report that counts. The cluster has been behind `since` then, if it is.
+    ///
+    /// The message does not follow the progress of single Releases, because each step would cost a write.
+    fn condition(&self, evidence: Evidence<'_>, since: Timestamp) -> Wanted {
+        let (accepted, report) = (&self.releases.accepted, evidence.report);
+        let (problems, earlier) = self.problems(evidence);
+        match &problems[..] {
+            [] => {}
+            [only] => return Wanted::no(TYPE, FAILED, only),
+            [first, ..] => {
+                return Wanted::no(
+                    TYPE,
+                    FAILED,
+                    format!("{} charts have a problem. {first}", problems.len()),
+                );
+            }
+        }
+        let is_complete = evidence.runs_bootstrap()
+            && report.releases.len() == accepted.len()
+            && accepted.iter().all(|bound| State::of(self.facts(bound, None)) == State::Installed);
+        let runs = match report.version {
+            ..=0 => "no bootstrap chart".to_owned(),
+            version => format!("bootstrap version {version}"),
+        };
+        let message = match self.current {
+            Some(version) if is_complete => {
+                return Wanted::yes(
+                    TYPE,
+                    UP_TO_DATE,
+                    format!("The cluster runs bootstrap version {version}"),
+                );
+            }
+            Some(version) if evidence.has_bootstrap() => {
+                format!("The cluster has bootstrap version {version}, and {}", self.activity())
+            }
+            Some(version) => format!("The cluster has {runs}, but version {version} is the current one"),
+            None if !evidence.has_chart && accepted.is_empty() => {
+                "The Target has no Release to install".to_owned()
+            }
+            None => format!("The cluster has {runs}, and no chart has the current Releases yet"),
+        };
+        let earlier = earlier.first().map(|problem| format!(". {problem}")).unwrap_or_default();
+        Wanted::no(TYPE, INSTALLING, format!("{message}; behind since {since}{earlier}"))
+    }
+
+    fn activity(&self) -> String {
+        let waiting = self.releases.accepted.iter().find_map(|bound| {
+            let chart =
+                self.reported.get(bound.unique_name()).filter(|it| it.state == ChartState::Installing)?;
+            Some(format!(
+                "Release {} waits for its dependency {}",
+                bound.release.meta.name,
+                chart.waits_for.as_ref()?
+            ))
+        });
+        waiting.unwrap_or_else(|| "installs or removes Releases".to_owned())
+    }
+}
+
+/// Returns the accepted releases whose current content is in the last pushed bootstrap chart.
+fn pushed<'a>(view: &View<'_>, owned: &Owned, parts: Parts<'a>) -> BTreeMap<&'a ObjectName, Pushed> {
+    let Some(task) = owned.pushed_and_pending().0 else { return BTreeMap::new() };
+    let entries: BTreeMap<_, _> = task.installs.iter().map(|it| (it.name.to_string(), it.entry())).collect();
+    let has_userdata = std::cell::LazyCell::new(|| {
+        content::bootstrap_input(task.bootstrap_name(), &entries, view.target.userdata) == task.content
+    });
+    let find = |chart: &'a ReleaseChart| {
+        let Stage::Rendered { digest } = &chart.state.stage else { return None };
+        let (BoundRelease { release, revision, .. }, name) = (&chart.bound, &chart.bound.release.meta.name);
+        let values = release.content.per_cluster.as_ref().and_then(|it| it.wanted_from(name, view.target));
+        let entry = entries.get(chart.bound.unique_name())?;
+        let is_current = !chart.is_superseded
+            && (&entry.digest, &entry.target_values, &entry.removal) == (digest, &values, &None)
+            && entry.revision == revision.as_ref().map(|it| it.meta.name.to_string())
+            && (values.is_none() || *has_userdata);
+        let status = owned.task_at(&chart.state.chart.coordinates).filter(|_| is_current)?.status.get();
+        let since = condition::find(&status.conditions, JOB_SUCCEEDED).map(|it| it.last_transition_time.0);
+        Some((
+            name,
+            Pushed { digest: PayloadHash::of_digest(digest)?, since, takes_values: values.is_some() },
+        ))
+    };
+    parts.release_charts.charts.iter().filter_map(find).collect()
 }
 
 /// Returns whether the Target had a report, and the controller may not see whether it still has.
@@ -118,26 +264,39 @@ pub(super) fn has_hidden_report(view: &View<'_>) -> bool {
         && target_report::is_shown_as_silent(view.target).is_some()
 }
 
+/// Returns whether a Release has a use for the Target's deliveries: for its counts, or for its gates.
+pub(super) fn is_followed(view: &View<'_>) -> bool {
+    let mut bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
+    view.cache.reports.get(view.name()).is_some()
+        || has_hidden_report(view)
+        || bindings.any(|it| view.cache.releases.get(&it.release).is_some_and(|it| it.rollout.is_some()))
+}
+
 /// Sets the condition `Installed`, or removes it if there is no report.
 pub(super) fn set(status: &mut api::TargetStatus, installed: Option<&Installed<'_>>) {
-    let Some(Installed { view, observation, expected, .. }) = installed else {
-        status.conditions.retain(|condition| condition.type_ != TYPE);
-        status.report_time = None;
-        return;
-    };
     let stored = condition::find(&status.conditions, TYPE).cloned();
-    let behind = stored.as_ref().filter(|stored| stored.reason == INSTALLING);
-    let wanted = match observation {
-        Ok(observation) => {
-            expected.judge(observation, behind.map_or(view.now, |it| it.last_transition_time.0))
+    let (view, wanted) = match installed.map(|it| (it, it.contact, it.evidence)) {
+        Some((installed, Contact::Live, Some(evidence))) => {
+            let behind = stored.as_ref().filter(|stored| stored.reason == INSTALLING);
+            let wanted = installed
+                .condition(evidence, behind.map_or(installed.view.now, |it| it.last_transition_time.0));
+            if stored.as_ref().is_none_or(|stored| stored.message != wanted.message) {
+                status.report_time = Some(Time(evidence.report.time()));
+            }
+            (installed.view, wanted)
         }
-        Err(silence) => Wanted::unknown(TYPE, SILENT, silence.to_string()),
+        Some((installed, Contact::Lost(silence), evidence)) => {
+            let problem = evidence.and_then(|it| installed.problems(it).0.into_iter().next());
+            let problem =
+                problem.map(|problem| format!(". By its last report: {problem}")).unwrap_or_default();
+            (installed.view, Wanted::unknown(TYPE, SILENT, format!("{silence}{problem}")))
+        }
+        _ => {
+            status.conditions.retain(|condition| condition.type_ != TYPE);
+            status.report_time = None;
+            return;
+        }
     };
-    if let Ok(observation) = observation
-        && stored.as_ref().is_none_or(|stored| stored.message != wanted.message)
-    {
-        status.report_time = Some(Time(observation.time()));
-    }
     condition::set(&mut status.conditions, &wanted, view.target.meta.generation, view.now);
     // The time of a failure must not count as time for installing its correction.
     if stored.is_some_and(|stored| stored.reason != wanted.reason) {

@@ -16,7 +16,7 @@
 //! | `begun` | the version of the charts that is finished before newer input is taken |
 //! | `outdated`, `deletion` | charts and tasks to delete |
 //! | `conditions`, `cause`, `status`, `readiness` | the status, and the number of Targets by readiness |
-//! | `installed` | what the report of the cluster means for the Target and its Releases |
+//! | `installed` | the deliveries of the Target, and its condition `Installed` |
 //! | `events`, `condition_events`, `acceptance` | events, and the condition `Accepted` of ReleaseBindings |
 //! | `preview` | what the Target would install, for `plan` |
 //! | `state` | what the actor keeps between reconciles |
@@ -62,10 +62,11 @@ pub use acceptance::{Acceptance, SentAcceptances};
 pub use begun::Begun;
 pub use cached::{CachedTarget, TARGET};
 pub use confirm::{StillBound, has_dependents, still_bound, unwatched_registry_binding};
-pub use decide::{debounce, decide};
+pub use decide::{debounce, decide, deliveries};
 pub use grace::GracePeriods;
 pub use history::{EarlierCharts, HistoryLookUp};
 pub use installation::{Installation, Known};
+pub(crate) use owned::newest_bootstrap;
 pub use plan::{
     AssignedVersion, BindAnswer, BindRequest, Missing, NewBootstrapTask, NewReleaseTask, RefusedTask,
     TargetMemory, TargetOptions, TargetPlan, TargetStep,

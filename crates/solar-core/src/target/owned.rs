@@ -12,6 +12,7 @@ use solar_api::conditions::render_task;
 use super::events;
 use super::plan::TargetStep;
 use super::view::View;
+use crate::cache::Cache;
 use crate::condition;
 use crate::coordinates::Coordinates;
 use crate::layout;
@@ -139,6 +140,15 @@ impl Owned {
     pub(super) fn sweep(&self) -> Vec<TargetStep> {
         self.orphans.iter().filter_map(delete_task).collect()
     }
+}
+
+/// Returns the task of the newest bootstrap chart of `target`.
+pub(crate) fn newest_bootstrap<'a>(
+    cache: &'a Cache,
+    target: &ObjectName,
+) -> Option<&'a Arc<CachedRenderTask>> {
+    let tasks = cache.render_tasks.by(&IndexKey::Owner(target.clone()));
+    newest(tasks.filter(|task| task.type_ == RenderTaskType::Bootstrap))
 }
 
 fn newest<'a>(

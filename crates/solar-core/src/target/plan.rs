@@ -12,15 +12,15 @@ use super::begun::Begun;
 use super::installation::{Installation, Known};
 use crate::backoff::FailedCheck;
 use crate::coordinates::Coordinates;
+use crate::delivery::Delivery;
 use crate::event::NewEvent;
 use crate::hash::PayloadHash;
 use crate::object::{ObjectName, Revision};
 use crate::pull_access::PullAccess;
-use crate::release::Verdict;
 use crate::render_binding::Replaced;
 
 /// Options for Targets, set once at start.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TargetOptions {
     /// Whether a resource without a RegistryBinding for its host fails, instead of being pulled anonymously.
     pub strict: bool,
@@ -136,8 +136,8 @@ pub struct TargetPlan {
     pub steps: Vec<TargetStep>,
     /// The `Accepted` conditions of the Target's ReleaseBindings.
     pub acceptances: Vec<Acceptance>,
-    /// The state of each accepted Release on the cluster, if the Target has a report.
-    pub verdicts: Vec<(ObjectName, Verdict)>,
+    /// The state of each bound Release, if the Target has a report or one of them has stages.
+    pub deliveries: Vec<Delivery>,
     /// What the current charts contain, and the next ones would not.
     pub missing: Vec<Missing>,
     /// The charts that later plans finish, even if their input changes.

@@ -6,11 +6,10 @@ use jiff::Timestamp;
 use solar_api::conditions::releases_rendered::{ALL_RENDERED, NO_RELEASE_BINDINGS, PENDING};
 
 use super::cached::CachedTarget;
-use super::installation::Record;
+use super::decide::Examined;
 use super::owned::Owned;
 use super::plan::{TargetMemory, TargetOptions};
 use super::view::View;
-use super::{conditions, registry, release_charts, releases, workloads};
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::release::CachedRelease;
@@ -39,13 +38,8 @@ pub struct Accepted {
 pub fn preview(cache: &Cache, target: &CachedTarget, options: &TargetOptions, now: Timestamp) -> Preview {
     let memory = TargetMemory::default();
     let view = &View { cache, target, memory: &memory, options, now };
-    let owned = Owned::of(view);
-    let registry = registry::resolve(view);
-    let record = Record::of(&owned.tasks, None);
-    let releases = releases::collect(view, &owned, &record);
-    let workloads = workloads::plan(view, &owned, &record, &releases);
-    let charts = release_charts::plan(view, &owned, registry.usable.as_deref(), &releases, &workloads);
-    let rendered = conditions::releases_rendered(view, &registry, &releases, &workloads, &charts).condition;
+    let Examined { registry, releases, rendered, .. } = Examined::of(view, &Owned::of(view));
+    let rendered = rendered.condition;
     let obstacle = match rendered.reason {
         _ if target.suspended => Some("The Target is suspended".to_owned()),
         _ if registry.usable.is_none() => Some(registry.condition.message),

@@ -23,7 +23,7 @@ use crate::fit::fit;
 use crate::identity::Identity;
 use crate::layout;
 use crate::render_task::InstalledRelease;
-use crate::target_report::Observation;
+use crate::target_report::{Observation, last_observation};
 
 /// The unbound releases of a Target.
 #[derive(Default)]
@@ -82,7 +82,7 @@ pub(super) fn plan(
         return removals;
     };
     let evidence = match view.cache.reports.get(view.name()) {
-        Some(report) => Evidence::Report(report.of_target(view.target).ok()),
+        Some(report) => Evidence::Report(last_observation(report, view.target).ok()),
         None if has_hidden_report(view) => Evidence::Report(None),
         None => Evidence::NoReports,
     };

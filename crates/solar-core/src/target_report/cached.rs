@@ -10,6 +10,7 @@ use crate::actor::ActorKind;
 use crate::escape;
 use crate::hash::PayloadHash;
 use crate::interner::Interner;
+use crate::layout;
 use crate::object::Meta;
 use crate::table::{CachedObject, IndexKey};
 
@@ -26,6 +27,12 @@ pub struct CachedReport {
     pub meta: Meta,
     /// The newest observation that the watch has shown; `None` before the first report.
     pub observation: Option<Observation>,
+    /// The generation at which its content last changed. Heartbeats do not count.
+    pub version: i64,
+    /// The last observation of the reporter before the current one.
+    pub(super) rival: Option<Arc<Observation>>,
+    /// When two reporters last contradicted each other.
+    pub(super) contested_at: Option<Timestamp>,
     /// Whether the stored report is older than `observation`.
     pub is_outdated: bool,
     /// Whether it has more messages than a reporter writes.
@@ -43,6 +50,10 @@ pub struct Observation {
     pub arrived_at: Option<Timestamp>,
     /// The uid of its Target, if it is known.
     pub target_uid: Option<Box<str>>,
+    /// The process that has written it, if it is known.
+    pub reporter: Option<Box<str>>,
+    /// The [chart path](layout) of the cluster's bootstrap charts, if it is known.
+    pub follows: Option<Box<str>>,
     /// The installed bootstrap version.
     pub version: i64,
     /// The bootstrap chart.
@@ -99,6 +110,18 @@ impl Chart {
     pub fn subject(&self) -> Option<PayloadHash> {
         self.attempted.or(self.installed)
     }
+
+    /// Returns a sentence about its problem, with `what` as the subject.
+    pub(crate) fn describe_problem(&self, what: &str) -> String {
+        let predicate = match self.state {
+            ChartState::Suspended => "is suspended",
+            ChartState::Edited => "was edited",
+            ChartState::FetchFailed => "cannot be fetched",
+            _ => "fails",
+        };
+        let why = self.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
+        format!("{what} {predicate} on the cluster{why}")
+    }
 }
 
 impl Observation {
@@ -109,6 +132,11 @@ impl Observation {
             observed_at: spec.observed_at.as_ref()?.0,
             arrived_at: None,
             target_uid: spec.target_uid.as_deref().map(Into::into),
+            reporter: spec.reporter.as_deref().map(Into::into),
+            follows: spec
+                .bootstrap_url
+                .as_deref()
+                .map(|url| layout::chart_path(url.trim_end_matches('/')).into()),
             version: spec.bootstrap_version,
             bootstrap: Chart::of(&spec.bootstrap.clone().unwrap_or_default(), &mut messages_left),
             releases: spec.releases.iter().map(|chart| Chart::of(chart, &mut messages_left)).collect(),
@@ -121,11 +149,20 @@ impl Observation {
         self.arrived_at.map_or(self.observed_at, |arrived| arrived.min(self.observed_at))
     }
 
-    /// Returns whether `other` only differs in its times.
+    /// Returns whether `other` only differs in its times and its reporter.
     pub fn is_repeated_by(&self, other: &Self) -> bool {
-        let Self { observed_at: _, arrived_at: _, target_uid, version, bootstrap, releases } = self;
-        (target_uid, version, bootstrap, releases)
-            == (&other.target_uid, &other.version, &other.bootstrap, &other.releases)
+        let Self {
+            observed_at: _,
+            arrived_at: _,
+            reporter: _,
+            target_uid,
+            follows,
+            version,
+            bootstrap,
+            releases,
+        } = self;
+        (target_uid, follows, version, bootstrap, releases)
+            == (&other.target_uid, &other.follows, &other.version, &other.bootstrap, &other.releases)
     }
 
     /// Returns the digests of all charts that the cluster runs or tries to install.
@@ -149,13 +186,20 @@ pub fn arrival(report: &ObjectMeta) -> Option<Timestamp> {
 impl From<&api::TargetReport> for CachedReport {
     fn from(report: &api::TargetReport) -> Self {
         let arrived_at = arrival(&report.metadata);
+        let observation = Observation::of(&report.spec).map(|it| Observation { arrived_at, ..it });
+        let conditions = report.status.as_ref().map(|status| status.conditions.clone()).unwrap_or_default();
+        let is_contested =
+            conditions.iter().any(|it| it.reason == api::conditions::report_problem::SEVERAL_CLUSTERS);
         Self {
             meta: Meta::of(&report.metadata),
-            observation: Observation::of(&report.spec).map(|it| Observation { arrived_at, ..it }),
+            version: report.metadata.generation.unwrap_or_default(),
+            rival: None,
+            contested_at: observation.as_ref().map(Observation::time).filter(|_| is_contested),
+            observation,
             is_outdated: false,
             is_oversized: report.spec.releases.iter().filter(|it| it.message.is_some()).count()
                 > api::TargetReportSpec::MAX_MESSAGES,
-            conditions: report.status.as_ref().map(|status| status.conditions.clone()).unwrap_or_default(),
+            conditions,
         }
     }
 }

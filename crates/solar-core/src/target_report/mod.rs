@@ -4,16 +4,15 @@
 //! | --- | --- |
 //! | `cached`, `triggers` | the cached part of a report, and the actors that a change affects |
 //! | `standing` | whether a report counts: its Target and its age |
-//! | `judge` | the comparison of a report with the current charts |
 //! | `counts` | the number of Targets by their condition `Installed` |
 
 mod cached;
 mod counts;
-mod judge;
 mod standing;
 mod triggers;
 
 pub use cached::{CachedReport, Chart, Observation, TARGET_REPORT, arrival};
 pub use counts::InstallationCounts;
-pub use judge::{Expected, ExpectedRelease, Progress};
-pub use standing::{DEFAULT_INTERVAL, Plan, Silence, interval, is_shown_as_silent, plan, standing};
+pub use standing::{
+    DEFAULT_INTERVAL, Plan, Silence, interval, is_shown_as_silent, last_observation, plan, standing,
+};

@@ -9,6 +9,7 @@ use solar_api::conditions::{installed, report_problem};
 
 use super::cached::{CachedReport, Observation};
 use crate::condition::{self, Wanted};
+use crate::layout;
 use crate::target::CachedTarget;
 
 /// How often a cluster reports, unless its Target says otherwise.
@@ -17,6 +18,11 @@ pub const DEFAULT_INTERVAL: Duration = Duration::from_mins(5);
 const MISSED_REPORTS: u32 = 3;
 /// How far a clock may be ahead without a remark.
 const TOLERATED_SKEW: SignedDuration = SignedDuration::from_mins(1);
+
+const OTHER_TARGET: &str = "The cluster in the report pulls the bootstrap charts of another Target, so the report does \
+    not count: check the context of the reporter, or apply the output of `solar-controller bootstrap` there";
+const SEVERAL_CLUSTERS: &str = "Two clusters report for this Target, so no report counts: stop the agent of the clone, or \
+    give it a Target of its own";
 
 /// Returns the duration in `spec.reportInterval`.
 pub fn interval(text: Option<&str>) -> Duration {
@@ -34,6 +40,10 @@ pub enum Silence {
     NeverReported,
     /// The report is about an earlier Target.
     EarlierTarget,
+    /// The report is about the cluster of another Target.
+    OtherTarget,
+    /// Two clusters report in turn.
+    SeveralClusters,
     /// The report has replaced a newer one, whose content was lost with a restart.
     Outdated,
     /// The last report has this time.
@@ -48,6 +58,8 @@ impl fmt::Display for Silence {
             Self::EarlierTarget => {
                 f.write_str("The last report is about an earlier Target with this name: send a new one")
             }
+            Self::OtherTarget => f.write_str(OTHER_TARGET),
+            Self::SeveralClusters => f.write_str(SEVERAL_CLUSTERS),
             Self::Outdated => f.write_str("An older report has replaced a newer one: send a new one"),
             Self::Since(time) => write!(
                 f,
@@ -66,8 +78,30 @@ impl CachedReport {
             // A disconnected cluster does not know the uid.
             None => observation.time().as_second() >= target.created,
         };
-        if is_own { Ok(observation) } else { Err(Silence::EarlierTarget) }
+        let follows = observation.follows.as_deref();
+        match follows.is_none_or(|it| it == layout::bootstrap_repository(&target.meta.name)) {
+            _ if !is_own => Err(Silence::EarlierTarget),
+            true => Ok(observation),
+            false => Err(Silence::OtherTarget),
+        }
     }
+}
+
+/// Returns the last observation of the cluster of `target`, unless it is in doubt for another reason than its age.
+pub fn last_observation<'r>(
+    report: &'r CachedReport,
+    target: &CachedTarget,
+) -> Result<&'r Observation, Silence> {
+    let observation = report.of_target(target)?;
+    let time = observation.time();
+    let is_recent = |at| time.duration_since(at).unsigned_abs() < target.report_interval * MISSED_REPORTS;
+    if report.contested_at.is_some_and(is_recent) {
+        return Err(Silence::SeveralClusters);
+    }
+    if target.status.get().report_time.is_some_and(|newest| time < newest.0) {
+        return Err(Silence::Outdated);
+    }
+    Ok(observation)
 }
 
 /// Returns the observation that counts, and for how much longer.
@@ -76,11 +110,8 @@ pub fn standing<'r>(
     target: &CachedTarget,
     now: Timestamp,
 ) -> Result<(&'r Observation, Duration), Silence> {
-    let observation = report.of_target(target)?;
+    let observation = last_observation(report, target)?;
     let time = observation.time();
-    if target.status.get().report_time.is_some_and(|newest| time < newest.0) {
-        return Err(Silence::Outdated);
-    }
     let age = Duration::try_from(now.duration_since(time)).unwrap_or_default();
     let left = (target.report_interval * MISSED_REPORTS).checked_sub(age).filter(|left| !left.is_zero());
     Ok((observation, left.ok_or(Silence::Since(time))?))
@@ -138,6 +169,8 @@ fn problem(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp)
             report_problem::EARLIER_TARGET,
             "The report is older than its Target or has another targetUID, so it does not count: send a new one",
         ),
+        Some(Some(Silence::OtherTarget)) => (report_problem::OTHER_TARGET, OTHER_TARGET),
+        Some(Some(Silence::SeveralClusters)) => (report_problem::SEVERAL_CLUSTERS, SEVERAL_CLUSTERS),
         Some(silence) if report.is_outdated || silence == Some(Silence::Outdated) => (
             report_problem::OUTDATED,
             "The report is older than the previous one, so it does not count: send a new one",

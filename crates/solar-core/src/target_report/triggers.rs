@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use super::cached::{CachedReport, TARGET_REPORT};
+use super::cached::{CachedReport, Observation, TARGET_REPORT};
 use crate::cache::Cache;
 use crate::release::RELEASE;
-use crate::rollout::wake_rollouts_of;
 use crate::table::IndexKey;
 use crate::target::TARGET;
 use crate::triggers::{Affected, Triggers, add};
@@ -19,14 +18,9 @@ impl Triggers for CachedReport {
         let Some(name) = old.or(new).map(|report| &report.meta.name) else { return };
         // This actor wakes the Target if a heartbeat ends a silence.
         add(to, TARGET_REPORT, name);
-        let is_heartbeat =
-            old.zip(new).is_some_and(|(old, new)| match (&old.observation, &new.observation) {
-                (Some(old), Some(new)) => old.is_repeated_by(new),
-                (old, new) => old == new,
-            });
+        let is_heartbeat = old.zip(new).is_some_and(|(old, new)| old.is_repeated_by(new));
         if !is_heartbeat {
             add(to, TARGET, name);
-            wake_rollouts_of(cache, name, to);
         }
         if new.is_none() {
             for binding in cache.release_bindings.by(&IndexKey::Target(name.clone())) {
@@ -51,15 +45,46 @@ impl Triggers for CachedReport {
     }
 
     fn before_insert(&mut self, old: Option<&Self>, _: bool) {
-        let old = old.filter(|old| old.meta.uid == self.meta.uid).and_then(|old| old.observation.as_ref());
-        let Some((old, new)) = old.zip(self.observation.as_mut()) else { return };
-        if new.observed_at == old.observed_at {
-            // A write of the status or of a label is no sign of life.
-            new.arrived_at = old.arrived_at;
+        let Some(old) = old.filter(|old| old.meta.uid == self.meta.uid) else { return };
+        (self.rival, self.contested_at) = (old.rival.clone(), old.contested_at);
+        if let Some((earlier, new)) = old.observation.as_ref().zip(self.observation.as_mut()) {
+            if new.observed_at == earlier.observed_at {
+                // A write of the status or of a label is no sign of life.
+                new.arrived_at = earlier.arrived_at;
+            }
+            if new.time() < earlier.time() {
+                new.clone_from(earlier);
+                self.is_outdated = true;
+            }
+            if new.reporter != earlier.reporter {
+                let goes_on = old.contested_at.is_some()
+                    && self.rival.as_ref().is_some_and(|it| it.reporter == new.reporter);
+                let is_contested = (goes_on || has_returned(self.rival.as_deref(), new))
+                    && earlier.reporter.is_some()
+                    && !earlier.is_repeated_by(new);
+                self.contested_at = is_contested.then(|| new.time());
+                self.rival = Some(Arc::new(earlier.clone()));
+            }
         }
-        if new.time() < old.time() {
-            new.clone_from(old);
-            self.is_outdated = true;
+        if old.is_repeated_by(self) {
+            self.version = old.version;
         }
     }
+}
+
+impl CachedReport {
+    fn is_repeated_by(&self, other: &Self) -> bool {
+        match (&self.observation, &other.observation) {
+            (Some(own), Some(other)) => own.is_repeated_by(other),
+            (own, other) => own == other,
+        }
+    }
+}
+
+/// Returns whether an agent says again what it said `before` another reporter wrote.
+///
+/// A restarted agent never returns, and two agents on one cluster follow its changes together. A clone has the same
+/// objects and the same token as its original, so only this pattern shows it.
+fn has_returned(before: Option<&Observation>, new: &Observation) -> bool {
+    new.reporter.is_some() && before.is_some_and(|it| it.reporter == new.reporter && it.is_repeated_by(new))
 }

@@ -1,0 +1,337 @@
+//! The state of a delivery. This is the only place that compares a report with charts.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use solar_api::{ChartState, Gate};
+
+use crate::hash::PayloadHash;
+use crate::object::ObjectName;
+use crate::target_report::{Chart, Observation, Silence};
+
+/// One Release on one Target.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Delivery {
+    /// The Release.
+    pub release: ObjectName,
+    /// The [id](super::Content::id) of the content that the state describes; `None` if the Target cannot accept any.
+    pub content: Option<Box<str>>,
+    /// How far that content has come.
+    pub state: State,
+    /// Whether the last bootstrap chart in the registry has that content.
+    pub is_pushed: bool,
+    /// Since when the Target has been behind, if it is.
+    pub since: Option<Timestamp>,
+    /// Whether the cluster reports.
+    pub contact: Contact,
+    /// The [version](crate::target_report::CachedReport::version) of the report that the state is based on.
+    pub report: Option<i64>,
+}
+
+/// How far a Release has come on a Target.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum State {
+    /// The Target does not accept the Release, for this cause.
+    Refused(Arc<str>),
+    /// The Target gets no chart with this content, for this cause.
+    Blocked(Arc<str>),
+    /// The Target is suspended, and has no chart with this content.
+    Suspended,
+    /// Its charts are on their way to the registry.
+    Rendering,
+    /// Its charts are in the registry, and the Target has no report.
+    Rendered,
+    /// The cluster is behind.
+    Installing,
+    /// The cluster runs it.
+    Installed,
+    /// It fails on the cluster, or was suspended or edited there.
+    Failed(Arc<str>),
+    /// Its charts are in the registry, and no report says what runs.
+    Silent(Silence),
+}
+
+/// Whether a cluster reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Contact {
+    /// Its Target has no report.
+    None,
+    /// Its report does not count.
+    Lost(Silence),
+    /// Its report counts.
+    Live,
+}
+
+/// The number in `status.targets` of a Release to which a Target adds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Count {
+    /// It runs the current content.
+    Installed,
+    /// It is behind.
+    Installing,
+    /// The current content fails there.
+    Failed,
+    /// It is silent, or has no report.
+    Unknown,
+}
+
+impl Delivery {
+    /// Returns how far the content with the id `wanted` has come. A success or failure of other content does not count.
+    pub fn towards(&self, wanted: Option<&str>) -> State {
+        match &self.state {
+            State::Refused(_) | State::Blocked(_) | State::Suspended => self.state.clone(),
+            state if self.content.as_deref() == wanted => state.clone(),
+            _ => State::Rendering,
+        }
+    }
+
+    /// Returns how the Release counts this Target, if its current content has the id `wanted`.
+    pub fn count(&self, wanted: Option<&str>) -> Count {
+        match self.towards(wanted) {
+            State::Installed => Count::Installed,
+            State::Failed(_) => Count::Failed,
+            _ if self.contact == Contact::Live => Count::Installing,
+            _ => Count::Unknown,
+        }
+    }
+
+    /// Returns the state that keeps the content with the id `wanted` from passing `gate`, or `None` if it has passed.
+    pub fn before(&self, gate: Gate, wanted: &str) -> Option<State> {
+        match (gate, self.towards(Some(wanted))) {
+            (Gate::Rendered, _) if self.is_pushed && self.content.as_deref() == Some(wanted) => None,
+            (Gate::Rendered, State::Failed(_)) => Some(State::Rendering),
+            (_, State::Installed) => None,
+            (_, state) => Some(state),
+        }
+    }
+}
+
+/// A release chart in the last pushed bootstrap chart.
+#[derive(Clone, Copy, Debug)]
+pub struct Pushed {
+    /// The digest of the release chart.
+    pub digest: PayloadHash,
+    /// Since when that chart has been the current one. After a revert, an earlier report has the same digest.
+    pub since: Option<Timestamp>,
+    /// Whether the Release has `valuesFromTarget`. These change with the bootstrap chart, while the digest stays.
+    pub takes_values: bool,
+}
+
+/// A report, beside the last pushed bootstrap chart of its Target.
+#[derive(Clone, Copy, Debug)]
+pub struct Evidence<'a> {
+    /// The report.
+    pub report: &'a Observation,
+    /// The digest of the bootstrap chart, if it is known.
+    pub bootstrap: Option<PayloadHash>,
+    /// Whether any bootstrap chart was pushed. Until then, Flux fails to find one.
+    pub has_chart: bool,
+}
+
+/// Returns the state of the chart with the digest `wanted`. A state only counts for the digest that it describes.
+fn compare(chart: &Chart, wanted: Option<PayloadHash>) -> ChartState {
+    let is_wanted = wanted.is_some() && chart.subject() == wanted;
+    match chart.state {
+        ChartState::Installed if is_wanted && chart.installed == wanted => chart.state,
+        // A failure without a digest, such as a missing Flux, applies to every version.
+        ChartState::Failed | ChartState::FetchFailed if is_wanted || chart.subject().is_none() => chart.state,
+        ChartState::Suspended | ChartState::Edited => chart.state,
+        _ => ChartState::Installing,
+    }
+}
+
+impl Evidence<'_> {
+    /// Returns whether the cluster has installed the bootstrap chart, and Flux has nothing left to do for it.
+    pub fn runs_bootstrap(&self) -> bool {
+        compare(&self.report.bootstrap, self.bootstrap) == ChartState::Installed
+    }
+
+    /// Returns whether the bootstrap chart is the last one that the cluster has installed.
+    pub fn has_bootstrap(&self) -> bool {
+        self.bootstrap.is_some() && self.report.bootstrap.installed == self.bootstrap
+    }
+
+    /// Returns why the cluster cannot install the bootstrap chart.
+    pub fn obstacle(&self) -> Option<String> {
+        let chart = &self.report.bootstrap;
+        // A cluster that cannot fetch its bootstrap charts gets no later version either.
+        let fails = compare(chart, self.bootstrap).is_problem() || chart.state == ChartState::FetchFailed;
+        (fails && self.has_chart).then(|| chart.describe_problem("The bootstrap chart"))
+    }
+
+    /// Returns the state of a release's own chart. `chart` is its entry in the report.
+    pub fn of_chart(&self, chart: &Chart, pushed: Option<Pushed>) -> ChartState {
+        let has_bootstrap = self.has_bootstrap();
+        let pushed = pushed.filter(|it| has_bootstrap || !(it.takes_values || chart.has_target_values));
+        let is_earlier = !has_bootstrap && Some(self.report.time()) < pushed.and_then(|it| it.since);
+        match compare(chart, pushed.map(|it| it.digest)) {
+            ChartState::Installed if is_earlier => ChartState::Installing,
+            state => state,
+        }
+    }
+
+    /// Returns `Installed`, `Failed` or `Installing` for a release. `chart` is its entry in the report.
+    fn of_release(&self, chart: Option<&Chart>, pushed: Option<Pushed>) -> State {
+        match chart.map(|chart| (chart, self.of_chart(chart, pushed))) {
+            Some((_, ChartState::Installed)) => State::Installed,
+            Some((chart, state)) if state.is_problem() => State::Failed(chart.describe_problem("It").into()),
+            _ => self.obstacle().map_or(State::Installing, |why| State::Failed(why.into())),
+        }
+    }
+}
+
+/// What is known about a release that a Target accepts.
+#[derive(Clone, Copy, Debug)]
+pub struct Facts<'a> {
+    /// Its chart, if the last pushed bootstrap chart has the current content.
+    pub pushed: Option<Pushed>,
+    /// `Blocked` or `Suspended`, if the Target makes no new chart.
+    pub standstill: Option<&'a State>,
+    /// Whether the cluster reports.
+    pub contact: Contact,
+    /// The last report of the cluster, however old it is.
+    pub evidence: Option<Evidence<'a>>,
+    /// The entry of the release in that report.
+    pub chart: Option<&'a Chart>,
+}
+
+impl State {
+    /// Returns the state of an accepted release.
+    pub fn of(Facts { pushed, standstill, contact, evidence, chart }: Facts<'_>) -> Self {
+        if let Some(standstill) = standstill.filter(|_| pushed.is_none()) {
+            return standstill.clone();
+        }
+        match (evidence.map(|it| it.of_release(chart, pushed)), contact) {
+            // A failure still counts after the cluster has fallen silent, because it may be the cause.
+            (Some(failed @ Self::Failed(_)), _) => failed,
+            _ if pushed.is_none() => Self::Rendering,
+            (_, Contact::Lost(silence)) => Self::Silent(silence),
+            (Some(reported), Contact::Live) => reported,
+            _ => Self::Rendered,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ChartState::{Edited, Failed, FetchFailed, Installed, Installing, Suspended};
+    use serde_json::json;
+
+    use super::*;
+
+    /// A chart with digests that are digits; 0 is none.
+    fn chart(state: ChartState, installed: u8, attempted: u8) -> serde_json::Value {
+        let digest = |digit| (digit > 0).then(|| format!("sha256:{}", format!("0{digit}").repeat(32)));
+        json!({ "name": "web", "state": state, "digest": digest(installed), "attemptedDigest": digest(attempted) })
+    }
+
+    fn observed(bootstrap: serde_json::Value, release: serde_json::Value) -> Observation {
+        let spec =
+            json!({ "observedAt": "1970-01-01T00:00:10Z", "bootstrap": bootstrap, "releases": [release] });
+        Observation::of(&serde_json::from_value(spec).unwrap()).unwrap()
+    }
+
+    /// The release chart has the digest 2, and the bootstrap chart 4.
+    const PUSHED: Pushed = Pushed { digest: PayloadHash([2; 32]), since: None, takes_values: false };
+
+    fn facts(report: &Observation) -> Facts<'_> {
+        let evidence = Some(Evidence { report, bootstrap: Some(PayloadHash([4; 32])), has_chart: true });
+        let chart = report.releases.first();
+        Facts { pushed: Some(PUSHED), standstill: None, contact: Contact::Live, evidence, chart }
+    }
+
+    fn word(facts: Facts<'_>) -> String {
+        format!("{:?}", State::of(facts)).split('(').next().unwrap().to_owned()
+    }
+
+    #[test]
+    fn a_state_only_counts_for_the_digest_that_it_describes() {
+        for (state, installed, attempted, expected) in [
+            (Installed, 2, 0, "Installed"),
+            (Installed, 1, 0, "Installing"),
+            (Installed, 2, 1, "Installing"),
+            (Installed, 1, 2, "Installing"),
+            (Installed, 0, 0, "Installing"),
+            (Installing, 2, 0, "Installing"),
+            (Failed, 2, 0, "Failed"),
+            (Failed, 1, 2, "Failed"),
+            (Failed, 1, 0, "Installing"),
+            (Failed, 0, 0, "Failed"),
+            (Suspended, 1, 0, "Failed"),
+            (Edited, 2, 0, "Failed"),
+        ] {
+            let report = observed(chart(Installed, 4, 0), chart(state, installed, attempted));
+            assert_eq!(word(facts(&report)), expected, "{state:?} {installed} {attempted}");
+        }
+    }
+
+    #[test]
+    fn a_release_that_is_behind_fails_if_the_cluster_cannot_install_the_bootstrap_chart() {
+        for (bootstrap, installed, expected) in [
+            (chart(Failed, 3, 4), 1, "Failed"),
+            (chart(Failed, 3, 4), 2, "Installed"),
+            (chart(Failed, 3, 0), 1, "Installing"),
+            (chart(FetchFailed, 3, 0), 1, "Failed"),
+        ] {
+            assert_eq!(word(facts(&observed(bootstrap, chart(Installed, installed, 0)))), expected);
+        }
+    }
+
+    #[test]
+    fn a_report_of_an_earlier_bootstrap_chart_shows_neither_a_revert_nor_values_from_the_target() {
+        let reverted = Pushed { since: Timestamp::from_second(11).ok(), ..PUSHED };
+        let with_values = Pushed { takes_values: true, ..PUSHED };
+        for (pushed, bootstrap, expected) in [
+            (PUSHED, 3, "Installed"),
+            (reverted, 3, "Installing"),
+            (reverted, 4, "Installed"),
+            (with_values, 3, "Installing"),
+            (with_values, 4, "Installed"),
+        ] {
+            let report = observed(chart(Installed, bootstrap, 0), chart(Installed, 2, 0));
+            assert_eq!(word(Facts { pushed: Some(pushed), ..facts(&report) }), expected, "{pushed:?}");
+        }
+    }
+
+    #[test]
+    fn silence_is_no_success_and_a_standstill_only_affects_what_is_not_pushed() {
+        let [good, bad] = [Installed, Failed].map(|it| observed(chart(Installed, 4, 0), chart(it, 2, 0)));
+        let (lost, standstill) = (Contact::Lost(Silence::NeverReported), Some(&State::Suspended));
+        for (facts, expected) in [
+            (Facts { contact: lost, ..facts(&good) }, "Silent"),
+            (Facts { contact: lost, ..facts(&bad) }, "Failed"),
+            (Facts { contact: Contact::None, evidence: None, ..facts(&good) }, "Rendered"),
+            (Facts { pushed: None, ..facts(&good) }, "Rendering"),
+            (Facts { pushed: None, ..facts(&bad) }, "Rendering"),
+            (Facts { standstill, ..facts(&good) }, "Installed"),
+            (Facts { standstill, pushed: None, ..facts(&good) }, "Suspended"),
+        ] {
+            assert_eq!(word(facts), expected, "{facts:?}");
+        }
+    }
+
+    #[test]
+    fn gates_and_counts_only_take_the_state_of_the_wanted_content() {
+        let failed = || State::Failed("why".into());
+        for (state, is_pushed, wanted, passes, count) in [
+            (State::Installed, true, "new", [true, true], Count::Installed),
+            (State::Installed, true, "newer", [false, false], Count::Installing),
+            (State::Installing, true, "new", [true, false], Count::Installing),
+            (failed(), true, "new", [true, false], Count::Failed),
+            (failed(), true, "newer", [false, false], Count::Installing),
+            (failed(), false, "new", [false, false], Count::Failed),
+        ] {
+            let delivery = Delivery {
+                release: ObjectName::new("fleet", "web"),
+                content: Some("new".into()),
+                state,
+                is_pushed,
+                since: None,
+                contact: Contact::Live,
+                report: Some(1),
+            };
+            let found = [Gate::Rendered, Gate::Installed].map(|gate| delivery.before(gate, wanted).is_none());
+            assert_eq!((found, delivery.count(Some(wanted))), (passes, count), "{delivery:?} {wanted}");
+        }
+    }
+}

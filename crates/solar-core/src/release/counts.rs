@@ -1,0 +1,55 @@
+//! The condition `Installed` of a Release, and how often its Targets are counted.
+
+use std::time::Duration;
+
+use solar_api::TargetCounts;
+use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UP_TO_DATE};
+
+use crate::cache::Cache;
+use crate::condition::Wanted;
+use crate::object::ObjectName;
+use crate::table::IndexKey;
+
+/// How long the Targets may need after a start to send their deliveries. Until then, missing ones change no count.
+pub const WARM_UP: Duration = Duration::from_mins(2);
+
+/// Returns how long to collect deliveries between two counts. A delay in proportion to the number of bindings keeps the
+/// cost of a rollout linear.
+pub fn debounce(cache: &Cache, release: &ObjectName) -> Duration {
+    let is_staged = cache.releases.get(release).is_some_and(|release| release.rollout.is_some());
+    if cache.reports.is_empty() && cache.forbidden_reports.is_empty() && !is_staged {
+        return Duration::ZERO;
+    }
+    let bindings = cache.release_bindings.count(&IndexKey::Release(release.clone()));
+    let wait = Duration::from_millis(u64::try_from(bindings).unwrap_or(u64::MAX) / 2);
+    // The next batch waits for this.
+    wait.clamp(Duration::from_millis(500), Duration::from_secs(if is_staged { 1 } else { 5 }))
+}
+
+/// Returns the condition `Installed` of a Release.
+pub(super) fn condition(counts: TargetCounts) -> Wanted {
+    let TargetCounts { installed, installing, failed, unknown } = counts;
+    let message = format!(
+        "Targets: {installed} installed, {installing} installing, {failed} failed, {unknown} unknown"
+    );
+    match counts {
+        TargetCounts { failed: 1.., .. } => Wanted::no(TYPE, FAILED, message),
+        TargetCounts { installing: 1.., .. } => Wanted::no(TYPE, INSTALLING, message),
+        TargetCounts { unknown: 1.., .. } => Wanted::unknown(TYPE, SILENT, message),
+        _ => Wanted::yes(TYPE, UP_TO_DATE, message),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_worst_target_decides_the_condition() {
+        for (installed, installing, failed, unknown, reason) in
+            [(2, 0, 0, 0, UP_TO_DATE), (2, 0, 0, 1, SILENT), (2, 1, 0, 1, INSTALLING), (2, 1, 1, 1, FAILED)]
+        {
+            assert_eq!(condition(TargetCounts { installed, installing, failed, unknown }).reason, reason);
+        }
+    }
+}
