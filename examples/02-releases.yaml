@@ -79,6 +79,9 @@ spec:
     name: podinfo-6.7.0
   uniqueName: web
   targetNamespace: web
+  helm:
+    releaseName: web
+    storageNamespace: web
   values:
     replicaCount: 2
     ui:
@@ -95,6 +98,9 @@ spec:
     name: podinfo-6.8.0
   uniqueName: web
   targetNamespace: web
+  helm:
+    releaseName: web
+    storageNamespace: web
   priority: 10
   values:
     replicaCount: 1
@@ -111,6 +117,9 @@ spec:
     name: podinfo-6.7.1
   uniqueName: probe
   targetNamespace: monitoring
+  helm:
+    releaseName: probe
+    storageNamespace: monitoring
   values:
     serviceMonitor:
       enabled: true

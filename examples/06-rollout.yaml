@@ -9,6 +9,9 @@ spec:
     name: podinfo-6.7.0
   uniqueName: shop
   targetNamespace: shop
+  helm:
+    releaseName: shop
+    storageNamespace: shop
   values:
     replicaCount: 2
   valuesFromTarget:

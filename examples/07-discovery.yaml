@@ -34,6 +34,9 @@ spec:
     name: example-com-greeter-1-0-0
   uniqueName: greeter
   targetNamespace: greeter
+  helm:
+    releaseName: greeter
+    storageNamespace: greeter
 ---
 apiVersion: solar.opendefense.cloud/v1alpha1
 kind: ReleaseBinding
