@@ -121,7 +121,9 @@ fn with_reports_a_dependency_goes_when_its_dependents_are_gone() {
         }
         pass(LONG).await;
         assert_eq!(chart(&sim), "db:Dependents web:Dependents", "an old report proves nothing");
-        assert!(said(&sim, "Removing").starts_with("AwaitingDependents: 2 unbound releases wait"));
+        assert!(said(&sim, "Removing").starts_with(
+            "AwaitingDependents: The unbound release db is removed after shop; web is removed after db."
+        ));
 
         kill_and_start(&mut sim, "controller", "second", options());
         report(&sim, version(&sim), &["web", "db", "bootstrap-shop-web"]).await;
@@ -132,6 +134,26 @@ fn with_reports_a_dependency_goes_when_its_dependents_are_gone() {
         assert!(sim.tags().iter().any(|it| it.ends_with(&tag)), "its chart stays in the registry");
         report(&sim, version(&sim), &["web"]).await;
         assert_eq!((chart(&sim), said(&sim, "Removing")), (String::new(), String::new()));
+    });
+}
+
+#[test]
+fn a_dependency_that_is_unbound_later_waits_for_a_dependent_that_still_runs() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        bind(&sim, "shop", after("web"));
+        pass(LONG).await;
+        report(&sim, version(&sim), &["web", "shop"]).await;
+        for name in ["shop", "web"] {
+            unbind(&sim, name).await;
+            pass(LONG).await;
+        }
+        assert_eq!(chart(&sim), "web:Dependents");
+        edit(&sim, "shop", json!({ "dependsOn": null })).await;
+        bind_again(&sim, "shop");
+        pass(LONG).await;
+        report(&sim, version(&sim), &["web", "shop"]).await;
+        assert_eq!(chart(&sim), "shop", "it has returned without its dependency");
     });
 }
 

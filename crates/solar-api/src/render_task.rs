@@ -304,7 +304,10 @@ pub struct BootstrapRelease {
     /// The unique names of its dependencies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub depends_on: Vec<String>,
-    /// The labels that all Releases of the Target set on its namespace, if they are more than its own.
+    /// The unbound Releases that depended on it, and may still run: the names of their HelmReleases by unique name.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub former_dependents: BTreeMap<String, String>,
+    /// The labels that all Releases of the Target set on its namespace.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub namespace_labels: BTreeMap<String, String>,
     /// Whether the workload stays when the Release is unbound.
@@ -316,16 +319,13 @@ pub struct BootstrapRelease {
 }
 
 /// Why a bootstrap chart still contains an unbound Release.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct Removal {
     /// What must happen on the cluster first.
     pub step: RemovalStep,
     /// The last bootstrap version before this step.
     pub after_version: i64,
-    /// The names of the dependents' HelmReleases, by unique name.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub dependents: BTreeMap<String, String>,
 }
 
 /// A step of a removal.

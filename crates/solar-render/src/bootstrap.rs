@@ -22,7 +22,8 @@ const TEMPLATES: [(&str, &str); 5] = [
 ];
 
 /// The fields of an entry that the chart contains as JSON text. The templates read some, and later charts copy all.
-const SETTINGS: [&str; 5] = ["dependsOn", "namespaceLabels", "keep", "removal", "targetValues"];
+const SETTINGS: [&str; 6] =
+    ["dependsOn", "formerDependents", "namespaceLabels", "keep", "removal", "targetValues"];
 
 /// Renders the chart that installs the release charts of a Target.
 pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, RenderError> {

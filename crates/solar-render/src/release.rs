@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use solar_api::{EntrypointType, ReleaseConfig, ResolvedResourceAccess};
+use solar_api::{EntrypointType, HelmPatch, ReleaseConfig, ResolvedResourceAccess, WorkloadSettings};
 use solar_core::fit::fit;
 use solar_core::settings;
 
@@ -58,12 +58,24 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
     file.comment("Values of the release as JSON text, handed on as it stands.");
     file.text("valuesJSON", &values);
     file.flag("inlineValues", is_inline);
-    file.text_if_any("settingsJSON", &values_json::of_fields(&config.settings, |_| true)?);
+    file.text_if_any("settingsJSON", &values_json::of_fields(&for_flux(config.settings.clone()), |_| true)?);
     if let Some(template) = entrypoint.values_template {
         file.comment("Values of the component as YAML text, handed on as it stands.");
         file.text("valuesTemplate", template);
     }
     chart::build("spec.release.chart", &config.chart, &TEMPLATES, file.finish(), Repeated::default())
+}
+
+/// Returns the settings as Flux needs them. Kustomize reads a patch that begins with `[` as JSON, even if it is YAML.
+fn for_flux(mut settings: WorkloadSettings) -> WorkloadSettings {
+    for HelmPatch { patch, .. } in &mut settings.helm.patches {
+        if patch.trim_start().starts_with('[')
+            && serde_json::from_str::<serde::de::IgnoredAny>(patch).is_err()
+        {
+            patch.insert_str(0, "---\n");
+        }
+    }
+    settings
 }
 
 /// The location of the component's chart, and its values template.

@@ -121,7 +121,7 @@ fn what_a_chart_installs_can_be_read_from_its_package() {
         "identity": "db/release-db/db/apps/db/db/apps", "revision": "apps/db-r123456789",
         "targetValues": { "release": "apps/db", "rules": [{ "from": "name", "to": "a" }], "metadata": { "name": "x" } },
         "dependsOn": ["on"], "namespaceLabels": { "a": "b" }, "keep": true,
-        "removal": { "step": "Dependents", "afterVersion": 3, "dependents": { "shop": "bootstrap-shop-app" } },
+        "removal": { "step": "Dependents", "afterVersion": 3 }, "formerDependents": { "shop": "bootstrap-shop-app" },
     });
     let mut config = common::bootstrap();
     config.input.releases.insert("db".to_owned(), serde_json::from_value(whole).expect("an entry"));

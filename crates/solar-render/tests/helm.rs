@@ -395,6 +395,16 @@ fn settings_reach_the_helm_release_and_their_text_stays_text() {
 }
 
 #[test]
+fn a_list_of_operations_in_flow_style_does_not_look_like_json() {
+    let Some(helm) = Helm::find() else { return };
+    let mut config = common::release();
+    let patch = json!({"patch": "[{op: remove, path: /a}]", "target": {"kind": "Job"}});
+    config.settings = serde_json::from_value(json!({"helm": {"patches": [patch]}})).expect("settings");
+    let spec = helm.template("edge", &render_release(&config).expect("a chart"))[1]["spec"].take();
+    assert_eq!(spec["postRenderers"][0]["kustomize"]["patches"][0]["patch"], "---\n[{op: remove, path: /a}]");
+}
+
+#[test]
 fn a_dependent_waits_for_the_helm_release_and_the_stamp_of_its_dependency() {
     let Some(helm) = Helm::find() else { return };
     let mut config = common::bootstrap();

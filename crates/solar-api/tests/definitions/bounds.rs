@@ -69,9 +69,15 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
             // Thousands of complete entries would be too large for etcd.
             let mut one = fields.values().next().unwrap().clone();
             if let Some(entry) = one.as_object_mut() {
-                for large in
-                    ["helm", "pullOptions", "targetValues", "removal", "namespaceLabels", "dependsOn"]
-                {
+                for large in [
+                    "helm",
+                    "pullOptions",
+                    "targetValues",
+                    "removal",
+                    "formerDependents",
+                    "namespaceLabels",
+                    "dependsOn",
+                ] {
                     entry.remove(large);
                 }
             }

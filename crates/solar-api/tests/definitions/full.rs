@@ -181,8 +181,8 @@ fn bootstrap_input() -> Value {
     release["dependsOn"] = json!(["db"]);
     release["namespaceLabels"] = json!({ "team": "web" });
     release["keep"] = json!(true);
-    release["removal"] =
-        json!({ "step": "Dependents", "afterVersion": 2, "dependents": { "shop": "bootstrap-shop-app" } });
+    release["removal"] = json!({ "step": "Dependents", "afterVersion": 2 });
+    release["formerDependents"] = json!({ "shop": "bootstrap-shop-app" });
     release["revision"] = json!("default/web-r1");
     release["targetValues"] =
         json!({ "release": "default/web", "rules": rules(), "metadata": { "name": "t" }, "lists": any() });

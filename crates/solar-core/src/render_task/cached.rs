@@ -36,6 +36,8 @@ pub struct InstalledRelease {
     pub revision: Option<Arc<ObjectName>>,
     /// Whether its Release is unbound, and its removal has begun.
     pub is_unbound: bool,
+    /// Whether Releases that depended on it were unbound.
+    pub had_dependents: bool,
     /// Its entry in the chart, as JSON. Most Targets share this text.
     entry: Arc<str>,
 }
@@ -57,6 +59,7 @@ impl InstalledRelease {
             incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
             revision: revision.map(|(namespace, name)| Arc::new(ObjectName::new(namespace, name))),
             is_unbound: release.removal.is_some(),
+            had_dependents: !release.former_dependents.is_empty(),
             entry: serde_json::to_string(release).unwrap_or_default().into(),
         }
     }

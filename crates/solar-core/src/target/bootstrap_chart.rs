@@ -334,7 +334,6 @@ fn input(
         let (coordinates, release) = (&chart.state.chart.coordinates, &chart.bound.release);
         let settings = release.content.settings();
         let labels = workloads.namespace_labels.get(&*release.content.target_namespace);
-        let labels = labels.filter(|labels| **labels != settings.helm.namespace_labels);
         api::BootstrapRelease {
             repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
             insecure: registry.plain_http,
@@ -348,6 +347,7 @@ fn input(
             revision: chart.bound.revision.as_ref().map(|revision| revision.meta.name.to_string()),
             depends_on: settings.depends_on.iter().map(|it| it.name.clone()).collect(),
             namespace_labels: labels.cloned().unwrap_or_default(),
+            former_dependents: removals.former_dependents(chart.bound.unique_name()),
             keep: settings.keeps_workload(),
             removal: None,
             target_values: release

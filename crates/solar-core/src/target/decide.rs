@@ -8,7 +8,7 @@ use super::bootstrap_chart::{self, BootstrapState, Parts};
 use super::cached::CachedTarget;
 use super::conditions::{self, ReleasesRendered};
 use super::installation::Record;
-use super::installed::{self, Installed};
+use super::installed::{self, Comparison};
 use super::owned::Owned;
 use super::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::registry::{self, RenderRegistry};
@@ -66,7 +66,7 @@ pub fn deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) -> Vec<D
         &View { cache, target, memory: &TargetMemory::default(), options: &TargetOptions::default(), now };
     let owned = Owned::of(view);
     let examined = Examined::of(view, &owned);
-    Installed::of(view, &owned, examined.parts(), &BootstrapState::Unknown)
+    Comparison::of(view, &owned, examined.parts(), &BootstrapState::Unknown)
         .deliveries(&target.status.get().conditions)
 }
 
@@ -105,8 +105,9 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let Examined { registry, record, releases, workloads, release_charts, rendered, removals } = &examined;
     let (usable, parts) = (registry.usable.as_deref(), examined.parts());
     let bootstrap_chart = bootstrap_chart::plan(view, owned, usable, record, parts, rendered.all_rendered());
-    let installed = installed::is_followed(view).then(|| Installed::of(view, owned, parts, &bootstrap_chart));
-    let ask_for_report = installed.as_ref().and_then(Installed::ask_again);
+    let installed =
+        installed::is_followed(view).then(|| Comparison::of(view, owned, parts, &bootstrap_chart));
+    let ask_for_report = installed.as_ref().and_then(Comparison::ask_again);
     let mut status = if view.target.suspended {
         status::suspended(view)
     } else {
@@ -121,7 +122,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         let steps = status::write(view, &status).into_iter().collect();
         return TargetPlan { steps, deliveries, wake_after: ask_for_report, ..TargetPlan::default() };
     }
-    let needed = installed.as_ref().map(Installed::needed).unwrap_or_default();
+    let needed = installed.as_ref().map(Comparison::needed).unwrap_or_default();
     let outdated = outdated::plan(view, owned, usable, releases, release_charts, &bootstrap_chart, &needed);
 
     let mut steps = Vec::new();

@@ -13,7 +13,6 @@ use solar_api::{self as api, ChartState};
 use super::bootstrap_chart::{BootstrapState, Parts};
 use super::chart::Stage;
 use super::owned::Owned;
-use super::release_charts::ReleaseChart;
 use super::releases::{BoundRelease, Releases, repository};
 use super::status;
 use super::view::View;
@@ -27,7 +26,7 @@ use crate::table::IndexKey;
 use crate::target_report::{self, Chart, Silence, last_observation, standing};
 
 /// The report of a Target, beside its charts.
-pub(super) struct Installed<'a> {
+pub(super) struct Comparison<'a> {
     view: View<'a>,
     releases: &'a Releases,
     contact: Contact,
@@ -42,7 +41,7 @@ pub(super) struct Installed<'a> {
     current: Option<i64>,
 }
 
-impl<'a> Installed<'a> {
+impl<'a> Comparison<'a> {
     pub(super) fn of(
         view: &View<'a>,
         owned: &'a Owned,
@@ -237,23 +236,29 @@ fn pushed<'a>(view: &View<'_>, owned: &Owned, parts: Parts<'a>) -> BTreeMap<&'a 
     let has_userdata = std::cell::LazyCell::new(|| {
         content::bootstrap_input(task.bootstrap_name(), &entries, view.target.userdata) == task.content
     });
-    let find = |chart: &'a ReleaseChart| {
-        let Stage::Rendered { digest } = &chart.state.stage else { return None };
-        let (BoundRelease { release, revision, .. }, name) = (&chart.bound, &chart.bound.release.meta.name);
-        let values = release.content.per_cluster.as_ref().and_then(|it| it.wanted_from(name, view.target));
-        let entry = entries.get(chart.bound.unique_name())?;
-        let is_current = !chart.is_superseded
-            && (&entry.digest, &entry.target_values, &entry.removal) == (digest, &values, &None)
-            && entry.revision == revision.as_ref().map(|it| it.meta.name.to_string())
+    let rendered =
+        parts.release_charts.charts.iter().filter(|chart| !chart.is_superseded).filter_map(|chart| {
+            let Stage::Rendered { digest } = &chart.state.stage else { return None };
+            Some(((chart.bound.unique_name(), digest), owned.task_at(&chart.state.chart.coordinates)?))
+        });
+    let rendered: BTreeMap<_, _> = rendered.collect();
+    let find = |bound: &'a BoundRelease| {
+        let (name, entry) = (&bound.release.meta.name, entries.get(bound.unique_name())?);
+        let values =
+            bound.release.content.per_cluster.as_ref().and_then(|it| it.wanted_from(name, view.target));
+        let revision = bound.revision.as_ref().map(|it| it.meta.name.to_string());
+        let is_current = (&entry.revision, &entry.target_values, entry.removal) == (&revision, &values, None)
             && (values.is_none() || *has_userdata);
-        let status = owned.task_at(&chart.state.chart.coordinates).filter(|_| is_current)?.status.get();
+        // A revision names its content, even if the Target cannot render it again, as with a newer template.
+        let own_task = rendered.get(&(bound.unique_name(), &entry.digest)).copied();
+        let status = own_task.or(revision.map(|_| task)).filter(|_| is_current)?.status.get();
         let since = condition::find(&status.conditions, JOB_SUCCEEDED).map(|it| it.last_transition_time.0);
         Some((
             name,
-            Pushed { digest: PayloadHash::of_digest(digest)?, since, takes_values: values.is_some() },
+            Pushed { digest: PayloadHash::of_digest(&entry.digest)?, since, takes_values: values.is_some() },
         ))
     };
-    parts.release_charts.charts.iter().filter_map(find).collect()
+    parts.releases.accepted.iter().filter_map(find).collect()
 }
 
 /// Returns whether the Target had a report, and the controller may not see whether it still has.
@@ -273,7 +278,7 @@ pub(super) fn is_followed(view: &View<'_>) -> bool {
 }
 
 /// Sets the condition `Installed`, or removes it if there is no report.
-pub(super) fn set(status: &mut api::TargetStatus, installed: Option<&Installed<'_>>) {
+pub(super) fn set(status: &mut api::TargetStatus, installed: Option<&Comparison<'_>>) {
     let stored = condition::find(&status.conditions, TYPE).cloned();
     let (view, wanted) = match installed.map(|it| (it, it.contact, it.evidence)) {
         Some((installed, Contact::Live, Some(evidence))) => {

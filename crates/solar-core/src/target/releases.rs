@@ -138,7 +138,7 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
         }
     }
     let secrets = pull_secret::resolve(view.cache, view.name());
-    let installed = Installed { releases: record.or(owned.installed()), owned };
+    let installed = LastChart { releases: record.or(owned.installed()), owned };
     let (accepted, filtered) = resolve(view, installed, &bound);
     acceptances.extend(acceptances_of(view, &bound, &filtered));
     let ungranted = lost_grants(view, installed, &ungranted, &bound);
@@ -180,7 +180,7 @@ pub(super) fn nodes(accepted: &[BoundRelease]) -> Vec<Node<'_>> {
 /// typo must not uninstall it.
 fn invalid(
     view: &View<'_>,
-    installed: Installed<'_>,
+    installed: LastChart<'_>,
     bound: &[BoundRelease],
     accepted: &[BoundRelease],
     filtered: &[Filtered],
@@ -220,15 +220,15 @@ fn invalid(
     filtered.iter().filter_map(|filtered| Some((filtered.binding.clone(), sentence(filtered)?))).collect()
 }
 
-/// What the cluster runs.
+/// The last bootstrap chart.
 #[derive(Clone, Copy)]
-struct Installed<'a> {
+struct LastChart<'a> {
     /// The releases in the last bootstrap chart, if they are known.
     releases: Option<&'a [InstalledRelease]>,
     owned: &'a Owned,
 }
 
-impl<'a> Installed<'a> {
+impl<'a> LastChart<'a> {
     /// Returns the chart paths of the installed releases. If those are unknown, every chart in use counts.
     fn repositories(self, view: &View<'a>) -> BTreeSet<Cow<'a, str>> {
         match self.releases {
@@ -378,7 +378,7 @@ fn pick(
 
 fn resolve(
     view: &View<'_>,
-    known: Installed<'_>,
+    known: LastChart<'_>,
     bound: &[BoundRelease],
 ) -> (Vec<BoundRelease>, Vec<Filtered>) {
     let installed = known.releases.map(|installed| {
@@ -410,7 +410,7 @@ fn resolve(
 /// ignored, and those whose release is also bound with a grant.
 fn lost_grants(
     view: &View<'_>,
-    installed: Installed<'_>,
+    installed: LastChart<'_>,
     ungranted: &[Arc<CachedReleaseBinding>],
     bound: &[BoundRelease],
 ) -> Vec<String> {

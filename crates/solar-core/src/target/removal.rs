@@ -5,6 +5,7 @@
 //! survives restarts, restores and the deletion of the Release.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use solar_api::conditions::removing::{AWAITING_CONFIRMATION, AWAITING_DEPENDENTS, AWAITING_REPORT, TYPE};
@@ -25,39 +26,46 @@ use crate::layout;
 use crate::render_task::InstalledRelease;
 use crate::target_report::{Observation, last_observation};
 
+/// The names of the HelmReleases of workloads, by unique name.
+type Dependents = BTreeMap<String, String>;
+
 /// The unbound releases of a Target.
 #[derive(Default)]
 pub(super) struct Removals {
     /// The entries that the next chart keeps, by unique name.
     pub(super) staying: BTreeMap<String, BootstrapRelease>,
+    /// The unbound dependents of each release, by its unique name. A slow cluster may run them long after the charts have
+    /// dropped them, so later charts remember them.
+    former: BTreeMap<String, Dependents>,
     /// Whether the next chart drops a release after its last step.
     pub(super) drops: bool,
     /// The dependents whose absence is timed, because no report can show it.
     pub(super) missing: Vec<Missing>,
     /// When the first of these times is over.
     pub(super) due_in: Option<Duration>,
-    /// The reason and a sentence for each step that a chart has begun.
-    waits: Vec<(&'static str, String)>,
+    /// The dependencies that wait, each with the unique names of its dependents.
+    dependencies: Vec<(Arc<str>, String)>,
+    /// The HelmReleases of the workloads whose handover waits.
+    handovers: Vec<String>,
+    /// Whether the Target has a report.
+    has_report: bool,
+    /// The newest bootstrap version.
+    newest: i64,
 }
 
-/// What is known about the cluster.
-#[derive(Clone, Copy, Debug)]
-enum Evidence<'a> {
-    /// The Target has a report; `None` if it is empty or cannot be read.
-    Report(Option<&'a Observation>),
-    /// The cluster sends no reports.
-    NoReports,
+/// Returns whether `report` shows one of the `dependents`. An uninstallation shows under the name of the HelmRelease.
+fn shows_any(report: &Observation, dependents: &Dependents) -> bool {
+    let is_dependent =
+        |name: &str| dependents.iter().any(|(unique, object)| name == unique || name == object);
+    report.releases.iter().any(|chart| is_dependent(&chart.name))
 }
 
 /// Returns whether a report shows that the cluster has finished the step of the release `name`.
-fn is_reported(name: &str, removal: &Removal, report: &Observation) -> bool {
-    let mut charts = report.releases.iter();
-    let is_dependent =
-        |name: &str| removal.dependents.iter().any(|(unique, object)| name == unique || name == object);
+fn is_reported(name: &str, removal: &Removal, dependents: &Dependents, report: &Observation) -> bool {
     report.version > removal.after_version
         && match removal.step {
-            RemovalStep::Dependents => !charts.any(|chart| is_dependent(&chart.name)),
-            _ => charts.any(|chart| *chart.name == *name && chart.is_handed_over),
+            RemovalStep::Dependents => !shows_any(report, dependents),
+            _ => report.releases.iter().any(|chart| *chart.name == *name && chart.is_handed_over),
         }
 }
 
@@ -77,50 +85,82 @@ pub(super) fn plan(
     releases: &Releases,
     workloads: &Workloads,
 ) -> Removals {
-    let mut removals = Removals::default();
-    let Some(installation) = record.installation.as_ref().filter(|_| !workloads.abandoned.is_empty()) else {
+    let Some(installation) = &record.installation else { return Removals::default() };
+    let report = view.cache.reports.get(view.name());
+    let mut removals = Removals {
+        has_report: report.is_some() || has_hidden_report(view),
+        newest: installation.version,
+        ..Removals::default()
+    };
+    if workloads.abandoned.is_empty() && !installation.releases.iter().any(|it| it.had_dependents) {
         return removals;
-    };
-    let evidence = match view.cache.reports.get(view.name()) {
-        Some(report) => Evidence::Report(last_observation(report, view.target).ok()),
-        None if has_hidden_report(view) => Evidence::Report(None),
-        None => Evidence::NoReports,
-    };
+    }
+    let report = report.and_then(|report| last_observation(report, view.target).ok());
     // These include the last pushed chart, so a dependent counts until a chart without it can be pulled.
     let unbound: Vec<_> = workloads.abandoned.iter().map(|release| (release, release.entry())).collect();
-    let mut dependents = BTreeMap::<&str, BTreeMap<String, String>>::new();
-    for (release, entry) in &unbound {
-        for name in &entry.depends_on {
-            dependents.entry(name).or_default().insert(release.name.to_string(), workload_object(release));
-        }
-    }
+    let taken: BTreeSet<&str> = releases.accepted.iter().map(BoundRelease::unique_name).collect();
+    removals.former = former_dependents(&installation.releases, &unbound, &taken);
+    let needed: BTreeSet<&str> =
+        unbound.iter().flat_map(|(_, it)| &it.depends_on).map(String::as_str).collect();
     let newest: BTreeSet<_> =
         record.or(owned.planned()).unwrap_or_default().iter().map(|it| &it.repository).collect();
-    let taken: BTreeSet<&str> = releases.accepted.iter().map(BoundRelease::unique_name).collect();
     for (release, entry) in unbound.iter().filter(|(release, _)| newest.contains(&release.repository)) {
         // A bound Release with this unique name serves the dependents.
         let is_taken = taken.contains(&*release.name);
-        let dependents = dependents.remove(&*release.name).filter(|_| !is_taken).unwrap_or_default();
-        let keep = entry.keep || says_keep(view, release);
-        let open = entry.removal.as_ref().filter(|removal| {
-            let step = Step { view, release, removal, evidence, newest: installation.version };
-            step.is_open(!dependents.is_empty(), &mut removals)
-        });
-        let removal = open.cloned().or_else(|| {
-            let step = step_after(entry.removal.as_ref().map(|it| it.step), !dependents.is_empty(), keep)?;
-            Some(Removal { step, after_version: installation.version, dependents })
-        });
-        let Some(step) = removal.as_ref().map(|it| it.step) else {
+        let dependents = if is_taken { Dependents::new() } else { removals.former_dependents(&release.name) };
+        let is_needed = !is_taken && needed.contains(&*release.name);
+        // The versions of a renamed Target begin again.
+        let begun = entry
+            .removal
+            .as_ref()
+            .map(|it| Removal { after_version: it.after_version.min(installation.version), ..*it });
+        let mut next = BootstrapRelease {
+            keep: entry.keep || says_keep(view, release),
+            removal: begun,
+            ..entry.clone()
+        };
+        let step = begun.map(|removal| Step { view, release, removal, dependents: &dependents, report });
+        if step.is_none_or(|step| step.is_done(is_needed, &mut removals)) {
+            let has_dependents = is_needed || report.is_some_and(|report| shows_any(report, &dependents));
+            let step = step_after(begun.map(|it| it.step), has_dependents, next.keep);
+            next.removal = step.map(|step| Removal { step, after_version: installation.version });
+            // A suspended workload needs no values, and the Target may no longer have them. A chart that has not
+            // recorded the policy may be too old to suspend it.
+            next.target_values.take_if(|_| step == Some(RemovalStep::HandOver) && entry.keep);
+        }
+        if next.removal.is_none() {
             removals.drops |= release.is_unbound;
             continue;
-        };
-        // A suspended workload needs no values, and the Target may no longer have them.
-        let target_values = entry.target_values.clone().filter(|_| step == RemovalStep::Dependents);
+        }
         let name =
             if is_taken { fit(&format!("{}-unbound", release.name), 63) } else { release.name.to_string() };
-        removals.staying.insert(name, BootstrapRelease { keep, removal, target_values, ..entry.clone() });
+        removals.staying.insert(name, BootstrapRelease { former_dependents: dependents, ..next });
     }
     removals
+}
+
+/// Returns the unbound dependents of each release: those that the charts remember, and those that they still contain.
+/// `taken` are the unique names that are bound.
+fn former_dependents(
+    installed: &[InstalledRelease],
+    unbound: &[(&InstalledRelease, BootstrapRelease)],
+    taken: &BTreeSet<&str>,
+) -> BTreeMap<String, Dependents> {
+    let remembered = installed.iter().filter(|it| it.had_dependents);
+    let mut former: BTreeMap<_, _> =
+        remembered.map(|it| (it.name.to_string(), it.entry().former_dependents)).collect();
+    for (release, entry) in unbound {
+        for name in &entry.depends_on {
+            former
+                .entry(name.clone())
+                .or_default()
+                .insert(release.name.to_string(), workload_object(release));
+        }
+    }
+    for dependents in former.values_mut() {
+        dependents.retain(|name, _| !taken.contains(&**name));
+    }
+    former
 }
 
 /// Returns whether the spec of the Release says `Keep`, even if no chart of this Target does.
@@ -138,84 +178,89 @@ fn workload_object(release: &InstalledRelease) -> String {
 struct Step<'a> {
     view: &'a View<'a>,
     release: &'a InstalledRelease,
-    removal: &'a Removal,
-    evidence: Evidence<'a>,
-    /// The newest bootstrap version.
-    newest: i64,
+    removal: Removal,
+    dependents: &'a Dependents,
+    /// The last report of the cluster, if one counts.
+    report: Option<&'a Observation>,
 }
 
 impl Step<'_> {
-    /// Returns whether the step goes on, and notes in `removals` what it waits for. `has_dependents`: a chart still
-    /// contains one.
-    fn is_open(&self, has_dependents: bool, removals: &mut Removals) -> bool {
-        let Self { view, release, removal, evidence, newest } = *self;
-        let is_confirmed =
-            view.target.confirmed_version.is_some_and(|it| removal.after_version < it && it <= newest);
-        let is_done = match (evidence, removal.step) {
-            (_, RemovalStep::Dependents) if has_dependents => false,
+    /// Returns whether the step is over. Otherwise notes in `removals` what it waits for. `is_needed`: a chart still contains
+    /// a dependent.
+    fn is_done(&self, is_needed: bool, removals: &mut Removals) -> bool {
+        let Self { view, release, removal, dependents, report } = *self;
+        let is_confirmed = view
+            .target
+            .confirmed_version
+            .is_some_and(|it| removal.after_version < it && it <= removals.newest);
+        let is_done = match removal.step {
+            RemovalStep::Dependents if is_needed => false,
             _ if is_confirmed => true,
-            (Evidence::Report(report), _) => report.is_some_and(|it| is_reported(&release.name, removal, it)),
-            (Evidence::NoReports, RemovalStep::Dependents) => {
+            RemovalStep::Dependents if !removals.has_report => {
                 let missing = Missing::Dependents(release.name.clone());
                 let left = view.options.removal_delay.saturating_sub(view.missing_for(&missing));
                 removals.missing.push(missing);
                 removals.due_in = removals.due_in.into_iter().chain((!left.is_zero()).then_some(left)).min();
                 left.is_zero()
             }
-            (Evidence::NoReports, _) => false,
+            _ => report.is_some_and(|report| is_reported(&release.name, &removal, dependents, report)),
         };
-        removals.waits.extend((!is_done).then(|| self.describe()));
-        !is_done
-    }
-
-    fn describe(&self) -> (&'static str, String) {
-        let (name, target) = (&self.release.name, self.view.name());
-        let confirm = format!(
-            "kubectl annotate target {} -n {} --overwrite {CONFIRM_REMOVAL_ANNOTATION}={}",
-            target.name, target.namespace, self.newest
-        );
-        let suspended =
-            format!("the HelmRelease {} is suspended on the cluster", workload_object(self.release));
-        let dependents = self.removal.dependents.keys().cloned().collect::<Vec<_>>().join(", ");
-        match (self.removal.step, self.evidence) {
-            (RemovalStep::Dependents, Evidence::NoReports) => {
-                (AWAITING_DEPENDENTS, format!("The unbound release {name} is removed after {dependents}"))
+        match removal.step {
+            _ if is_done => {}
+            RemovalStep::Dependents => {
+                let names = dependents.keys().cloned().collect::<Vec<_>>().join(", ");
+                removals.dependencies.push((release.name.clone(), names));
             }
-            (RemovalStep::Dependents, Evidence::Report(_)) => (
-                AWAITING_DEPENDENTS,
-                format!(
-                    "The unbound release {name} stays until a report shows the removal of {dependents}. To go on \
-                     without that report: {confirm}"
-                ),
-            ),
-            (_, Evidence::Report(_)) => (
-                AWAITING_REPORT,
-                format!(
-                    "The unbound release {name} has deletionPolicy Keep, and stays until a report shows that \
-                     {suspended}. If you see that there yourself: {confirm}"
-                ),
-            ),
-            (_, Evidence::NoReports) => (
-                AWAITING_CONFIRMATION,
-                format!(
-                    "The unbound release {name} has deletionPolicy Keep, and the Target has no report. Confirm that \
-                     {suspended}: {confirm}"
-                ),
-            ),
+            _ => removals.handovers.push(workload_object(release)),
         }
+        is_done
     }
 }
 
 impl Removals {
-    /// Sets the condition `Removing`, or removes it. A wait for a person comes first.
+    /// Returns the unbound dependents of the release with this unique name.
+    pub(super) fn former_dependents(&self, name: &str) -> Dependents {
+        self.former.get(name).cloned().unwrap_or_default()
+    }
+
+    /// Returns the reason and the message of `Removing`. A confirmation ends all waits, so the message names every
+    /// handover: a workload is lost if one is confirmed in error.
+    fn describe(&self, view: &View<'_>) -> Option<(&'static str, String)> {
+        let target = view.name();
+        let confirm = format!(
+            "kubectl annotate target {} -n {} --overwrite {CONFIRM_REMOVAL_ANNOTATION}={}",
+            target.name, target.namespace, self.newest
+        );
+        let kept = format!(
+            "Unbound releases have deletionPolicy Keep, so these HelmReleases must be suspended on the cluster first: {}",
+            self.handovers.join(", ")
+        );
+        let waits = self
+            .dependencies
+            .iter()
+            .map(|(name, dependents)| format!("{name} is removed after {dependents}"));
+        let order = format!("The unbound release {}", waits.collect::<Vec<_>>().join("; "));
+        Some(match (self.handovers.is_empty(), self.has_report) {
+            (true, _) if self.dependencies.is_empty() => return None,
+            (true, false) => (AWAITING_DEPENDENTS, order),
+            (true, true) => {
+                (AWAITING_DEPENDENTS, format!("{order}. To go on without a report of that: {confirm}"))
+            }
+            (false, true) => (
+                AWAITING_REPORT,
+                format!("{kept}. No report shows that yet. If you see it there yourself: {confirm}"),
+            ),
+            (false, false) => (
+                AWAITING_CONFIRMATION,
+                format!("{kept}. The Target has no report, so check that, and run: {confirm}"),
+            ),
+        })
+    }
+
+    /// Sets the condition `Removing`, or removes it.
     pub(super) fn set(&self, view: &View<'_>, status: &mut api::TargetStatus) {
-        let Some((reason, sentence)) = self.waits.iter().min_by_key(|it| it.0 != AWAITING_CONFIRMATION)
-        else {
+        let Some((reason, message)) = self.describe(view) else {
             return status.conditions.retain(|condition| condition.type_ != TYPE);
-        };
-        let message = match self.waits.len() {
-            1 => sentence.clone(),
-            count => format!("{count} unbound releases wait. {sentence}"),
         };
         let wanted = Wanted::yes(TYPE, reason, message);
         condition::set(&mut status.conditions, &wanted, view.target.meta.generation, view.now);
@@ -262,7 +307,7 @@ mod tests {
                 "releases": [{ "name": name, "state": "Installing", "isHandedOver": is_handed_over }],
             });
             let report = Observation::of(&serde_json::from_value(report).unwrap()).unwrap();
-            let found = is_reported("db", &Removal { step, after_version: 3, dependents }, &report);
+            let found = is_reported("db", &Removal { step, after_version: 3 }, &dependents, &report);
             assert_eq!(found, expected, "{step:?} {version} {name}");
         }
     }
