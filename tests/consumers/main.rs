@@ -15,10 +15,12 @@ mod git;
 mod helm;
 mod kubectl;
 mod model;
+mod moving;
 mod packages;
 #[path = "../support/program.rs"]
 mod program;
 mod readme;
 mod reports;
 mod rollouts;
+mod settings;
 mod story;

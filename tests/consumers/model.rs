@@ -208,6 +208,11 @@ fn upgrading_from_template_2_keeps_every_object_and_makes_no_helm_revision_of_a_
     upgrade_from("template-2");
 }
 
+#[test]
+fn upgrading_from_template_3_keeps_every_object_and_makes_no_helm_revision_of_a_workload() {
+    upgrade_from("template-3");
+}
+
 /// Each wait has a deadline below Flux's timeout of five minutes. With `--nocapture`, it prints the figures for
 /// docs/performance.md.
 #[test]

@@ -1,5 +1,9 @@
 //! A story runs in its own namespace on one API server with the real Flux. A model cluster gets the same charts.
 
+mod mirror;
+mod pods;
+mod reports;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -11,14 +15,14 @@ use flux_model::{Charts, Event, Reference, Workload};
 use http::Method;
 use oci_registry::{Endpoint, HttpOptions, RegistryClient};
 use serde_json::{Value, json};
-use test_bed::{ADMIN, Cluster, Generation, Process, Registry, free_port, wait_until};
+use test_bed::{ADMIN, Behaviour, Cluster, Generation, Process, Registry, free_port, wait_until};
 use tokio::runtime::Runtime;
 
 use crate::fixtures::{self, HOST, Objects, collection};
 use crate::flux;
 use crate::helm::{Helm, documents};
 
-/// The only template of the workload charts `app` and `other`. It has no namespace, as in most charts.
+/// The template that each workload chart renders in any case. It has no namespace, as in most charts.
 pub const WORKLOAD: &str = r#"{{- if .Values.broken }}{{ fail "broken on purpose" }}{{ end }}
 apiVersion: v1
 kind: ConfigMap
@@ -40,7 +44,9 @@ struct Servers {
     cluster: Cluster,
     registry: Registry,
     kubectl: PathBuf,
-    flux: [Process; 2],
+    helm: Helm,
+    /// `None` without helm-controller.
+    flux: Option<[Process; 2]>,
 }
 
 fn runtime() -> Runtime {
@@ -57,7 +63,7 @@ impl Servers {
     fn shared() -> Option<&'static Self> {
         static SHARED: OnceLock<Option<Servers>> = OnceLock::new();
         // Each HelmRelease of an earlier template occupies a worker while it waits for its workload.
-        SHARED.get_or_init(|| Self::start(&["--concurrent=32"])).as_ref()
+        SHARED.get_or_init(|| Self::start(&["--concurrent=32", "--requeue-dependency=2s"])).as_ref()
     }
 
     fn with_default_workers() -> Option<&'static Self> {
@@ -67,10 +73,9 @@ impl Servers {
 
     /// `flags` are those of helm-controller.
     fn start(flags: &[&str]) -> Option<Self> {
-        let helm_controller = test_bed::tool("helm-controller")?;
         let (source_controller, kubectl) = (test_bed::tool("source-controller")?, test_bed::tool("kubectl")?);
         let (helm, files) = (Helm::find()?, test_bed::crds_of_flux()?);
-        let cluster = Cluster::builder().with_controllers().start()?;
+        let cluster = Cluster::builder().with_pods().start()?;
         let registry = Registry::builder(Generation::Three).start()?;
         runtime().block_on(async {
             let read = |file| serde_saphyr::from_str(&std::fs::read_to_string(file).unwrap()).unwrap();
@@ -80,9 +85,13 @@ impl Servers {
                 flux::define(&client, &crd).await;
             }
         });
-        for name in ["app", "other"] {
-            push_workload(&helm, &registry, name);
+        for (name, version) in [("app", "1.0.0"), ("app", "1.1.0"), ("other", "1.0.0"), ("operator", "1.0.0")]
+        {
+            push_workload(&helm, &registry, name, version);
         }
+        let Some(helm_controller) = test_bed::tool("helm-controller") else {
+            return Some(Self { cluster, registry, kubectl, helm, flux: None });
+        };
 
         let folder = test_bed::folder("flux");
         let address = || format!("127.0.0.1:{}", free_port());
@@ -105,21 +114,45 @@ impl Servers {
             controller(&helm_controller, "helm-controller.log").args(flags),
         ];
         flux.iter().for_each(Process::start);
-        Some(Self { cluster, registry, kubectl, flux })
+        Some(Self { cluster, registry, kubectl, helm, flux: Some(flux) })
     }
 }
 
-fn push_workload(helm: &Helm, registry: &Registry, name: &str) {
+/// Returns a CRD whose description is `origin`. The chart `operator` has those of Widget and Gadget.
+pub fn crd(kind: &str, origin: &str) -> Value {
+    let plural = format!("{}s", kind.to_lowercase());
+    let schema = json!({ "openAPIV3Schema": { "type": "object", "description": origin } });
+    json!({
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": { "name": format!("{plural}.charts.test") },
+        "spec": {
+            "group": "charts.test",
+            "scope": "Namespaced",
+            "names": { "kind": kind, "plural": plural },
+            "versions": [{ "name": "v1", "served": true, "storage": true, "schema": schema }],
+        },
+    })
+}
+
+fn push_workload(helm: &Helm, registry: &Registry, name: &str, version: &str) {
     let chart = helm.folder.join(name);
     std::fs::create_dir_all(chart.join("templates")).unwrap();
-    std::fs::write(chart.join("Chart.yaml"), format!("apiVersion: v2\nname: {name}\nversion: 1.0.0\n"))
-        .unwrap();
+    let metadata = format!("apiVersion: v2\nname: {name}\nversion: {version}\nappVersion: {version}\n");
+    std::fs::write(chart.join("Chart.yaml"), metadata).unwrap();
     std::fs::write(chart.join("values.yaml"), format!("{DEFAULT}: true\n")).unwrap();
     std::fs::write(chart.join("templates/map.yaml"), WORKLOAD).unwrap();
+    std::fs::write(chart.join("templates/pods.yaml"), include_str!("story/pods.yaml")).unwrap();
+    if name == "operator" {
+        std::fs::create_dir(chart.join("crds")).unwrap();
+        for kind in ["Widget", "Gadget"] {
+            std::fs::write(chart.join(format!("crds/{kind}.yaml")), crd(kind, "chart").to_string()).unwrap();
+        }
+    }
     helm.run(&["package", name]);
     helm.run(&[
         "push",
-        &format!("{name}-1.0.0.tgz"),
+        &format!("{name}-{version}.tgz"),
         &format!("oci://{}/apps", registry.host()),
         "--plain-http",
     ]);
@@ -130,6 +163,8 @@ struct Remote {
     runtime: Runtime,
     client: RegistryClient,
     endpoint: Endpoint,
+    /// What the story has told the kubelet.
+    images: BTreeMap<String, Behaviour>,
 }
 
 impl Remote {
@@ -143,6 +178,12 @@ impl Charts for Remote {
     fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes> {
         let (digest, tgz) = self.chart(url, reference.tag.as_ref()?)?;
         (reference.digest == Some(digest)).then_some(tgz)
+    }
+
+    fn is_ready(&self, workload: &Workload) -> bool {
+        pods::image(workload)
+            .and_then(|image| self.images.get(&image))
+            .is_none_or(|it| *it == Behaviour::Ready)
     }
 }
 
@@ -169,12 +210,34 @@ pub struct Story {
     left_behind: Vec<Workload>,
     /// The digest of the bootstrap chart that the cluster was given last.
     followed: String,
+    /// The digest of the last one that it was given or has missed.
+    seen: String,
 }
 
 impl Story {
     /// Creates the namespace. Returns `None` if a program is missing.
     pub fn empty(namespace: &'static str) -> Option<Self> {
+        test_bed::tool("helm-controller")?;
+        Self::modelled_empty(namespace)
+    }
+
+    /// As [`Self::empty`], but without helm-controller only the model installs the charts.
+    pub fn modelled_empty(namespace: &'static str) -> Option<Self> {
         Some(Self::on(Servers::shared()?, namespace))
+    }
+
+    /// As [`Self::new`], but without helm-controller only the model installs the charts.
+    pub fn modelled(namespace: &'static str) -> Option<Self> {
+        Self::modelled_empty(namespace).map(Self::with_target)
+    }
+
+    fn has_flux(&self) -> bool {
+        self.servers.flux.is_some()
+    }
+
+    /// Returns the namespace of the workloads.
+    pub fn apps(&self) -> String {
+        format!("{}-apps", self.namespace)
     }
 
     fn on(servers: &'static Servers, namespace: &'static str) -> Self {
@@ -185,6 +248,7 @@ impl Story {
             runtime,
             client: RegistryClient::over_http(&HttpOptions::default()).unwrap(),
             endpoint: Endpoint::anonymous(servers.registry.host(), true),
+            images: BTreeMap::new(),
         };
         let log = test_bed::folder(namespace).join("solar-controller.log");
         let controller = Process::new(Path::new(env!("CARGO_BIN_EXE_solar-controller")), &log).args([
@@ -210,6 +274,7 @@ impl Story {
             model: flux_model::Cluster::in_namespace(namespace),
             left_behind: Vec::new(),
             followed: String::new(),
+            seen: String::new(),
         };
         story.send(Method::POST, "/api/v1/namespaces", &json!({ "metadata": { "name": namespace } }));
         story
@@ -222,6 +287,7 @@ impl Story {
 
     /// As [`Self::new`], on a cluster whose helm-controller has its default of four workers.
     pub fn with_default_workers(namespace: &'static str) -> Option<Self> {
+        test_bed::tool("helm-controller")?;
         Some(Self::on(Servers::with_default_workers()?, namespace).with_target())
     }
 
@@ -241,26 +307,31 @@ impl Story {
             "app",
             json!({ "scheme": "oci", "registry": HOST, "repository": "apps/app" }),
         );
-        let chart = json!({
-            "repository": format!("{HOST}/apps/app"),
-            "tag": "1.0.0",
-            "insecure": true,
-            "helm": { "name": "app", "version": "1.0.0" },
-        });
-        let version = json!({
-            "componentRef": { "name": "app" },
-            "tag": "1.0.0",
-            "resources": { "chart": chart },
-            "entrypoint": { "resourceName": "chart", "type": "helm" },
-        });
-        story.create("ComponentVersion", "app", version);
+        story.create_version("app", "app", "1.0.0");
         story.create_target("edge", &[]);
         story
     }
 
+    /// Creates a ComponentVersion of the Component `app`.
+    pub fn create_version(&self, name: &str, chart: &str, tag: &str) {
+        let chart = json!({
+            "repository": format!("{HOST}/apps/{chart}"),
+            "tag": tag,
+            "insecure": true,
+            "helm": { "name": chart, "version": tag },
+        });
+        let version = json!({
+            "componentRef": { "name": "app" },
+            "tag": tag,
+            "resources": { "chart": chart },
+            "entrypoint": { "resourceName": "chart", "type": "helm" },
+        });
+        self.create("ComponentVersion", name, version);
+    }
+
     /// Runs `push` as a user of the registry.
     pub fn publish<T>(&self, push: impl AsyncFnOnce(&crate::components::Publisher) -> T) -> T {
-        let Remote { runtime, client, endpoint } = &self.remote;
+        let Remote { runtime, client, endpoint, .. } = &self.remote;
         runtime.block_on(push(&crate::components::Publisher {
             client: client.clone(),
             endpoint: endpoint.clone(),
@@ -269,7 +340,7 @@ impl Story {
 
     /// Pushes the charts of a folder in `tests/fixtures`.
     pub fn push_fixtures(&self, folder: &str) {
-        let Remote { runtime, client, endpoint } = &self.remote;
+        let Remote { runtime, client, endpoint, .. } = &self.remote;
         runtime.block_on(fixtures::push_charts(folder, client, endpoint));
     }
 
@@ -296,6 +367,18 @@ impl Story {
         format!("{}/{name}", collection(kind, self.namespace))
     }
 
+    /// Returns an object of the namespace.
+    pub fn get(&self, kind: &str, name: &str) -> Value {
+        self.send(Method::GET, &self.path(kind, name), &Value::Null)
+    }
+
+    /// Runs `kubectl apply` for an object.
+    pub fn apply(&self, object: &Value) {
+        let file = self.servers.helm.folder.join(format!("{}.json", self.namespace));
+        std::fs::write(&file, object.to_string()).unwrap();
+        self.kubectl(&["apply", "-f", file.to_str().unwrap()]);
+    }
+
     /// Creates an object of the controller's API group.
     pub fn create(&self, kind: &str, name: &str, spec: Value) {
         let version = "solar.opendefense.cloud/v1alpha1";
@@ -313,10 +396,10 @@ impl Story {
         );
     }
 
-    /// Creates a Release of `app` in the namespace `NAMESPACE-apps`. `spec` has its other fields.
+    /// Creates a Release in the namespace [`Self::apps`], by default of `app`. `spec` has its other fields.
     pub fn create_release(&self, name: &str, mut spec: Value) {
-        spec["componentVersionRef"] = json!({ "name": "app" });
-        spec["targetNamespace"] = format!("{}-apps", self.namespace).into();
+        spec.as_object_mut().unwrap().entry("componentVersionRef").or_insert(json!({ "name": "app" }));
+        spec["targetNamespace"] = self.apps().into();
         self.create("Release", name, spec);
     }
 
@@ -369,18 +452,19 @@ impl Story {
                     .unwrap();
             }
         }
-        panic!("{text}\nFlux runs: {:?}", self.servers.flux.each_ref().map(Process::is_running));
+        let running = self.servers.flux.iter().flatten().map(Process::is_running);
+        panic!("{text}\nFlux runs: {:?}", running.collect::<Vec<_>>());
     }
 
     /// Waits until `target` is ready with another chart than the cluster has. Returns its URL with the tag.
     pub fn next_chart(&self, target: &str) -> String {
         let mut chart = String::new();
         self.until(&format!("the Target {target} has a new chart"), || {
-            let target = self.send(Method::GET, &self.path("Target", target), &Value::Null);
+            let target = self.get("Target", target);
             target["status"]["chartURL"].as_str().unwrap_or_default().clone_into(&mut chart);
             // A Target that is created again can use a tag again.
             let digest = chart.rsplit_once(':').and_then(|(url, tag)| self.remote.chart(url, tag));
-            is_ready(&target) && digest.is_some_and(|(digest, _)| digest != self.followed)
+            is_ready(&target) && digest.is_some_and(|(digest, _)| digest != self.seen)
         });
         chart
     }
@@ -391,15 +475,27 @@ impl Story {
         self.install(&chart)
     }
 
+    /// Lets the cluster go on with the current chart of `target`, and continues as [`Self::install`].
+    pub fn resume(&mut self, target: &str) -> Vec<String> {
+        self.install(&text(&self.get("Target", target)["status"]["chartURL"]))
+    }
+
+    /// Lets the cluster miss a chart, so that [`Self::next_chart`] waits for a later one.
+    pub fn skip(&mut self, chart: &str) {
+        let (url, tag) = chart.rsplit_once(':').unwrap();
+        self.seen = self.remote.chart(url, tag).unwrap().0;
+    }
+
     /// Gives a bootstrap chart to Flux and to the model, waits for Flux, and asserts that both have the same workloads.
-    /// Returns the events of the model.
+    /// A workload that keeps its image must keep its Pods. Returns the events of the model.
     pub fn install(&mut self, chart: &str) -> Vec<String> {
-        let (uids, model_uids) =
-            (self.workload_uids(), self.predicted().map(|it| it.uid).collect::<Vec<_>>());
+        let (uids, pods) = (self.workload_uids(), self.pod_uids());
+        let model_uids: Vec<_> = self.predicted().map(|(_, it)| it.uid).collect();
         let events = self.hand_over(chart);
-        self.until(&format!("Flux has installed or refused {chart}"), || {
-            self.is_settled() || self.refusal().is_some()
-        });
+        if !self.has_flux() {
+            return events.iter().map(Event::to_string).collect();
+        }
+        self.until_flux_rests(chart);
 
         let real = self.config_maps().into_iter().map(|map| Running {
             namespace: text(&map["metadata"]["namespace"]),
@@ -408,14 +504,18 @@ impl Story {
             values: serde_json::from_str(&text(&map["data"]["values"])).unwrap(),
             is_kept: uids.contains(&text(&map["metadata"]["uid"])),
         });
-        let predicted = self.predicted().map(|workload| Running {
+        let predicted = self.predicted().map(|(release, workload)| Running {
             namespace: workload.namespace.clone(),
-            release: workload.helm_release.clone(),
+            release: release.to_owned(),
             revision: workload.revision.to_string(),
             values: with_default(&workload.values),
             is_kept: model_uids.contains(&workload.uid),
         });
         assert_eq!(sorted(real), sorted(predicted), "Flux (left) and the model (right) differ after {chart}");
+        for (workload, now) in self.pod_uids() {
+            let is_same = pods.get(&workload).is_none_or(|before| *before == now);
+            assert!(is_same && !now.is_empty(), "{workload:?} has lost its Pods with {chart}");
+        }
 
         let refused = events.iter().find_map(|event| match event {
             Event::Refused { identities } => Some(identities.clone()),
@@ -423,6 +523,21 @@ impl Story {
         });
         assert_eq!(self.refusal().map(|command| stated_identities(&command)), refused);
         events.iter().map(Event::to_string).collect()
+    }
+
+    /// Waits until Flux has installed or refused `chart`, or can only wait for Pods that are not ready.
+    fn until_flux_rests(&self, chart: &str) {
+        let slow = self.model.workloads().filter(|it| !self.remote.is_ready(it));
+        let slow: Vec<String> = slow.filter_map(pods::image).collect();
+        if slow.is_empty() {
+            let what = format!("Flux has installed or refused {chart}");
+            return self.until(&what, || self.is_settled() || self.refusal().is_some());
+        }
+        self.until(&format!("there are Pods with {slow:?}"), || {
+            let pods = self.pods();
+            slow.iter().all(|image| pods.iter().any(|pod| pod["spec"]["containers"][0]["image"] == *image))
+        });
+        self.until_reports_agree();
     }
 
     /// Gives a bootstrap chart to Flux and to the model, and waits until Flux has deleted each workload that the model
@@ -527,11 +642,16 @@ impl Story {
 
     /// Waits until the condition `Installed` of an object has this reason for its current spec. Returns the message.
     pub fn until_installed_is(&self, kind: &str, name: &str, reason: &str) -> String {
+        self.until_condition(kind, name, "Installed", reason)
+    }
+
+    /// Waits until a condition of an object has this reason for its current spec. Returns the message.
+    pub fn until_condition(&self, kind: &str, name: &str, type_: &str, reason: &str) -> String {
         let mut message = String::new();
-        self.until(&format!("Installed of {kind} {name} is {reason}"), || {
-            let object = self.send(Method::GET, &self.path(kind, name), &Value::Null);
+        self.until(&format!("{type_} of {kind} {name} is {reason}"), || {
+            let object = self.get(kind, name);
             let mut conditions = object["status"]["conditions"].as_array().into_iter().flatten();
-            let Some(found) = conditions.find(|it| it["type"] == "Installed") else { return false };
+            let Some(found) = conditions.find(|it| it["type"] == type_) else { return false };
             message = text(&found["message"]);
             found["reason"] == reason && found["observedGeneration"] == object["metadata"]["generation"]
         });
@@ -560,7 +680,7 @@ impl Story {
         let (digest, tgz) = self.remote.chart(url, tag).unwrap_or_else(|| panic!("{chart} does not exist"));
         let source = json!({ "suspend": false, "url": url, "ref": { "semver": null, "digest": digest } });
         self.edit("OCIRepository", "bootstrap", source);
-        self.followed = digest;
+        (self.seen, self.followed) = (digest.clone(), digest);
         let events = self.model.install(&tgz, &self.remote);
         self.left_behind.extend(events.iter().filter_map(|event| match event {
             Event::LeftBehind(workload) => Some(workload.clone()),
@@ -569,16 +689,23 @@ impl Story {
         events
     }
 
-    /// Returns the workloads whose objects exist according to the model.
-    fn predicted(&self) -> impl Iterator<Item = &Workload> {
-        self.model.workloads().chain(&self.left_behind)
+    /// Returns the workloads whose objects exist according to the model, with the names of their Helm releases.
+    fn predicted(&self) -> impl Iterator<Item = (&str, &Workload)> {
+        let running = self.model.helm_releases().map(|(name, workload)| (&*name.release_name, workload));
+        running.chain(self.left_behind.iter().map(|workload| (&*workload.helm_release, workload)))
     }
 
     /// Returns whether every HelmRelease has installed the current chart of its OCIRepository.
     fn is_settled(&self) -> bool {
         // In this order, an OCIRepository is at least as new as the chart that contains it.
         let (releases, repositories) = (self.list("HelmRelease"), self.list("OCIRepository"));
-        releases.iter().all(|release| {
+        // A workload that was kept without a hand-over waits for its release chart for good.
+        let has_owner = |release: &&Value| {
+            let owner = &release["metadata"]["annotations"]["meta.helm.sh/release-name"];
+            release["metadata"]["annotations"]["helm.sh/resource-policy"] != "keep"
+                || releases.iter().any(|it| it["metadata"]["name"] == *owner)
+        };
+        releases.iter().filter(has_owner).all(|release| {
             let source =
                 repositories.iter().find(|it| it["metadata"]["name"] == release["spec"]["chartRef"]["name"]);
             let digest = release["status"]["history"][0]["ociDigest"].as_str().unwrap_or("none");
@@ -591,8 +718,7 @@ impl Story {
 
     /// Returns the arguments of the kubectl command that the guard of the current chart has printed.
     pub fn refusal(&self) -> Option<String> {
-        let status =
-            self.send(Method::GET, &self.path("HelmRelease", "bootstrap"), &Value::Null)["status"].take();
+        let status = self.get("HelmRelease", "bootstrap")["status"].take();
         if status["lastAttemptedRevisionDigest"] != *self.followed {
             return None;
         }
@@ -603,8 +729,13 @@ impl Story {
     }
 
     fn config_maps(&self) -> Vec<Value> {
-        let selector = format!("workload%3Dtrue,helm.toolkit.fluxcd.io/namespace%3D{}", self.namespace);
-        self.items(&format!("/api/v1/configmaps?labelSelector={selector}"))
+        let mut maps = self.items("/api/v1/configmaps?labelSelector=workload%3Dtrue");
+        // Plain Helm does not add the label.
+        maps.retain(|map| {
+            map["metadata"]["labels"]["helm.toolkit.fluxcd.io/namespace"] == self.namespace
+                || map["metadata"]["namespace"] == self.apps()
+        });
+        maps
     }
 
     fn workload_uids(&self) -> BTreeSet<String> {

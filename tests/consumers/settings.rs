@@ -1,0 +1,244 @@
+//! What the real Flux does with the settings of a Release, where the model knows nothing: objects, hooks and Secrets.
+
+use http::Method;
+use serde_json::{Value, json};
+use test_bed::{Behaviour, Generation, Process, Registry};
+
+use crate::fixtures::collection;
+use crate::story::{Story, crd};
+
+/// The HelmReleases of the Release `web`.
+const MIDDLE: &str = "bootstrap-app";
+const INNER: &str = "bootstrap-app-app";
+
+/// Binds the Release `web`, and returns the agent of its cluster.
+fn deliver(story: &Story, spec: Value) -> Process {
+    story.create_release("web", spec);
+    story.bind("edge", "web");
+    story.controller.start();
+    story.next_chart("edge");
+    story.connect_with_agent("edge")
+}
+
+/// Waits until the Target reports a failure whose message contains `part`, and returns the message.
+fn until_failed(story: &Story, part: &str) -> String {
+    story.until_installed_is("Release", "web", "Failed");
+    let mut message = String::new();
+    story.until(&format!("the Target's message contains {part:?}"), || {
+        message = story.until_installed_is("Target", "edge", "Failed");
+        message.contains(part)
+    });
+    message
+}
+
+/// Makes Flux reconcile a HelmRelease at once, as `flux reconcile` does. `token` must be new.
+fn request(story: &Story, name: &str, annotations: &[&str], token: &str) {
+    let pairs: Vec<_> = annotations.iter().map(|it| format!("reconcile.fluxcd.io/{it}={token}")).collect();
+    let pairs = pairs.iter().map(String::as_str);
+    story.kubectl(
+        &["annotate", "--overwrite", "helmrelease", name].into_iter().chain(pairs).collect::<Vec<_>>(),
+    );
+}
+
+/// Lets Flux make its next attempt now, and waits for its end.
+fn retry(story: &Story, token: &str) {
+    request(story, INNER, &["requestedAt"], token);
+    story.until("Flux has tried again", || {
+        story.get("HelmRelease", INNER)["status"]["lastHandledReconcileAt"] == token
+    });
+}
+
+fn in_apps(story: &Story, kind: &str) -> Vec<Value> {
+    story.items(&collection(kind, &story.apps()))
+}
+
+#[test]
+fn an_object_of_another_owner_is_only_taken_with_take_ownership() {
+    let Some(story) = Story::new("foreign") else { return };
+    story.send(Method::POST, "/api/v1/namespaces", &json!({ "metadata": { "name": story.apps() } }));
+    let foreign = ["first", "second"].map(|name| {
+        let map = json!({ "metadata": { "name": name }, "data": { "owner": "another team" } });
+        story.send(Method::POST, &collection("ConfigMap", &story.apps()), &map)
+    });
+    let assert_refused = |name: &str| {
+        let message = until_failed(&story, &format!("ConfigMap \"{name}\""));
+        assert!(message.contains("has another owner") && message.contains("takeOwnership"), "{message}");
+        let maps = in_apps(&story, "ConfigMap");
+        assert!(
+            foreign.iter().all(|map| maps.iter().any(|it| it["metadata"] == map["metadata"])),
+            "{maps:?}"
+        );
+    };
+    let _agent = deliver(&story, json!({ "values": { "name": "first" } }));
+    assert_refused("first");
+
+    story.edit("Release", "web", json!({ "values": { "name": "own" } }));
+    story.until_installed_is("Release", "web", "UpToDate");
+    story.edit("Release", "web", json!({ "values": { "name": "second" } }));
+    assert_refused("second");
+
+    story.edit("Release", "web", json!({ "helm": { "takeOwnership": true } }));
+    story.until_installed_is("Release", "web", "UpToDate");
+    assert_eq!(story.values("second")["name"], "second");
+}
+
+#[test]
+fn a_failed_test_keeps_the_workload_and_names_the_field_that_turns_tests_off() {
+    let Some(mut story) = Story::new("chart-test") else { return };
+    story.play("failing-test:1.0.0", Behaviour::Crashing);
+    let _agent = deliver(&story, json!({ "values": { "image": "web", "test": "failing-test" } }));
+    until_failed(&story, "spec.helm.test");
+    let serving = || {
+        let pods = story.pods().into_iter().filter(|pod| pod["metadata"]["name"] != "test");
+        pods.map(|mut pod| pod["metadata"]["uid"].take()).collect::<Vec<_>>()
+    };
+    let before = serving();
+    assert_eq!(before.len(), 1);
+    retry(&story, "again");
+
+    story.edit("Release", "web", json!({ "helm": { "test": false } }));
+    story.until_installed_is("Release", "web", "UpToDate");
+    assert_eq!(serving(), before);
+}
+
+#[test]
+fn a_failed_install_hook_is_never_skipped_and_runs_again_after_an_edit_or_on_request() {
+    let Some(mut story) = Story::new("hook") else { return };
+    story.play("first-hook:1.0.0", Behaviour::Crashing);
+    story.play("second-hook:1.0.0", Behaviour::Crashing);
+    let hooks = |story: &Story| {
+        let line = |pod: Value| json!([pod["spec"]["containers"][0]["image"], pod["status"]["phase"]]);
+        story.pods().into_iter().map(line).collect::<Vec<_>>()
+    };
+    let _agent = deliver(&story, json!({ "values": { "hook": "first-hook" } }));
+    let message = until_failed(&story, "An install hook failed");
+    assert!(message.contains(&format!("flux reconcile helmrelease {MIDDLE} --force")), "{message}");
+    retry(&story, "again");
+    assert_eq!(in_apps(&story, "ConfigMap"), [Value::Null; 0], "the retry has skipped the hook");
+
+    story.edit("Release", "web", json!({ "values": { "hook": "second-hook" } }));
+    until_failed(&story, "An install hook failed");
+    assert!(hooks(&story).contains(&json!(["second-hook:1.0.0", "Failed"])), "{:?}", hooks(&story));
+    assert_eq!(in_apps(&story, "ConfigMap"), [Value::Null; 0], "the edit has skipped the hook");
+
+    story.play("second-hook:1.0.0", Behaviour::Ready);
+    request(&story, MIDDLE, &["requestedAt", "forceAt"], "now");
+    story.until_installed_is("Release", "web", "UpToDate");
+    assert!(hooks(&story).contains(&json!(["second-hook:1.0.0", "Succeeded"])), "{:?}", hooks(&story));
+    assert_eq!(in_apps(&story, "ConfigMap")[0]["data"]["revision"], "1");
+}
+
+#[test]
+fn problems_with_a_secret_are_reported_by_name_and_its_content_stays_on_the_cluster() {
+    const PRIVATE: &str = "swordfish";
+    let Some(story) = Story::new("secrets") else { return };
+    let references = json!([
+        { "kind": "Secret", "name": "login" },
+        { "kind": "Secret", "name": "login", "valuesKey": "password", "targetPath": "auth.password" },
+    ]);
+    let agent =
+        deliver(&story, json!({ "values": { "name": "web", "user": "nobody" }, "valuesFrom": references }));
+    let store = |token: &str, data: Value| {
+        story.apply(&json!({ "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "login" }, "stringData": data }));
+        request(&story, INNER, &["requestedAt"], token);
+    };
+    let assert_reported = |part: &str| {
+        until_failed(&story, part);
+        let objects = [("TargetReport", "edge"), ("Target", "edge"), ("Release", "web")];
+        let objects = objects.map(|(kind, name)| story.get(kind, name).to_string());
+        let has_leaked =
+            objects.into_iter().chain([agent.log(), story.controller.log()]).any(|it| it.contains(PRIVATE));
+        assert!(!has_leaked, "the content of the Secret has left the cluster at {part:?}");
+    };
+    assert_reported("'secrets/login' with key 'values.yaml': the object does not exist");
+    store("key", json!({ "values.yaml": "user: admin" }));
+    assert_reported("'secrets/login' with key 'password': the key does not exist");
+    // Flux reads it as `--set` does, and quotes what follows the comma.
+    store("comma", json!({ "values.yaml": "user: admin", "password": format!("a,{PRIVATE}") }));
+    assert_reported("'secrets/login' with key 'password': its content cannot be used");
+    assert!(story.get("HelmRelease", INNER)["status"].to_string().contains(PRIVATE));
+    // The API server quotes the invalid name.
+    store("name", json!({ "values.yaml": format!("name: {PRIVATE}_"), "password": "a" }));
+    assert_reported("Flux's message may quote a Secret");
+
+    store("right", json!({ "values.yaml": "user: admin", "password": format!("a\\,{PRIVATE}") }));
+    story.until_installed_is("Release", "web", "UpToDate");
+    let values = story.values("web");
+    assert!(values["user"] == "admin" && values["auth"]["password"] == format!("a,{PRIVATE}"));
+}
+
+#[test]
+fn crds_create_adds_missing_crds_and_never_changes_one_that_exists() {
+    let Some(story) = Story::new("crds") else { return };
+    let origins = || {
+        ["widgets", "gadgets"].map(|plural| {
+            let path =
+                format!("/apis/apiextensions.k8s.io/v1/customresourcedefinitions/{plural}.charts.test");
+            let mut stored = story.send(Method::GET, &path, &Value::Null);
+            stored["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["description"].take()
+        })
+    };
+    story.apply(&crd("Widget", "cluster"));
+    story.create_version("operator", "operator", "1.0.0");
+    let _agent = deliver(
+        &story,
+        json!({ "componentVersionRef": { "name": "operator" }, "helm": { "crds": "Create" } }),
+    );
+    story.until_installed_is("Release", "web", "UpToDate");
+    assert_eq!(origins(), ["cluster", "chart"]);
+
+    for (policy, expected) in [("Create", "cluster"), ("CreateReplace", "chart")] {
+        story.edit("Release", "web", json!({ "helm": { "crds": policy }, "values": { "message": policy } }));
+        story.until_installed_is("Release", "web", "UpToDate");
+        assert_eq!(origins(), [expected, "chart"], "{policy}");
+    }
+}
+
+#[test]
+fn two_releases_label_one_namespace_and_it_outlives_them() {
+    let Some(mut story) = Story::new("labels") else { return };
+    for name in ["a", "b"] {
+        story.create_release(
+            name,
+            json!({ "uniqueName": name, "helm": { "namespaceLabels": { name: "yes" } } }),
+        );
+        story.bind("edge", name);
+    }
+    let labels = |story: &Story| {
+        let namespace =
+            story.send(Method::GET, &format!("/api/v1/namespaces/{}", story.apps()), &Value::Null);
+        assert_eq!(namespace["status"]["phase"], "Active");
+        ["a", "b"].map(|key| namespace["metadata"]["labels"][key] == "yes")
+    };
+    story.controller.start();
+    let chart = story.next_chart("edge");
+    story.connect("edge", &chart);
+    assert_eq!(labels(&story), [true, true]);
+
+    story.edit("Release", "a", json!({ "values": { "message": "two" } }));
+    assert_eq!(story.follow("edge"), ["upgraded bootstrap-a-app"]);
+    assert_eq!(labels(&story), [true, true]);
+    story.delete("ReleaseBinding", "edge-a");
+    assert_eq!(story.follow("edge"), ["uninstalled bootstrap-a-app: removed"]);
+    assert_eq!(labels(&story), [false, true]);
+    story.edit("Release", "b", json!({ "helm": null }));
+    assert_eq!(story.follow("edge"), [""; 0]);
+    assert_eq!(labels(&story), [false, false]);
+}
+
+#[test]
+fn the_value_mirror_switches_a_running_cluster_to_another_registry_without_an_upgrade() {
+    let Some(mut story) = Story::new("mirror") else { return };
+    let Some(site) = Registry::builder(Generation::Three).start() else { return };
+    story.create_release("web", json!({ "values": { "image": "web" } }));
+    story.bind("edge", "web");
+    story.controller.start();
+    let chart = story.next_chart("edge");
+    story.connect("edge", &chart);
+    let (objects, pods) = (story.objects(), story.pods());
+
+    story.switch_to_mirror(&site);
+    assert_eq!(story.resume("edge"), [""; 0]);
+    assert_eq!(story.report("edge"), ["app is Installed"]);
+    assert_eq!((story.objects(), story.pods()), (objects, pods));
+}
