@@ -447,7 +447,7 @@ impl Cluster {
         }
         match self.objects.remove(name).and_then(|object| object.installed) {
             Some(Installed::Workload(left)) if is_suspended => {
-                drop(self.plain.insert(left.name, left.workload))
+                self.plain.insert(left.name, left.workload);
             }
             Some(installed) => self.uninstall(name, installed, by, cause),
             None => {}
