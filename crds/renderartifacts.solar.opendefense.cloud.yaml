@@ -103,6 +103,33 @@ spec:
             description: The observed state of the tag.
             nullable: true
             properties:
+              cause:
+                description: Why the tag is not deleted, if the reason of the condition does not say it.
+                nullable: true
+                properties:
+                  host:
+                    description: The registry host that the cause is about.
+                    nullable: true
+                    type: string
+                  kind:
+                    description: Kind of the object that the cause is about.
+                    nullable: true
+                    type: string
+                  name:
+                    description: Name of that object.
+                    nullable: true
+                    type: string
+                  namespace:
+                    description: Namespace of that object.
+                    nullable: true
+                    type: string
+                  type:
+                    description: "`Object`, `Secret`, `Host`, `Quota` or `NoRegistryBinding`. Later versions may add types."
+                    type: string
+                required:
+                - type
+                type: object
+                x-kubernetes-map-type: atomic
               chartURL:
                 description: "`oci://` address of the chart."
                 nullable: true

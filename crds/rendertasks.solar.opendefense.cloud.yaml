@@ -80,10 +80,20 @@ spec:
                         additionalProperties:
                           description: A rendered release chart with its address and digest.
                           properties:
+                            dependsOn:
+                              description: The unique names of its dependencies.
+                              items:
+                                type: string
+                              type: array
                             digest:
                               description: Digest of the chart's manifest (`sha256:...`).
                               maxLength: 256
                               type: string
+                            formerDependents:
+                              additionalProperties:
+                                type: string
+                              description: "The unbound Releases that depended on it, and may still run: the names of their HelmReleases by unique name."
+                              type: object
                             helm:
                               description: Present for Helm charts.
                               nullable: true
@@ -117,8 +127,9 @@ spec:
                               type: object
                             identity:
                               description: |-
-                                The names that must not change while the workload runs: `NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART`. `NAME` is
-                                part of the names of the HelmReleases, and defaults to the unique name.
+                                The names that must not change while the workload runs: `NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART`, followed by
+                                `/RELEASE NAME/STORAGE NAMESPACE` if the Release sets one of them. `NAME` is part of the names of the HelmReleases,
+                                and defaults to the unique name.
                               maxLength: 1024
                               nullable: true
                               type: string
@@ -131,6 +142,14 @@ spec:
                               default: false
                               description: Whether the registry uses plain HTTP.
                               type: boolean
+                            keep:
+                              description: Whether the workload stays when the Release is unbound.
+                              type: boolean
+                            namespaceLabels:
+                              additionalProperties:
+                                type: string
+                              description: The labels that all Releases of the Target set on its namespace.
+                              type: object
                             pullOptions:
                               description: What else the target cluster needs to pull the chart.
                               nullable: true
@@ -163,6 +182,24 @@ spec:
                               maxLength: 253
                               nullable: true
                               type: string
+                            removal:
+                              description: Present if the Release is unbound, and cannot be dropped yet.
+                              nullable: true
+                              properties:
+                                afterVersion:
+                                  description: The last bootstrap version before this step.
+                                  format: int64
+                                  type: integer
+                                step:
+                                  description: What must happen on the cluster first.
+                                  enum:
+                                  - Dependents
+                                  - HandOver
+                                  type: string
+                              required:
+                              - afterVersion
+                              - step
+                              type: object
                             repository:
                               description: Host and repository, without a tag.
                               maxLength: 1400
@@ -179,6 +216,10 @@ spec:
                               description: What the Release takes from the Target.
                               nullable: true
                               properties:
+                                lists:
+                                  description: The lists that the rules write into, at their paths in the Release's values.
+                                  type: object
+                                  x-kubernetes-preserve-unknown-fields: true
                                 metadata:
                                   additionalProperties:
                                     type: string
@@ -201,7 +242,9 @@ spec:
                                         description: Whether a Target may lack the value.
                                         type: boolean
                                       to:
-                                        description: The path in the values, such as `ingress.host`. Write a dot in a key as `\.`.
+                                        description: >-
+                                          The path in the values, such as `ingress.host` or `ingress.hosts[0].host`.
+                                          Write a dot in a key as `\.`.
                                         maxLength: 512
                                         type: string
                                     required:
@@ -445,6 +488,261 @@ spec:
                     - entrypoint
                     - resources
                     type: object
+                  settings:
+                    description: How the workload is installed and removed.
+                    properties:
+                      deletionPolicy:
+                        description: What happens to a workload when its Release is unbound.
+                        enum:
+                        - Uninstall
+                        - Keep
+                        nullable: true
+                        type: string
+                      dependsOn:
+                        description: As in the Release.
+                        items:
+                          description: Another Release on the same Target.
+                          properties:
+                            name:
+                              description: Its unique name.
+                              maxLength: 63
+                              minLength: 1
+                              pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                              type: string
+                          required:
+                          - name
+                          type: object
+                        type: array
+                      helm:
+                        description: As in the Release.
+                        properties:
+                          crds:
+                            description: What happens to the CRDs of a chart.
+                            enum:
+                            - Skip
+                            - Create
+                            - CreateReplace
+                            nullable: true
+                            type: string
+                          driftDetection:
+                            description: How Flux treats changes that others make to the workload's objects.
+                            nullable: true
+                            properties:
+                              ignore:
+                                description: Fields that others may change.
+                                items:
+                                  description: Fields that drift detection ignores.
+                                  properties:
+                                    paths:
+                                      description: >-
+                                        JSON Pointers, such as `/spec/replicas`. An empty one stands for the whole
+                                        object.
+                                      items:
+                                        maxLength: 512
+                                        type: string
+                                      maxItems: 64
+                                      minItems: 1
+                                      type: array
+                                    target:
+                                      description: The objects; all by default.
+                                      nullable: true
+                                      properties:
+                                        annotationSelector:
+                                          description: A selector of the same form for annotations.
+                                          maxLength: 1024
+                                          nullable: true
+                                          type: string
+                                        group:
+                                          description: A regular expression for the API group.
+                                          maxLength: 512
+                                          nullable: true
+                                          type: string
+                                        kind:
+                                          description: A regular expression for the kind.
+                                          maxLength: 512
+                                          nullable: true
+                                          type: string
+                                        labelSelector:
+                                          description: A selector for labels, as for `kubectl -l`.
+                                          maxLength: 1024
+                                          nullable: true
+                                          type: string
+                                        name:
+                                          description: A regular expression for the name.
+                                          maxLength: 512
+                                          nullable: true
+                                          type: string
+                                        namespace:
+                                          description: A regular expression for the namespace.
+                                          maxLength: 512
+                                          nullable: true
+                                          type: string
+                                        version:
+                                          description: A regular expression for the API version.
+                                          maxLength: 512
+                                          nullable: true
+                                          type: string
+                                      type: object
+                                  required:
+                                  - paths
+                                  type: object
+                                maxItems: 64
+                                type: array
+                              mode:
+                                description: A mode of drift detection.
+                                enum:
+                                - enabled
+                                - warn
+                                - disabled
+                                nullable: true
+                                type: string
+                            type: object
+                          namespaceLabels:
+                            additionalProperties:
+                              type: string
+                            description: Labels for the namespace in `spec.targetNamespace`.
+                            maxProperties: 64
+                            type: object
+                          patches:
+                            description: Kustomize patches for the objects that the chart renders.
+                            items:
+                              description: A change of the objects that a chart renders.
+                              properties:
+                                patch:
+                                  description: A strategic merge patch or a JSON patch, as YAML or JSON.
+                                  maxLength: 65536
+                                  minLength: 1
+                                  type: string
+                                target:
+                                  description: >-
+                                    The objects. Without it, a strategic merge patch applies to the object that it
+                                    names.
+                                  nullable: true
+                                  properties:
+                                    annotationSelector:
+                                      description: A selector of the same form for annotations.
+                                      maxLength: 1024
+                                      nullable: true
+                                      type: string
+                                    group:
+                                      description: A regular expression for the API group.
+                                      maxLength: 512
+                                      nullable: true
+                                      type: string
+                                    kind:
+                                      description: A regular expression for the kind.
+                                      maxLength: 512
+                                      nullable: true
+                                      type: string
+                                    labelSelector:
+                                      description: A selector for labels, as for `kubectl -l`.
+                                      maxLength: 1024
+                                      nullable: true
+                                      type: string
+                                    name:
+                                      description: A regular expression for the name.
+                                      maxLength: 512
+                                      nullable: true
+                                      type: string
+                                    namespace:
+                                      description: A regular expression for the namespace.
+                                      maxLength: 512
+                                      nullable: true
+                                      type: string
+                                    version:
+                                      description: A regular expression for the API version.
+                                      maxLength: 512
+                                      nullable: true
+                                      type: string
+                                  type: object
+                              required:
+                              - patch
+                              type: object
+                            maxItems: 64
+                            type: array
+                          releaseName:
+                            description: |-
+                              Name of the Helm release; `bootstrap-UNIQUENAME-COMPONENT` by default. An existing Helm release with this name
+                              and storage namespace is upgraded in place. A change is held back while the workload runs.
+                            maxLength: 53
+                            minLength: 1
+                            nullable: true
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                            type: string
+                          serviceAccountName:
+                            description: The ServiceAccount in the namespace of Flux whose rights install the workload.
+                            maxLength: 253
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          storageNamespace:
+                            description: |-
+                              Namespace in which Helm stores the release; that of Flux by default. A change is held back while the workload
+                              runs.
+                            maxLength: 63
+                            minLength: 1
+                            nullable: true
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                            type: string
+                          takeOwnership:
+                            description: Whether the workload may take existing objects from other owners.
+                            type: boolean
+                          test:
+                            description: >-
+                              Whether the chart's tests run after each installation and upgrade; true by
+                              default.
+                            nullable: true
+                            type: boolean
+                          timeout:
+                            description: >-
+                              How long each hook and the wait for Pods may take, such as `20m` or `1h30m`;
+                              `5m` by default, and at most `24h`.
+                            maxLength: 32
+                            nullable: true
+                            pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
+                            type: string
+                        type: object
+                      valuesFrom:
+                        description: As in the Release.
+                        items:
+                          description: Helm values in an object on the target cluster, in the namespace of Flux.
+                          properties:
+                            kind:
+                              description: "`Secret` or `ConfigMap`."
+                              enum:
+                              - Secret
+                              - ConfigMap
+                              type: string
+                            name:
+                              description: Name of the object.
+                              maxLength: 253
+                              minLength: 1
+                              type: string
+                            optional:
+                              description: Whether the object may be missing. A missing key is always a failure.
+                              type: boolean
+                            targetPath:
+                              description: >-
+                                The path of a single value, such as `auth.password`. The key's text is then
+                                read as by `helm --set`.
+                              maxLength: 250
+                              minLength: 1
+                              nullable: true
+                              pattern: ^([-a-zA-Z0-9_.\\/]|\[[0-9]{1,5}\])+$
+                              type: string
+                            valuesKey:
+                              description: The key in the object's data; `values.yaml` by default.
+                              maxLength: 253
+                              minLength: 1
+                              nullable: true
+                              pattern: ^[-._a-zA-Z0-9]+$
+                              type: string
+                          required:
+                          - kind
+                          - name
+                          type: object
+                        type: array
+                    type: object
                   targetNamespace:
                     default: ""
                     description: Namespace on the target cluster. Empty means the namespace of Flux.
@@ -501,6 +799,33 @@ spec:
                 minimum: -2147483648.0
                 nullable: true
                 type: integer
+              cause:
+                description: Why the last attempt failed, if the reason of the condition does not say it.
+                nullable: true
+                properties:
+                  host:
+                    description: The registry host that the cause is about.
+                    nullable: true
+                    type: string
+                  kind:
+                    description: Kind of the object that the cause is about.
+                    nullable: true
+                    type: string
+                  name:
+                    description: Name of that object.
+                    nullable: true
+                    type: string
+                  namespace:
+                    description: Namespace of that object.
+                    nullable: true
+                    type: string
+                  type:
+                    description: "`Object`, `Secret`, `Host`, `Quota` or `NoRegistryBinding`. Later versions may add types."
+                    type: string
+                required:
+                - type
+                type: object
+                x-kubernetes-map-type: atomic
               chartURL:
                 description: "`oci://` address of the pushed chart."
                 nullable: true

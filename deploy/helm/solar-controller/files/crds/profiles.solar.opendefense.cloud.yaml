@@ -91,6 +91,33 @@ spec:
             description: The bindings of the Profile.
             nullable: true
             properties:
+              cause:
+                description: Why bindings are refused, if the reason of the condition does not say it.
+                nullable: true
+                properties:
+                  host:
+                    description: The registry host that the cause is about.
+                    nullable: true
+                    type: string
+                  kind:
+                    description: Kind of the object that the cause is about.
+                    nullable: true
+                    type: string
+                  name:
+                    description: Name of that object.
+                    nullable: true
+                    type: string
+                  namespace:
+                    description: Namespace of that object.
+                    nullable: true
+                    type: string
+                  type:
+                    description: "`Object`, `Secret`, `Host`, `Quota` or `NoRegistryBinding`. Later versions may add types."
+                    type: string
+                required:
+                - type
+                type: object
+                x-kubernetes-map-type: atomic
               conditions:
                 default: []
                 description: Conditions of the Profile.

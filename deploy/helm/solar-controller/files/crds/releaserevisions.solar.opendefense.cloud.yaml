@@ -63,6 +63,28 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              deletionPolicy:
+                description: What happens to a workload when its Release is unbound.
+                enum:
+                - Uninstall
+                - Keep
+                nullable: true
+                type: string
+              dependsOn:
+                description: As in the Release.
+                items:
+                  description: Another Release on the same Target.
+                  properties:
+                    name:
+                      description: Its unique name.
+                      maxLength: 63
+                      minLength: 1
+                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - name
+                  type: object
+                type: array
               entrypoint:
                 description: As in the ComponentVersion.
                 properties:
@@ -79,6 +101,195 @@ spec:
                 required:
                 - resourceName
                 - type
+                type: object
+              helm:
+                description: As in the Release.
+                properties:
+                  crds:
+                    description: What happens to the CRDs of a chart.
+                    enum:
+                    - Skip
+                    - Create
+                    - CreateReplace
+                    nullable: true
+                    type: string
+                  driftDetection:
+                    description: How Flux treats changes that others make to the workload's objects.
+                    nullable: true
+                    properties:
+                      ignore:
+                        description: Fields that others may change.
+                        items:
+                          description: Fields that drift detection ignores.
+                          properties:
+                            paths:
+                              description: >-
+                                JSON Pointers, such as `/spec/replicas`. An empty one stands for the whole
+                                object.
+                              items:
+                                maxLength: 512
+                                type: string
+                              maxItems: 64
+                              minItems: 1
+                              type: array
+                            target:
+                              description: The objects; all by default.
+                              nullable: true
+                              properties:
+                                annotationSelector:
+                                  description: A selector of the same form for annotations.
+                                  maxLength: 1024
+                                  nullable: true
+                                  type: string
+                                group:
+                                  description: A regular expression for the API group.
+                                  maxLength: 512
+                                  nullable: true
+                                  type: string
+                                kind:
+                                  description: A regular expression for the kind.
+                                  maxLength: 512
+                                  nullable: true
+                                  type: string
+                                labelSelector:
+                                  description: A selector for labels, as for `kubectl -l`.
+                                  maxLength: 1024
+                                  nullable: true
+                                  type: string
+                                name:
+                                  description: A regular expression for the name.
+                                  maxLength: 512
+                                  nullable: true
+                                  type: string
+                                namespace:
+                                  description: A regular expression for the namespace.
+                                  maxLength: 512
+                                  nullable: true
+                                  type: string
+                                version:
+                                  description: A regular expression for the API version.
+                                  maxLength: 512
+                                  nullable: true
+                                  type: string
+                              type: object
+                          required:
+                          - paths
+                          type: object
+                        maxItems: 64
+                        type: array
+                      mode:
+                        description: A mode of drift detection.
+                        enum:
+                        - enabled
+                        - warn
+                        - disabled
+                        nullable: true
+                        type: string
+                    type: object
+                  namespaceLabels:
+                    additionalProperties:
+                      type: string
+                    description: Labels for the namespace in `spec.targetNamespace`.
+                    maxProperties: 64
+                    type: object
+                  patches:
+                    description: Kustomize patches for the objects that the chart renders.
+                    items:
+                      description: A change of the objects that a chart renders.
+                      properties:
+                        patch:
+                          description: A strategic merge patch or a JSON patch, as YAML or JSON.
+                          maxLength: 65536
+                          minLength: 1
+                          type: string
+                        target:
+                          description: >-
+                            The objects. Without it, a strategic merge patch applies to the object that it
+                            names.
+                          nullable: true
+                          properties:
+                            annotationSelector:
+                              description: A selector of the same form for annotations.
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                            group:
+                              description: A regular expression for the API group.
+                              maxLength: 512
+                              nullable: true
+                              type: string
+                            kind:
+                              description: A regular expression for the kind.
+                              maxLength: 512
+                              nullable: true
+                              type: string
+                            labelSelector:
+                              description: A selector for labels, as for `kubectl -l`.
+                              maxLength: 1024
+                              nullable: true
+                              type: string
+                            name:
+                              description: A regular expression for the name.
+                              maxLength: 512
+                              nullable: true
+                              type: string
+                            namespace:
+                              description: A regular expression for the namespace.
+                              maxLength: 512
+                              nullable: true
+                              type: string
+                            version:
+                              description: A regular expression for the API version.
+                              maxLength: 512
+                              nullable: true
+                              type: string
+                          type: object
+                      required:
+                      - patch
+                      type: object
+                    maxItems: 64
+                    type: array
+                  releaseName:
+                    description: |-
+                      Name of the Helm release; `bootstrap-UNIQUENAME-COMPONENT` by default. An existing Helm release with this name
+                      and storage namespace is upgraded in place. A change is held back while the workload runs.
+                    maxLength: 53
+                    minLength: 1
+                    nullable: true
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
+                    type: string
+                  serviceAccountName:
+                    description: The ServiceAccount in the namespace of Flux whose rights install the workload.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  storageNamespace:
+                    description: |-
+                      Namespace in which Helm stores the release; that of Flux by default. A change is held back while the workload
+                      runs.
+                    maxLength: 63
+                    minLength: 1
+                    nullable: true
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  takeOwnership:
+                    description: Whether the workload may take existing objects from other owners.
+                    type: boolean
+                  test:
+                    description: >-
+                      Whether the chart's tests run after each installation and upgrade; true by
+                      default.
+                    nullable: true
+                    type: boolean
+                  timeout:
+                    description: >-
+                      How long each hook and the wait for Pods may take, such as `20m` or `1h30m`;
+                      `5m` by default, and at most `24h`.
+                    maxLength: 32
+                    nullable: true
+                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
+                    type: string
                 type: object
               overrides:
                 description: As in the Release.
@@ -198,6 +409,46 @@ spec:
                 description: As in the Release.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              valuesFrom:
+                description: As in the Release.
+                items:
+                  description: Helm values in an object on the target cluster, in the namespace of Flux.
+                  properties:
+                    kind:
+                      description: "`Secret` or `ConfigMap`."
+                      enum:
+                      - Secret
+                      - ConfigMap
+                      type: string
+                    name:
+                      description: Name of the object.
+                      maxLength: 253
+                      minLength: 1
+                      type: string
+                    optional:
+                      description: Whether the object may be missing. A missing key is always a failure.
+                      type: boolean
+                    targetPath:
+                      description: >-
+                        The path of a single value, such as `auth.password`. The key's text is then
+                        read as by `helm --set`.
+                      maxLength: 250
+                      minLength: 1
+                      nullable: true
+                      pattern: ^([-a-zA-Z0-9_.\\/]|\[[0-9]{1,5}\])+$
+                      type: string
+                    valuesKey:
+                      description: The key in the object's data; `values.yaml` by default.
+                      maxLength: 253
+                      minLength: 1
+                      nullable: true
+                      pattern: ^[-._a-zA-Z0-9]+$
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  type: object
+                type: array
               valuesFromTarget:
                 description: As in the Release.
                 items:
@@ -211,7 +462,9 @@ spec:
                       description: Whether a Target may lack the value.
                       type: boolean
                     to:
-                      description: The path in the values, such as `ingress.host`. Write a dot in a key as `\.`.
+                      description: >-
+                        The path in the values, such as `ingress.host` or `ingress.hosts[0].host`.
+                        Write a dot in a key as `\.`.
                       maxLength: 512
                       type: string
                   required:

@@ -64,6 +64,9 @@ spec:
                       Whether it has values from its Target, which only the current bootstrap chart
                       can bring up to date.
                     type: boolean
+                  isHandedOver:
+                    description: Whether the workload stays if the next bootstrap chart drops the Release.
+                    type: boolean
                   message:
                     description: Why it is not installed, usually in Flux's words. At most 1024 bytes.
                     maxLength: 1024
@@ -88,13 +91,27 @@ spec:
                     - Suspended
                     - Edited
                     type: string
+                  waitsFor:
+                    description: The unique name of the dependency that it waits for.
+                    maxLength: 253
+                    nullable: true
+                    type: string
                 required:
                 - name
                 - state
                 type: object
+              bootstrapURL:
+                description: >-
+                  The address from which the cluster pulls its bootstrap charts. A report does
+                  not count for another Target.
+                maxLength: 1024
+                nullable: true
+                type: string
               bootstrapVersion:
                 default: 0
-                description: "Version of the installed bootstrap chart; 0 if there is none. It is only shown: digests decide what is current."
+                description: >-
+                  Version of the installed bootstrap chart; 0 if there is none. Digests decide
+                  what is current.
                 format: int64
                 type: integer
               observedAt:
@@ -133,6 +150,9 @@ spec:
                         Whether it has values from its Target, which only the current bootstrap chart
                         can bring up to date.
                       type: boolean
+                    isHandedOver:
+                      description: Whether the workload stays if the next bootstrap chart drops the Release.
+                      type: boolean
                     message:
                       description: Why it is not installed, usually in Flux's words. At most 1024 bytes.
                       maxLength: 1024
@@ -157,12 +177,24 @@ spec:
                       - Suspended
                       - Edited
                       type: string
+                    waitsFor:
+                      description: The unique name of the dependency that it waits for.
+                      maxLength: 253
+                      nullable: true
+                      type: string
                   required:
                   - name
                   - state
                   type: object
                 maxItems: 2000
                 type: array
+              reporter:
+                description: >-
+                  A random name of the agent's process. It shows when two clusters report for one
+                  Target.
+                maxLength: 64
+                nullable: true
+                type: string
               targetUID:
                 description: UID of the Target, if the reporter knows it.
                 maxLength: 64

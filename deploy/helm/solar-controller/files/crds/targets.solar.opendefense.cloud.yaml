@@ -88,8 +88,8 @@ spec:
                 type: string
               userdata:
                 description: >-
-                  Free-form data that is passed to each release chart. Workloads do not receive
-                  it.
+                  Free-form data about the cluster. A workload gets the parts that its Release
+                  names in `spec.valuesFromTarget`.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
             required:
@@ -106,6 +106,35 @@ spec:
                 description: Version of the latest bootstrap chart; 0 if there is none.
                 format: int64
                 type: integer
+              cause:
+                description: >-
+                  What the Target waits for, or why it fails, if the reason of the condition does
+                  not say it.
+                nullable: true
+                properties:
+                  host:
+                    description: The registry host that the cause is about.
+                    nullable: true
+                    type: string
+                  kind:
+                    description: Kind of the object that the cause is about.
+                    nullable: true
+                    type: string
+                  name:
+                    description: Name of that object.
+                    nullable: true
+                    type: string
+                  namespace:
+                    description: Namespace of that object.
+                    nullable: true
+                    type: string
+                  type:
+                    description: "`Object`, `Secret`, `Host`, `Quota` or `NoRegistryBinding`. Later versions may add types."
+                    type: string
+                required:
+                - type
+                type: object
+                x-kubernetes-map-type: atomic
               chartURL:
                 description: "`oci://` address of the bootstrap chart. Absent until the first one is ready."
                 nullable: true
@@ -113,8 +142,8 @@ spec:
               conditions:
                 default: []
                 description: |-
-                  The conditions `RegistryResolved`, `ReleasesResolved`, `ReleasesRendered`, `BootstrapReady`, `Ready` and
-                  `Installed`.
+                  The conditions `RegistryResolved`, `ReleasesResolved`, `ReleasesRendered`, `BootstrapReady`, `Ready`,
+                  `Removing` and `Installed`.
                 items:
                   properties:
                     lastTransitionTime:

@@ -49,7 +49,7 @@ spec:
   driftDetection:
     mode: enabled
     {{- if $settings.namespaceLabels }}
-    {{- /* Several release charts contain this Namespace, and each marks it as its own. */}}
+    {{- /* Several release charts may contain this Namespace, and each marks it as its own. */}}
     ignore:
       - paths: [/metadata/annotations, /metadata/labels/helm.toolkit.fluxcd.io~1name]
         target: {kind: Namespace}

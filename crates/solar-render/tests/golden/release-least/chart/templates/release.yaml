@@ -66,7 +66,7 @@ annotations:
 {{- end }}
 
 {{- /*
-The bootstrap chart passes `namespaceLabels` if other Releases label the same namespace. A Namespace never leaves this
+The bootstrap chart passes `namespaceLabels`, those of all Releases in the namespace. A Namespace never leaves this
 chart again: an upgrade would delete it if another program had removed its annotation.
 */ -}}
 {{- $labels := .Values.namespaceLabels | default $helm.namespaceLabels }}
@@ -136,8 +136,10 @@ spec:
   {{- end }}
   {{- /* With server-side apply, the default from Flux 2.8 and its Helm 4 on, `Create` also overwrites a CRD. */}}
   {{- $appliesOnClient := and (eq ($helm.crds | default "") "Create") $hasFlux27 (semverCompare ">=4.0.0-0" .Capabilities.HelmVersion.Version) }}
+  {{- /* An account that may not create namespaces is refused even if this one exists. */}}
+  {{- $isProvided := and .Values.targetNamespace $helm.serviceAccountName (lookup "v1" "Namespace" "" .Values.targetNamespace) }}
   install:
-    {{- if and .Values.targetNamespace (not $hasNamespace) }}
+    {{- if and .Values.targetNamespace (not $hasNamespace) (not $isProvided) }}
     createNamespace: true
     {{- end }}
     {{- with $helm.crds }}
