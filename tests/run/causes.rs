@@ -97,7 +97,7 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
         let source = Source::new(sim.client.clone(), None);
         source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
         let path = traced.strip_prefix("target/").map_or("/".to_owned(), |name| format!("/targets/{name}"));
-        let (_, page) = ui::document(&source, "", &path.parse().unwrap()).await;
+        let (_, page) = ui::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await;
         assert!(page.contains(subject) && page.contains(&fix), "{subject}: {fix} {page}");
     }
     Some((subject.to_owned(), fix))
@@ -548,6 +548,42 @@ fn a_crd_without_the_cause_is_named_and_causes_no_writes() {
         let causes = run(&sim, &["status"]).await["causes"].to_string();
         for said in ["would move the workload", "CRD targets.solar.opendefense.cloud", "lacks status.cause"] {
             assert!(causes.contains(said), "{said}: {causes}");
+        }
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn the_page_of_a_release_counts_only_the_targets_with_its_new_values() {
+    on_paused_time(|| async {
+        let sim = Simulation::new();
+        sim.install_examples();
+        let _clusters = simulate(&sim).await;
+        let canary = json!({ "metadata": { "labels": { "ring": "canary" } } });
+        sim.patch("targets", "fleet", "lab", canary).await;
+        let first = json!({ "name": "canary", "targetSelector": { "matchLabels": { "ring": "canary" } } });
+        change(&sim, json!({ "rollout": { "stages": [first, { "name": "rest", "approval": "Manual" }] } }))
+            .await;
+        let has = |reason| {
+            move |sim: &Simulation| {
+                sim.condition("Release", "fleet", "web-next", "RolledOut").is_some_and(|it| it.1 == reason)
+            }
+        };
+        sim.until("it is rolled out", has("Complete")).await;
+        new_values(&sim).await;
+        sim.until("the canary has the values", has("AwaitingApproval")).await;
+        // Within one namespace, the Registry of the Targets is not known.
+        for namespace in [None, Some("fleet")] {
+            let source = Source::new(sim.client.clone(), namespace);
+            source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
+            let (_, page) = ui::document(
+                &source,
+                "",
+                &"/releases/fleet/web-next".parse().unwrap(),
+                sim.running.app.clock.wall(),
+            )
+            .await;
+            assert!(page.contains(">1 installed<") && page.contains(">1 not yet<"), "{namespace:?}: {page}");
         }
         sim.shut_down().await;
     });

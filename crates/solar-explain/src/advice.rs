@@ -4,7 +4,7 @@ use serde::Serialize;
 use solar_api::conditions::{
     accepted, available, bootstrap_ready, component_version_resolved, discovered, oci_cleanup, ready,
     registry_resolved, release_resolved, releases_rendered, releases_resolved, removing, render_task,
-    rolled_out, target_resolved, values_valid,
+    report_problem, rolled_out, target_resolved, values_valid,
 };
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::object::ObjectName;
@@ -120,6 +120,16 @@ pub fn of(explanation: &Explanation) -> Advice {
             "Correct the Release, or what the message names on the cluster. Flux tries again by itself.",
             report(),
             "troubleshoot#a-release-fails-on-a-cluster",
+        ),
+        (Cause::ClusterSilent, report_problem::OTHER_TARGET) => (
+            "Let the cluster pull the bootstrap charts of this Target, or let it report for the Target whose charts it pulls.",
+            report(),
+            "reports#conditions",
+        ),
+        (Cause::ClusterSilent, report_problem::SEVERAL_CLUSTERS) => (
+            "Give each cluster a Target of its own, or stop the agent of the copy.",
+            report(),
+            "reports#conditions",
         ),
         (Cause::ClusterSilent, _) => (
             "Check the agent on that cluster, or send a new report.",

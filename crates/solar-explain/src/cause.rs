@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api::conditions::report_problem;
 pub use solar_core::delivery::cause::{Cause, Object};
 
 use crate::fleet::Phase;
@@ -46,7 +47,12 @@ impl Explanation {
         let last = &self.path[self.path.len() - 1];
         match (self.cause.shared(), &self.cause, last.object.kind) {
             (Some((what, state)), ..) => format!("{what} {state}"),
-            (_, Cause::ClusterSilent, _) => "The cluster does not report".to_owned(),
+            (_, Cause::ClusterSilent, _) => {
+                match self.condition.as_ref().filter(|it| it.type_ == report_problem::TYPE) {
+                    Some(problem) => format!("The report does not count: {}", problem.reason),
+                    None => "The cluster does not report".to_owned(),
+                }
+            }
             // The words of Flux or of the renderer tell these apart.
             (_, Cause::ClusterFails, _) | (.., "RenderTask") if self.is_broken() => self.message.clone(),
             // These objects belong to one Target.

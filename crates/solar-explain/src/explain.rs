@@ -8,7 +8,7 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{
     STALLED, deletion_blocked, discovered, installed, oci_cleanup, registry_resolved, releases_rendered,
-    removing, render_task as task_reason, summary,
+    removing, render_task as task_reason, report_problem, summary,
 };
 use solar_core::cache::Cache;
 use solar_core::condition;
@@ -274,7 +274,15 @@ impl<'a> Facts<'a> {
         };
         let state = format!("is not installed: {}", installed.reason);
         let mut own = reported(target, &state, cause, installed);
-        let observation = self.cache.reports.get(&target.name).and_then(|report| report.observation.as_ref());
+        let report = self.cache.reports.get(&target.name);
+        // A report that does not count says why.
+        let problem = report.and_then(|it| condition::find(&it.conditions, report_problem::TYPE));
+        let problem = problem
+            .filter(|it| ![report_problem::CLOCK_AHEAD, report_problem::OVERSIZED].contains(&&*it.reason));
+        if let Some(problem) = problem.filter(|_| own.cause == Cause::ClusterSilent) {
+            own.condition = Some(problem.clone());
+        }
+        let observation = report.and_then(|report| report.observation.as_ref());
         if let Some(observation) = observation.filter(|_| own.is_broken()) {
             let object = Object::new("TargetReport", &target.name);
             own.path.push(Step { object, state: "was observed".to_owned(), since: Some(observation.time()) });

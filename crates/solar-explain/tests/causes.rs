@@ -12,7 +12,8 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_task::CachedRenderTask;
 use solar_core::target::CachedTarget;
-use solar_explain::{Facts, Object, Unwritten, explain};
+use solar_core::target_report::CachedReport;
+use solar_explain::{Facts, Object, Unwritten, advice, explain};
 
 /// Returns an object of the namespace `fleet`. Each condition is a type, a status, a reason and a message.
 fn object(kind: &str, name: &str, spec: Value, conditions: &[[&str; 4]]) -> Value {
@@ -219,5 +220,26 @@ fn a_refused_status_is_the_cause_until_the_object_changes() {
         let refused = Unwritten { resource_version: version.into(), message: "forbidden".to_owned() };
         let unwritten = BTreeMap::from([(Object::new("Target", &ObjectName::new("fleet", "edge")), refused)]);
         assert_eq!(explained(&[target("Ready", "")], &unwritten), expected);
+    }
+}
+
+#[test]
+fn the_advice_for_a_silent_cluster_follows_the_problem_of_its_report() {
+    for (problem, expected) in [
+        (None, "Check the agent"),
+        (Some("OtherTarget"), "Let the cluster pull"),
+        (Some("SeveralClusters"), "Give each cluster"),
+    ] {
+        let conditions = [["Ready", "True", "Ready", ""], ["Installed", "Unknown", "Silent", ""]];
+        let target =
+            object("Target", "edge", json!({ "renderRegistryRef": { "name": "charts" } }), &conditions);
+        let problem = problem.map(|reason| ["Problem", "True", reason, ""]);
+        let report = object("TargetReport", "edge", json!({}), problem.as_slice());
+        let mut cache = Cache::default();
+        cache.insert(CachedTarget::from(&serde_json::from_value::<api::Target>(target).unwrap()));
+        cache.insert(CachedReport::from(&serde_json::from_value::<api::TargetReport>(report).unwrap()));
+        let facts = Facts { cache: &cache, is_missing: &|_| true, unwritten: &BTreeMap::new() };
+        let found = explain(facts, &Object::new("Target", &ObjectName::new("fleet", "edge"))).unwrap();
+        assert!(advice::of(&found).fix.starts_with(expected), "{found:?}");
     }
 }

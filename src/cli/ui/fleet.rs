@@ -11,7 +11,7 @@ use solar_explain::fleet::{self, Counts, Phase, SharedCause, State};
 use solar_explain::{Explanation, Object, Snapshot, advice};
 
 use super::filter::Filter;
-use super::grid::{self, Column};
+use super::grid::Grid;
 use super::parts::{self, Page, badge, counted, field, link, slug, text};
 use super::release;
 use crate::terminal::grouped;
@@ -85,7 +85,7 @@ pub(super) fn page(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page
         h2 #targets { "Targets" }
         (form(snapshot, filter))
         div { @if let Some(by) = filter.get("group") { (groups(snapshot, filter, by, &rows)) } }
-        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(snapshot, filter, &rows)) }
+        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(&Grid::new(snapshot, now), filter, &rows)) }
     };
     Page::new(title, body)
 }
@@ -197,7 +197,10 @@ fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> M
         let values = match parameter {
             "namespace" => vec![name.namespace.to_string()],
             "state" => vec![slug(state.phase).to_owned()],
-            "release" => grid::bindings_of(snapshot, name).into_keys().map(ToString::to_string).collect(),
+            "release" => {
+                let bindings = snapshot.cache.release_bindings.by(&IndexKey::Target((*name).clone()));
+                bindings.map(|it| it.release.to_string()).collect::<BTreeSet<_>>().into_iter().collect()
+            }
             "label" => {
                 let value = snapshot.cache.targets.get(name).and_then(|it| it.labels.get(key));
                 vec![value.map_or_else(|| format!("!{key}"), |value| format!("{key}={value}"))]
@@ -232,38 +235,37 @@ fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> M
 }
 
 /// The grid of Targets by Releases. It has the Releases with the most Targets on this page.
-fn table(snapshot: &Snapshot, filter: &Filter, rows: &[Row<'_>]) -> Markup {
+fn table(grid: &Grid<'_>, filter: &Filter, rows: &[Row<'_>]) -> Markup {
     let page = filter.page(rows.len(), ROWS);
     let rows: Vec<_> = rows
         .iter()
         .skip((page.0 - 1) * ROWS)
         .take(ROWS)
-        .map(|(name, state)| (*name, state, grid::bindings_of(snapshot, name)))
+        .map(|(name, state)| (*name, state, grid.row(name)))
         .collect();
     let mut uses: BTreeMap<&ObjectName, usize> = BTreeMap::new();
     rows.iter()
-        .flat_map(|(.., bindings)| bindings.keys())
+        .flat_map(|(.., cells)| cells.keys())
         .for_each(|release| *uses.entry(release).or_default() += 1);
     let mut releases: Vec<_> = uses.keys().copied().collect();
     releases.sort_by_key(|it| {
         (filter.get("release").is_none_or(|name| !is_named(it, name)), std::cmp::Reverse(uses[it]))
     });
-    let columns: BTreeMap<_, _> =
-        releases.iter().take(COLUMNS).map(|it| (*it, Column::of(snapshot, it))).collect();
+    let columns: BTreeSet<_> = releases.iter().take(COLUMNS).copied().collect();
     html! {
         div.table tabindex="0" role="region" aria-label="Targets by Releases" { table.wide.grid {
             thead { tr {
                 th { "Target" } th { "State" }
-                @for (release, column) in &columns {
-                    th scope="col" { (link("releases", release)) @if let Some(wanted) = &column.wanted { small { "wants " (text(wanted)) } } }
+                @for release in &columns {
+                    th scope="col" { (link("releases", release)) @if let Some(wanted) = grid.wanted(release) { small { "wants " (text(wanted)) } } }
                 }
             } }
-            tbody { @for (name, state, bindings) in &rows {
+            tbody { @for (name, state, cells) in &rows {
                 tr {
                     th scope="row" { (link("targets", name)) }
                     td { (parts::state(state)) }
-                    @for (release, column) in &columns {
-                        td { @if let Some(cell) = bindings.get(release).and_then(|it| grid::cell(snapshot, it, column)) { (parts::cell(&cell)) } }
+                    @for release in &columns {
+                        td { @if let Some(cell) = cells.get(*release) { (parts::cell(cell)) } }
                     }
                 }
             } }

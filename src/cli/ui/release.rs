@@ -1,6 +1,6 @@
 //! The list of Releases, and the page of one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -16,7 +16,7 @@ use solar_explain::fleet::{Counts, Phase};
 use solar_explain::{Explanation, Object, Snapshot, escape};
 
 use super::filter::Filter;
-use super::grid::{self, Column};
+use super::grid::Grid;
 use super::parts::{self, Page, badge, counted, field, link, text};
 use crate::cli::program_name;
 use crate::terminal::{age, grouped};
@@ -81,24 +81,31 @@ fn word(phase: Phase) -> &'static str {
     }
 }
 
-pub(super) fn list(snapshot: &Snapshot, filter: &Filter) -> Page {
+pub(super) fn list(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page {
     let releases = snapshot.cache.releases.iter().filter(|it| {
         filter.get("name").is_none_or(|name| it.meta.name.to_string().contains(&name.to_lowercase()))
     });
     let mut releases: Vec<_> = releases.collect();
     releases.sort_by_cached_key(|it| (!is_rolling(it), it.meta.name.clone()));
     let (page, title) = (filter.page(releases.len(), ROWS), counted(releases.len(), "Release"));
+    let shown: Vec<_> = releases.into_iter().skip((page.0 - 1) * ROWS).take(ROWS).collect();
+    let grid = Grid::new(snapshot, now);
+    let targets: BTreeSet<_> = shown.iter().flat_map(|it| grid.targets_of(&it.meta.name)).collect();
+    let mut by_release: BTreeMap<ObjectName, Counts> = BTreeMap::new();
+    for (release, cell) in targets.into_iter().flat_map(|target| grid.row(target)) {
+        by_release.entry(release).or_default().add(cell.phase);
+    }
     let body = html! {
         (parts::headline(Phase::Idle, &title, html! { "Open rollouts come first." }))
         form role="search" { (field(filter, "name", "Name", "contains", [])) button { "Apply" } }
         div.table { table.wide.groups {
             thead { tr { th { "Release" } th { "Wants" } th colspan="2" { "Targets" } th { "Rollout" } } }
-            tbody { @for release in releases.iter().skip((page.0 - 1) * ROWS).take(ROWS) {
+            tbody { @for release in &shown {
                 @let name = &release.meta.name;
-                @let counts: Counts = grid::cells_of(snapshot, name).values().map(|it| it.phase).collect();
+                @let counts = by_release.get(name).copied().unwrap_or_default();
                 tr {
                     th scope="row" { (link("releases", name)) }
-                    td { (text(Column::of(snapshot, name).wanted.as_deref().unwrap_or("unknown"))) }
+                    td { (text(grid.wanted(name).unwrap_or("unknown"))) }
                     td { (parts::bar(&counts, counts.total())) }
                     td { @if counts.total() == 0 { span.soft { "none" } } (parts::legend(&counts, word)) }
                     td { @if let Some(it) = rollout(release) { (badge(phase_of(&it), &it.reason)) } }
@@ -119,7 +126,9 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, now: Timestamp) -> Pa
             problem.as_ref().map_or("It does not exist, or you may not see it.", |it| &it.message),
         );
     };
-    let cells = grid::cells_of(snapshot, name);
+    let grid = Grid::new(snapshot, now);
+    let cells: BTreeMap<_, _> =
+        grid.targets_of(name).filter_map(|it| Some((it, grid.row(it).remove(name)?))).collect();
     let mut versions: BTreeMap<_, Vec<&ObjectName>> = BTreeMap::new();
     for (target, cell) in &cells {
         versions.entry((cell.phase, cell.word, cell.version)).or_default().push(target);

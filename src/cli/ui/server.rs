@@ -7,6 +7,7 @@ use std::time::Duration;
 use http::Uri;
 use http::request::Parts;
 use http_server::{Limits, Method, Request, Response, StatusCode, header};
+use jiff::Timestamp;
 use kube::Client;
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
@@ -116,26 +117,25 @@ async fn respond(source: &Source, url: &str, head: &Parts, tag: &str) -> (Status
             (StatusCode::NOT_MODIFIED, TEXT, String::new())
         }
         _ => {
-            let (status, html) = document(source, url, &head.uri).await;
+            let (status, html) = document(source, url, &head.uri, Clock::machine().wall()).await;
             (status, "text/html; charset=utf-8", html)
         }
     }
 }
 
 /// Returns the status and the HTML of the page at `uri`. `url` is the address of the API server.
-pub async fn document(source: &Source, url: &str, uri: &Uri) -> (StatusCode, String) {
+pub async fn document(source: &Source, url: &str, uri: &Uri, now: Timestamp) -> (StatusCode, String) {
     let filter = Filter::parse(uri.path(), uri.query().unwrap_or_default());
-    let page = page(source, uri.path(), &filter).await;
+    let page = page(source, uri.path(), &filter, now).await;
     (page.status, parts::frame(&page, uri.path(), &filter, &source.snapshot(), url).into_string())
 }
 
-async fn page(source: &Source, path: &str, filter: &Filter) -> Page {
+async fn page(source: &Source, path: &str, filter: &Filter, now: Timestamp) -> Page {
     let (segments, name) = split(path);
-    let now = Clock::machine().wall();
     match (&*segments, name) {
         ([], _) => fleet::page(&source.snapshot(), filter, now),
         (["catalog"], _) => catalog::page(&source.snapshot(), filter),
-        (["releases"], _) => release::list(&source.snapshot(), filter),
+        (["releases"], _) => release::list(&source.snapshot(), filter, now),
         (["releases", ..], Some(name)) => release::page(&source.snapshot(), &name, now),
         (["targets", ..], Some(name)) => {
             match source.fetch(|snapshot| snapshot.tree(&Object::new("Target", &name), true)).await {

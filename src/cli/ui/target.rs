@@ -6,12 +6,11 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::conditions::installed;
 use solar_core::object::ObjectName;
-use solar_core::release_binding::CachedReleaseBinding;
 use solar_explain::fleet::Phase;
 use solar_explain::{Finding, Node, Snapshot, Tree};
 
 use super::filter::Filter;
-use super::grid::{self, Column};
+use super::grid::{Cell, Grid};
 use super::parts::{self, Page, badge, text};
 use crate::terminal::age;
 
@@ -36,6 +35,8 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Tim
             "Its report cannot be shown"
         }
     };
+    let grid = Grid::new(snapshot, now);
+    let picture = Picture { target: name, cells: grid.row(name), grid, now };
     let body = html! {
         (parts::headline(state.as_ref().map_or(tree.root.phase().min(Phase::Idle), |it| it.phase), &title, below))
         p.names { @for (key, value) in target.iter().flat_map(|it| &it.labels) {
@@ -44,16 +45,16 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Tim
         } }
         div { @if let Some((explanation, _, finding)) = tree.cause() { (parts::cause(explanation, &finding.message)) } }
         h2 { "From the bindings to the workloads" }
-        div.table tabindex="0" role="region" aria-label="Tree" { ul.tree { (Picture { snapshot, target: name, bindings: grid::bindings_of(snapshot, name), now }.branch(&tree.root)) } }
+        div.table tabindex="0" role="region" aria-label="Tree" { ul.tree { (picture.branch(&tree.root)) } }
     };
     Page::new(title, body)
 }
 
 struct Picture<'a> {
-    snapshot: &'a Snapshot,
+    grid: Grid<'a>,
     target: &'a ObjectName,
-    /// The Target's bindings by Release.
-    bindings: BTreeMap<&'a ObjectName, &'a CachedReleaseBinding>,
+    /// The Target's cells by Release.
+    cells: BTreeMap<ObjectName, Cell<'a>>,
     now: Timestamp,
 }
 
@@ -96,12 +97,11 @@ impl Picture<'_> {
     }
 
     fn workload(&self, release: &ObjectName) -> Option<Markup> {
-        let (binding, column) = (self.bindings.get(release)?, Column::of(self.snapshot, release));
-        let cell = grid::cell(self.snapshot, binding, &column)?;
+        let cell = self.cells.get(release)?;
         Some(html! {
             div class={ "node " (parts::slug(cell.phase)) } {
                 small { "Workload" }
-                span.name { (text(cell.version.unwrap_or("no version"))) @if let Some(wanted) = &column.wanted { span.soft { " · wants " (text(wanted)) } } }
+                span.name { (text(cell.version.unwrap_or("no version"))) @if let Some(wanted) = self.grid.wanted(release) { span.soft { " · wants " (text(wanted)) } } }
                 (badge(cell.phase, cell.word))
                 @if let Some(message) = &cell.message { p title=(text(message)) { (text(message)) } }
             }
