@@ -5,13 +5,11 @@ use std::rc::Rc;
 
 use serde::Serialize;
 use serde_json::Value;
-use solar_api::{JsonObject, TargetValues};
-use solar_core::hash::PayloadHash;
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout, Stages};
-use solar_core::target::Accepted;
-use solar_core::values;
+use solar_core::target::CachedTarget;
 
+use super::workloads::{Settings, Workload};
 use super::world::{Outcome, TargetOutcome};
 
 /// What happens to a workload, in the order in which it is shown.
@@ -53,6 +51,7 @@ pub(super) struct Change {
     pub bypasses_stages: bool,
     #[serde(skip_serializing_if = "String::is_empty")]
     pub workload: String,
+    /// Why the Target is or was blocked. A removal with a cause waits until the Target is unblocked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
     pub diff: Vec<Difference>,
@@ -61,19 +60,16 @@ pub(super) struct Change {
 /// The Targets by their changes.
 pub(super) type Groups = BTreeMap<Change, Vec<String>>;
 
-/// Settings by path.
-type Settings = BTreeMap<String, String>;
-
 impl Change {
-    fn new(action: Action, of: Option<&Accepted>) -> Self {
+    fn new(action: Action, of: Option<&Workload>, cause: Option<&String>) -> Self {
         Self {
             action,
-            release: of.map(|it| it.release.meta.name.to_string()).unwrap_or_default(),
+            release: of.map(|it| it.release.to_string()).unwrap_or_default(),
             workload: of.map(|it| it.unique_name.clone()).unwrap_or_default(),
             stage_number: None,
             stage: None,
             bypasses_stages: false,
-            cause: None,
+            cause: cause.cloned(),
             diff: Vec::new(),
         }
     }
@@ -84,201 +80,147 @@ pub(super) fn between(before: &Outcome, after: &Outcome) -> Groups {
     let mut groups = Groups::new();
     let mut comparison = Comparison { before, after, diffs: BTreeMap::new(), stages: BTreeMap::new() };
     for (name, new) in &after.targets {
-        let old = before.targets.get(name);
-        let mut changes = comparison.of_target(old, new);
-        match (old.and_then(obstacle), obstacle(new)) {
-            (earlier, Some(cause)) => {
-                let is_news = !changes.is_empty() || earlier.as_ref() != Some(&cause);
-                // An uninstall only waits.
-                changes.retain(|change| change.action == Action::Uninstall);
-                changes.extend(
-                    is_news.then(|| Change { cause: Some(cause), ..Change::new(Action::Blocked, None) }),
-                );
-            }
-            (cause @ Some(_), None) => changes.push(Change { cause, ..Change::new(Action::Unblocked, None) }),
-            (None, None) => {}
-        }
-        for change in changes {
+        for change in comparison.of_target(before.targets.get(name), new) {
             groups.entry(change).or_default().push(name.to_string());
         }
     }
     groups
 }
 
-fn wanted(outcome: &TargetOutcome, accepted: &Accepted) -> Option<TargetValues> {
-    accepted.release.content.per_cluster.as_ref()?.wanted_from(&accepted.release.meta.name, &outcome.target)
-}
-
-fn obstacle(outcome: &TargetOutcome) -> Option<String> {
-    let mut wanted = outcome.preview.releases.iter().filter_map(|accepted| wanted(outcome, accepted));
-    let missing = || wanted.find_map(|wanted| values::from_target(&wanted, &outcome.userdata).err());
-    outcome.preview.obstacle.clone().or_else(missing)
-}
-
-/// A Release with the hash of its values for a Target.
-type Variant = (ObjectName, PayloadHash);
-
 struct Comparison<'a> {
     before: &'a Outcome,
     after: &'a Outcome,
-    /// Thousands of Targets share a few release charts.
-    diffs: BTreeMap<(Option<Variant>, Variant), Rc<[Difference]>>,
-    /// The stages of each Release whose edit goes through them.
+    /// The differences between shared settings, by their addresses.
+    diffs: BTreeMap<(Option<*const Settings>, *const Settings), Vec<Difference>>,
+    /// The stages of each Release afterwards.
     stages: BTreeMap<ObjectName, Option<Stages>>,
 }
 
 impl Comparison<'_> {
     fn of_target(&mut self, old: Option<&TargetOutcome>, new: &TargetOutcome) -> Vec<Change> {
-        let mut left: Vec<&Accepted> = old.iter().flat_map(|old| &old.preview.releases).collect();
-        let is_kept = |it: &Accepted| {
-            new.preview.releases.iter().any(|new| new.release.meta.name == it.release.meta.name)
+        let (wanted, earlier) =
+            (old.map_or(&[][..], |it| &it.wanted), old.and_then(|it| it.obstacle.as_ref()));
+        let running = old.and_then(|it| it.delivered.as_deref()).unwrap_or(wanted);
+        // Targets that are not edited stay in one group, although each has values of its own.
+        let is_edited = old.is_some_and(|old| {
+            (old.target.userdata, &old.target.labels) != (new.target.userdata, &new.target.labels)
+        });
+        let Some(cause) = &new.obstacle else {
+            let mut changes = self.of_workloads(running, new, is_edited);
+            changes.extend(earlier.map(|_| Change::new(Action::Unblocked, None, earlier)));
+            return changes;
         };
-        let mut changes = Vec::new();
-        for accepted in &new.preview.releases {
-            let name = &accepted.release.meta.name;
-            let same = left.iter().position(|it| it.release.meta.name == *name);
-            let replaced =
-                || left.iter().position(|it| it.unique_name == accepted.unique_name && !is_kept(it));
-            let earlier = old.zip(same.or_else(replaced).map(|at| left.remove(at)));
-            let mut diff = self.diff(earlier, (new, accepted));
-            let rollout = self.after.releases[name].spec.rollout.as_ref();
-            let has_stages = rollout.is_some()
-                || self.before.releases.get(name).is_some_and(|it| it.spec.rollout.is_some());
-            let steered;
-            let stages = if diff.is_empty() {
-                diff.extend(self.awaited(name, new));
-                steered =
-                    rollout.filter(|_| !diff.is_empty()).and_then(|rollout| Stages::parse(rollout).ok());
-                steered.as_ref()
-            } else {
-                earlier.filter(|_| same.is_some()).and_then(|(_, earlier)| self.stages(earlier, accepted))
-            };
-            if diff.is_empty() {
-                continue;
-            }
-            let stage = stages.map(|stages| (stages.of(&new.target.labels), stages));
-            changes.push(Change {
-                stage_number: stage.map(|(at, _)| at + 1),
-                stage: stage.map(|(at, stages)| stages.name(at).to_owned()),
-                bypasses_stages: has_stages && stage.is_none(),
-                diff,
-                ..Change::new(
-                    if earlier.is_some() { Action::Upgrade } else { Action::Install },
-                    Some(accepted),
-                )
-            });
+        // A Release that is still bound stays, whatever is wrong with it.
+        let is_unbound = |it: &&Workload| {
+            old.is_some_and(|old| old.bound.contains(&it.release))
+                && !new.bound.contains(&it.release)
+                && !new.wanted.iter().any(|other| other.unique_name == it.unique_name)
+        };
+        let mut changes: Vec<_> =
+            running.iter().filter(is_unbound).map(|it| self.removal(it, Some(cause))).collect();
+        if earlier != Some(cause)
+            || !changes.is_empty()
+            || !self.of_workloads(wanted, new, is_edited).is_empty()
+        {
+            changes.push(Change::new(Action::Blocked, None, Some(cause)));
         }
-        changes.extend(left.into_iter().map(|gone| {
-            let live = self.after.releases.get(&gone.release.meta.name);
-            let is_kept = gone.release.content.settings().keeps_workload()
-                || live.is_some_and(|it| it.spec.settings().keeps_workload());
-            Change::new(if is_kept { Action::Keep } else { Action::Uninstall }, Some(gone))
-        }));
         changes
     }
 
+    fn of_workloads(&mut self, old: &[Workload], new: &TargetOutcome, is_edited: bool) -> Vec<Change> {
+        let mut left: Vec<&Workload> = old.iter().collect();
+        let stays = |old: &Workload| new.wanted.iter().any(|it| it.release == old.release);
+        let mut changes = Vec::new();
+        for workload in &new.wanted {
+            let same = left.iter().position(|it| it.release == workload.release);
+            let replaced = || left.iter().position(|it| it.unique_name == workload.unique_name && !stays(it));
+            let earlier = same.or_else(replaced).map(|at| left.remove(at));
+            changes.extend(self.of_workload(earlier, workload, &new.target, is_edited));
+        }
+        changes.extend(left.into_iter().map(|gone| self.removal(gone, None)));
+        changes
+    }
+
+    fn removal(&self, gone: &Workload, cause: Option<&String>) -> Change {
+        let live = self.after.releases.get(&gone.release);
+        let is_kept = gone.is_kept || live.is_some_and(|it| it.spec.settings().keeps_workload());
+        Change::new(if is_kept { Action::Keep } else { Action::Uninstall }, Some(gone), cause)
+    }
+
+    fn of_workload(
+        &mut self,
+        old: Option<&Workload>,
+        new: &Workload,
+        target: &CachedTarget,
+        is_edited: bool,
+    ) -> Option<Change> {
+        let (name, release) = (&new.release, &self.after.releases[&new.release]);
+        let mut diff = self.diff(old, new, is_edited);
+        let is_staged = if diff.is_empty() {
+            diff.push(self.awaited(name, target)?);
+            true
+        } else {
+            let stable = release.status.as_ref().and_then(|status| Some(&status.rollout.as_ref()?.stable));
+            old.is_some_and(|old| old.release == *name && old.revision != new.revision)
+                && stable != Some(&new.revision)
+        };
+        let has_stages = [self.before, self.after]
+            .iter()
+            .any(|it| it.releases.get(name).is_some_and(|it| it.spec.rollout.is_some()));
+        let stages = self
+            .stages
+            .entry(name.clone())
+            .or_insert_with(|| Stages::parse(release.spec.rollout.as_ref()?).ok());
+        let stage = stages.as_ref().filter(|_| is_staged).map(|stages| (stages.of(&target.labels), stages));
+        Some(Change {
+            stage_number: stage.map(|(at, _)| at + 1),
+            stage: stage.map(|(at, stages)| stages.name(at).to_owned()),
+            bypasses_stages: has_stages && stage.is_none(),
+            diff,
+            ..Change::new(if old.is_some() { Action::Upgrade } else { Action::Install }, Some(new), None)
+        })
+    }
+
     /// Returns the revision that a Target waits for, if the manifests edit the `spec.rollout` that holds it back.
-    fn awaited(&self, name: &ObjectName, outcome: &TargetOutcome) -> Option<Difference> {
-        let old = self
-            .before
-            .releases
-            .get(name)
-            .filter(|old| old.spec.rollout != self.after.releases[name].spec.rollout)?;
-        let running = CachedRollout::of(old)?;
+    fn awaited(&self, name: &ObjectName, target: &CachedTarget) -> Option<Difference> {
+        let old = self.before.releases.get(name);
+        let running =
+            CachedRollout::of(old.filter(|old| old.spec.rollout != self.after.releases[name].spec.rollout)?)?;
         let state = running.state.as_ref()?;
-        let waits = running.pick(name, &outcome.target, None)? != rollout::name(name, &state.revision);
+        let waits = running.pick(name, target, None)? != rollout::name(name, &state.revision);
         let [before, after] = [&state.stable, &state.revision].map(|id| Some(Value::from(&**id).to_string()));
         waits.then(|| Difference { path: "revision".to_owned(), before, after })
     }
 
-    fn stages(&mut self, old: &Accepted, new: &Accepted) -> Option<&Stages> {
-        let name = &new.release.meta.name;
-        let release = &self.after.releases[name];
-        let find = || {
-            let id = new.release.content.id(&new.version);
-            let state = release.status.as_ref().and_then(|status| status.rollout.as_ref());
-            let is_staged =
-                id != old.release.content.id(&old.version) && state.is_none_or(|it| it.stable != id);
-            Stages::parse(release.spec.rollout.as_ref().filter(|_| is_staged)?).ok()
-        };
-        self.stages.entry(name.clone()).or_insert_with(find).as_ref()
-    }
-
-    fn diff(
-        &mut self,
-        old: Option<(&TargetOutcome, &Accepted)>,
-        new: (&TargetOutcome, &Accepted),
-    ) -> Vec<Difference> {
-        let variant = |(outcome, it): (&TargetOutcome, &Accepted)| {
-            (it.release.meta.name.clone(), it.release.content.values_for(&outcome.target.labels).0)
-        };
-        let (before, after) = (self.before, self.after);
-        let shared = self.diffs.entry((old.map(variant), variant(new))).or_insert_with(|| {
-            differences(&old.map(|old| settings(before, old)).unwrap_or_default(), &settings(after, new))
-                .into()
-        });
-        // Targets that are not edited stay in one group, although each has values of its own.
-        let is_edited = old.is_some_and(|(old, _)| {
-            (old.target.userdata, &old.target.labels) != (new.0.target.userdata, &new.0.target.labels)
-        });
-        let own = |(outcome, accepted)| taken(outcome, accepted, is_edited);
-        shared.iter().cloned().chain(differences(&old.map(own).unwrap_or_default(), &own(new))).collect()
-    }
-}
-
-fn settings(world: &Outcome, (outcome, accepted): (&TargetOutcome, &Accepted)) -> Settings {
-    let Accepted { release, version, .. } = accepted;
-    let mut settings = Settings::new();
-    settings.insert("release".to_owned(), Value::from(release.meta.name.to_string()).to_string());
-    if let Value::Object(fields) = release.content.describe(version) {
-        flatten("", &fields, &mut settings);
-    }
-    flatten(
-        "values",
-        &values::merged(&world.releases[&release.meta.name].spec, &outcome.target.labels),
-        &mut settings,
-    );
-    settings
-}
-
-/// Returns what a Release takes from a Target: the values if `is_literal`, otherwise their sources.
-fn taken(outcome: &TargetOutcome, accepted: &Accepted, is_literal: bool) -> Settings {
-    let Some(wanted) = wanted(outcome, accepted) else { return Settings::new() };
-    if !is_literal {
-        let applies = |rule: &&solar_api::ValueFromTarget| {
-            let own = TargetValues { rules: vec![(*rule).clone()], ..wanted.clone() };
-            !values::from_target(&own, &outcome.userdata).is_ok_and(|values| values.is_empty())
-        };
-        return wanted
-            .rules
-            .iter()
-            .filter(applies)
-            .map(|rule| (format!("values.{}", rule.to), format!("<{}>", rule.from)))
-            .collect();
-    }
-    let mut settings = Settings::new();
-    flatten("values", &values::from_target(&wanted, &outcome.userdata).unwrap_or_default(), &mut settings);
-    settings
-}
-
-fn flatten(path: &str, object: &JsonObject, to: &mut Settings) {
-    for (key, value) in object {
-        let key = key.replace('\\', r"\\").replace('.', r"\.");
-        let path = if path.is_empty() { key } else { format!("{path}.{key}") };
-        match value {
-            Value::Object(inner) if !inner.is_empty() => flatten(&path, inner, to),
-            value => drop(to.insert(path, solar_core::hash::canonical_json(value.clone()))),
+    fn diff(&mut self, old: Option<&Workload>, new: &Workload, is_edited: bool) -> Vec<Difference> {
+        let key = (old.map(|it| Rc::as_ptr(&it.shared)), Rc::as_ptr(&new.shared));
+        let mut diff = self
+            .diffs
+            .entry(key)
+            .or_insert_with(|| differences(old.map(|it| &*it.shared), &new.shared))
+            .clone();
+        let own = differences(old.map(|it| &it.own), &new.own);
+        // Another name for the same resources changes no chart.
+        if own.is_empty() && diff.iter().all(|it| it.path == "componentVersion") {
+            return Vec::new();
         }
+        let sources = differences(old.map(|it| &it.sources), &new.sources);
+        let is_explained =
+            !is_edited && (!sources.is_empty() || diff.iter().any(|it| it.path.starts_with("values.")));
+        diff.extend(if is_explained { sources } else { own });
+        diff
     }
 }
 
-fn differences(old: &Settings, new: &Settings) -> Vec<Difference> {
-    let paths: BTreeSet<_> =
-        old.keys().chain(new.keys()).filter(|path| old.get(*path) != new.get(*path)).collect();
-    let difference = |path: &String| Difference {
-        path: path.clone(),
-        before: old.get(path).cloned(),
-        after: new.get(path).cloned(),
+fn differences(old: Option<&Settings>, new: &Settings) -> Vec<Difference> {
+    let paths: BTreeSet<_> = old.into_iter().flat_map(Settings::keys).chain(new.keys()).collect();
+    let difference = |path: &String| {
+        let (before, after) = (old.and_then(|old| old.get(path)), new.get(path));
+        (before != after).then(|| Difference {
+            path: path.clone(),
+            before: before.cloned(),
+            after: after.cloned(),
+        })
     };
-    paths.into_iter().map(difference).collect()
+    paths.into_iter().filter_map(difference).collect()
 }

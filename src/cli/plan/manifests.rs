@@ -1,13 +1,33 @@
 //! Reads manifests as kubectl does.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 use std::{fs, io};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use solar_core::object::ObjectName;
 
-use super::world::EDITABLE;
 use crate::cli::input::{documents, drop_nulls, text};
+
+/// The kinds that users write, and that decide what a Target installs.
+pub(super) const EDITABLE: [&str; 8] = [
+    "ComponentVersion",
+    "Profile",
+    "ReferenceGrant",
+    "Registry",
+    "RegistryBinding",
+    "Release",
+    "ReleaseBinding",
+    "Target",
+];
+
+/// The schema of each kind.
+static SCHEMAS: LazyLock<BTreeMap<String, Value>> = LazyLock::new(|| {
+    let crds = solar_api::crds().into_iter();
+    crds.map(|crd| (crd.spec.names.kind, json!(crd.spec.versions)[0]["schema"]["openAPIV3Schema"].take()))
+        .collect()
+});
 
 /// An object of a kind that matters for charts.
 pub(super) struct Manifest {
@@ -86,15 +106,33 @@ fn manifest(file: &str, mut object: Value, namespace: &str) -> Result<Option<Man
     if version.strip_prefix('/') != Some(solar_api::VERSION) {
         return Err(format!("the apiVersion {api_version} is unknown"));
     }
-    let Some(kind) = EDITABLE.iter().find(|known| **known == kind) else {
-        let is_known = solar_api::crds().iter().any(|crd| crd.spec.names.kind == kind);
-        return if is_known { Ok(None) } else { Err(format!("the kind {kind} is unknown")) };
-    };
+    let schema = SCHEMAS.get(kind).ok_or_else(|| format!("the kind {kind} is unknown"))?;
+    let Some(kind) = EDITABLE.iter().find(|known| **known == kind) else { return Ok(None) };
     let metadata = &object["metadata"];
     let namespace = metadata["namespace"].as_str().filter(|it| !it.is_empty()).unwrap_or(namespace);
     let name = ObjectName::new(namespace, metadata["name"].as_str().unwrap_or_default());
     if !name.is_possible() {
         return Err(format!("no {kind} can be named `{name}`"));
     }
+    if let Some(field) = unknown(&object["spec"], &schema["properties"]["spec"]) {
+        return Err(format!("{kind} {name}: the field spec{field} is unknown"));
+    }
     Ok(Some(Manifest { file: file.to_owned(), kind, name, object }))
+}
+
+/// Returns the path of a field that `schema` lacks. kubectl refuses such a manifest.
+fn unknown(value: &Value, schema: &Value) -> Option<String> {
+    let in_field = |(key, value): (&String, &Value)| match schema["properties"]
+        .get(key)
+        .or(schema.get("additionalProperties"))
+    {
+        Some(inner) => unknown(value, inner).map(|path| format!(".{key}{path}")),
+        None => schema.get("properties").map(|_| format!(".{key}")),
+    };
+    let in_item = |(at, item)| unknown(item, &schema["items"]).map(|path| format!("[{at}]{path}"));
+    match value {
+        Value::Object(fields) => fields.iter().find_map(in_field),
+        Value::Array(items) => items.iter().enumerate().find_map(in_item),
+        _ => None,
+    }
 }

@@ -1,9 +1,10 @@
 //! `solar-controller plan`: shows what manifests would change on the clusters, with the controller's own decisions.
 
+mod apply;
 mod changes;
 mod manifests;
-mod nulls;
 mod print;
+mod workloads;
 mod world;
 
 use std::path::PathBuf;
@@ -11,7 +12,9 @@ use std::process::ExitCode;
 
 use clap::Args;
 use kube::Client;
+use solar_explain::Notice;
 
+use self::manifests::Manifest;
 use self::world::World;
 use super::connect::ConnectArgs;
 use super::warn;
@@ -83,15 +86,21 @@ pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Pla
     let namespace = args.namespace.as_deref().unwrap_or(client.default_namespace());
     let manifests = manifests::read(&args.files, args.recursive, namespace)?;
     let now = clock.wall();
-    let mut world = World::list(client, &manifests).await?;
+    let (world, crds) =
+        tokio::join!(biased; World::list(client, &manifests), solar_fleet::outdated_crds(client));
+    let mut world = world?;
+    let outdated = |Notice { subject, message, advice }| {
+        format!("{subject}: {message}, so this plan may not come true. Run: {}", advice.command)
+    };
+    let mut warnings: Vec<_> = crds.into_iter().map(outdated).chain(world.unreadable()).collect();
     let before = world.outcome(now);
-    for manifest in &manifests {
-        world
-            .apply(manifest, args.server_side, now)
-            .map_err(|why| format!("{}: {} {}: {why}", manifest.file, manifest.kind, manifest.name))?;
+    for manifest @ Manifest { file, kind, name, .. } in &manifests {
+        let applied = world.apply(manifest, args.server_side, now);
+        warnings.extend(applied.map_err(|why| format!("{file}: {kind} {name}: {why}"))?.iter().map(|path| {
+            format!("{kind} {name}: client-side `kubectl apply` drops the null at {path}: apply and plan with --server-side")
+        }));
     }
     let after = world.outcome(now);
-    let mut warnings = std::mem::take(&mut world.warnings);
     warnings.extend(manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)));
     let groups = changes::between(&before, &after);
     let text = match args.output {

@@ -67,11 +67,14 @@ pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
         let when = match (&change.stage, change.stage_number) {
             (Some(name), Some(number)) => format!(", in stage {number}, {name}"),
             _ if change.bypasses_stages => ", at once: this bypasses the stages".to_owned(),
+            _ if change.cause.is_some() => ", with the next chart".to_owned(),
             _ => String::new(),
         };
         lines.push(match change.action {
-            Action::Uninstall => paint(Color::Bad, format!("!!! UNINSTALL {what} from {on}")),
-            Action::Keep => paint(Color::Waiting, format!("Keep {what} as a plain Helm release on {on}")),
+            Action::Uninstall => paint(Color::Bad, format!("!!! UNINSTALL {what} from {on}{when}")),
+            Action::Keep => {
+                paint(Color::Waiting, format!("Keep {what} as a plain Helm release on {on}{when}"))
+            }
             Action::Blocked => paint(
                 Color::Bad,
                 format!("No new chart for {on}: {}", change.cause.as_deref().unwrap_or_default()),

@@ -2,5 +2,6 @@
 
 pub mod fleet;
 mod plan;
+mod predictions;
 mod stages;
 mod values;

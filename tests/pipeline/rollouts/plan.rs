@@ -103,7 +103,46 @@ fn what_was_held_back_shows_when_the_manifests_let_it_go() {
         sim.patch("targets", "fleet", "r-1", suspend("true")).await;
         let mut resumed = sim.server.get_object("Target", "fleet", "r-1").unwrap();
         json_patch::merge(&mut resumed, &suspend("false"));
-        assert_eq!(changes(&sim, &[resumed]).await, ["unblocked null r-1"]);
+        assert_eq!(changes(&sim, &[resumed]).await, ["unblocked null r-1", "upgrade rest r-1"]);
+    });
+}
+
+#[test]
+fn a_typo_uninstalls_nothing_and_its_correction_is_compared_with_what_runs() {
+    on_paused_time(|| async {
+        let sim = fleet(&["c-1"]).await;
+        let version = |name| json!({ "componentVersionRef": { "name": name } });
+        assert_eq!(changes(&sim, &[web(&sim, &version("typo"))]).await, ["blocked null c-1"]);
+        edit(&sim, version("typo")).await;
+        assert_eq!(changes(&sim, &[web(&sim, &version("web-1"))]).await, ["unblocked null c-1"]);
+        edit(&sim, super::fleet::replicas(2)).await;
+        let text = show(&sim, web(&sim, &version("web-1")).to_string(), "text").await.unwrap().0;
+        assert!(text.contains("  - values.replicaCount: 1\n  + values.replicaCount: 2\n"), "{text}");
+
+        let spec = json!({ "targetRef": { "name": "c-1" }, "releaseRef": { "name": "none" } });
+        let text = show(&sim, object("ReleaseBinding", "fleet", "c-1-web", spec).to_string(), "text")
+            .await
+            .unwrap()
+            .0;
+        assert!(
+            text.starts_with("!!! UNINSTALL web (Release fleet/web) from 1 Target, with the next chart"),
+            "{text}"
+        );
+    });
+}
+
+#[test]
+fn an_outdated_crd_is_named() {
+    on_paused_time(|| async {
+        let sim = fleet(&["c-1"]).await;
+        let warnings =
+            async || run(&sim, web(&sim, &json!({})).to_string(), &[]).await.unwrap().warnings.concat();
+        assert_eq!(warnings().await, "");
+        let crd = solar_api::crds().into_iter().find(|crd| crd.spec.names.kind == "Release");
+        let outdated = json!(crd).to_string().replace("\"rollout\":", "\"other\":");
+        sim.server.apply_crd(serde_json::from_str::<Value>(&outdated).unwrap()).unwrap();
+        let said = warnings().await;
+        assert!(said.starts_with("CRD releases.") && said.contains("lacks spec.rollout"), "{said}");
     });
 }
 
@@ -189,6 +228,11 @@ fn files_as_people_save_them_give_one_plan_or_name_their_fault() {
                 clean.replace("  values:", "  valeus:"),
                 "a.yaml: Release fleet/web: the field spec.valeus is unknown",
             ),
+            (
+                format!("{clean}  rollout: {{stages: [{{name: a, paused: false}}]}}"),
+                "spec.rollout.stages[0].paused is unknown",
+            ),
+            (format!("{clean}  priority: high"), "Release fleet/web: spec.priority: "),
             (clean.replace("kind: Release", "kind: Relase"), "the kind Relase is unknown"),
             (format!("{clean}  rollout: {{stages: [{{name: a, batchSize: 0}}]}}"), "batchSize is zero"),
             (format!("{clean}---\na: b\npassword: secret: x"), "a.yaml: line 12 is neither YAML nor JSON"),
