@@ -23,6 +23,15 @@ fn no_module_uses_a_higher_layer() {
     }
 }
 
+#[test]
+fn commands_read_the_fleet_through_solar_fleet() {
+    for (file, text) in sources("src/cli").iter().filter(|(file, _)| !file.starts_with("src/cli/dev/")) {
+        for call in ["watcher(", "continue_token"] {
+            assert!(!text.contains(call), "{file} has `{call}`: use solar_fleet::Source");
+        }
+    }
+}
+
 /// "Add a kind" in docs/architecture.md lists every file that is named after ReleaseBinding, every source file that names
 /// all kinds, and every manifest that names ReleaseBinding.
 #[test]
