@@ -19,8 +19,9 @@ use solar_core::event::NewEvent;
 use solar_core::object::{Meta, ObjectName};
 use solar_core::protection::{BlockedDeletion, BlockedStep, Protected, Referrer, Users};
 use solar_core::reference_grant::CachedGrant;
+use solar_core::target::TARGET;
 
-use super::app::App;
+use super::app::{App, UNTIL_LISTED};
 use super::error::ReconcileError;
 use super::explain::Explain;
 use super::finalizers::protect;
@@ -56,6 +57,12 @@ impl<K: ProtectedKind> Reconciler for ProtectionKind<K> {
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
+        let app = &ctx.app;
+        // This actor starts without RenderTasks, because most Releases do not need them.
+        let lacks_tasks = app.options.runs(TARGET) && !app.actors.is_open(TARGET.0);
+        if lacks_tasks && K::PROTECTED.awaits_targets(&app.cache.read(), &ctx.key.object) {
+            return Ok(Action::requeue(UNTIL_LISTED));
+        }
         let Some((meta, users)) = observe(ctx, K::PROTECTED) else { return Ok(Action::await_change()) };
         if !meta.has_finalizer(K::PROTECTED.finalizer()) {
             let owed = ctx.memory().needs_recheck;

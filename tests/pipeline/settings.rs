@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use kube_embedded::{Fault, FaultPlan};
 use serde_json::{Value, json};
-use solar_api::names::CONFIRM_REMOVAL_ANNOTATION;
+use solar_api::names::{CONFIRM_REMOVAL_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_controller::agent;
 use solar_core::object::ObjectName;
 
@@ -74,8 +75,8 @@ async fn report(sim: &Simulation, version: i64, releases: &[&str]) {
     pass(LONG).await;
 }
 
-async fn confirm(sim: &Simulation, version: i64) {
-    let annotations = json!({ CONFIRM_REMOVAL_ANNOTATION: version.to_string() });
+async fn confirm(sim: &Simulation, value: &str) {
+    let annotations = json!({ CONFIRM_REMOVAL_ANNOTATION: value });
     sim.patch("targets", "fleet", "one", json!({ "metadata": { "annotations": annotations } })).await;
     pass(LONG).await;
 }
@@ -215,15 +216,52 @@ fn a_policy_that_no_chart_has_yet_counts_even_if_the_release_is_deleted() {
         pass(LONG).await;
         assert_eq!((&*chart(&sim), sim.server.count("Release")), ("web:HandOver", 0));
 
-        let command = format!("--overwrite {CONFIRM_REMOVAL_ANNOTATION}={}", version(&sim));
         let waits = said(&sim, "Removing");
-        assert!(waits.starts_with("AwaitingConfirmation") && waits.ends_with(&command), "{waits}");
-        for wrong in [version(&sim) - 1, version(&sim) + 1] {
-            confirm(&sim, wrong).await;
+        let (_, value) = waits.split_once(&format!("--overwrite {CONFIRM_REMOVAL_ANNOTATION}=")).unwrap();
+        assert!(waits.starts_with("AwaitingConfirmation") && waits.contains("bootstrap-web-web"), "{waits}");
+        for wrong in [version(&sim).to_string(), format!("{}-00000000", version(&sim))] {
+            confirm(&sim, &wrong).await;
             assert_eq!(chart(&sim), "web:HandOver", "{wrong}");
         }
-        confirm(&sim, version(&sim)).await;
+        confirm(&sim, value).await;
         assert_eq!(chart(&sim), "");
+
+        bind(&sim, "web", json!({ "deletionPolicy": "Keep" }));
+        pass(LONG).await;
+        unbind(&sim, "web").await;
+        pass(LONG).await;
+        assert_eq!(chart(&sim), "web:HandOver", "the annotation only confirms the earlier removal");
+    });
+}
+
+#[test]
+fn a_deleted_release_keeps_its_policy_for_a_suspended_target_across_a_restart() {
+    on_paused_time(|| async {
+        let mut sim = ready().await;
+        let suspend = |value: Value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: value } } });
+        sim.patch("targets", "fleet", "one", suspend("true".into())).await;
+        edit(&sim, "web", json!({ "deletionPolicy": "Keep" })).await;
+        sim.delete(&format!("{HERE}/releases/web")).await;
+        unbind(&sim, "web").await;
+        pass(LONG).await;
+        let blocked = sim.condition("Release", "fleet", "web", "DeletionBlocked").unwrap().2;
+        assert!(blocked.contains("resume that Target"), "{blocked}");
+
+        // The new process lists the RenderTasks last.
+        sim.server.set_faults(FaultPlan::new().decide(|request| match &*request.resource {
+            "rendertasks" => Fault::Delay(Duration::from_secs(5)),
+            _ => Fault::None,
+        }));
+        let mut delayed = options();
+        delayed.target.removal_delay = Duration::from_secs(30);
+        kill_and_start(&mut sim, "controller", "second", delayed);
+        pass(LONG).await;
+        sim.server.set_faults(FaultPlan::new());
+        sim.patch("targets", "fleet", "one", suspend(Value::Null)).await;
+        sim.until("the delay runs", |sim| said(sim, "BootstrapReady").contains("chart hands over web,"))
+            .await;
+        pass(LONG).await;
+        assert_eq!((&*chart(&sim), sim.server.count("Release")), ("web:HandOver", 0));
     });
 }
 

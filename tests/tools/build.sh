@@ -169,7 +169,7 @@ missing)
     [ -z "${debian:-}" ] || message="${message:+$message and}$debian (from the Debian packages docker-registry, prometheus, curl and chromium)"
     [ -z "$message" ] || echo "Skipped the tests that need $message"
     command -v helm-controller >/dev/null ||
-        echo "Skipped the tests with the real Flux in tests/consumers/model.rs: they need helm-controller on the PATH"
+        echo "Skipped the tests with the real Flux in tests/consumers: they need helm-controller on the PATH"
     [ -z "$message" ] || [ "${CI:-}" != true ]
     ;;
 build)

@@ -138,6 +138,12 @@ impl Protected {
             || grants.any(|grant| allows(grant, kind) || kind == "RenderArtifact" && allows(grant, "Target"))
     }
 
+    /// Returns whether the RenderTasks of Targets protect the object `name`, too.
+    pub fn awaits_targets(self, cache: &Cache, name: &ObjectName) -> bool {
+        self == Self::Release
+            && cache.releases.get(name).is_some_and(|it| it.content.settings().keeps_workload())
+    }
+
     /// Returns the cached objects that refer to the object `name`, or block its deletion.
     pub fn users(self, cache: &Cache, name: &ObjectName) -> Users {
         let is_terminating = self.meta(cache, name).is_some_and(|meta| meta.terminating);
@@ -158,11 +164,14 @@ impl Protected {
                 users.add("ReleaseBinding", &cache.release_bindings, &key, counts);
                 users.add("Profile", &cache.profiles, &key, counts);
                 // The policy may not have reached a Target yet. It must see the Release until it has replaced its task.
-                if cache.releases.get(name).is_some_and(|it| it.content.settings().keeps_workload()) {
+                if users.count == 0 && self.awaits_targets(cache, name) {
                     for artifact in cache.render_artifacts.by(&key) {
                         let key = IndexKey::Artifact(artifact.meta.name.clone());
                         users.add("RenderTask", &cache.render_tasks, &key, |_, _| true);
                     }
+                    users.advice = Some(
+                        "its Target must see deletionPolicy Keep, so resume that Target, or fix its problem",
+                    );
                 }
             }
             Self::ComponentVersion => {
@@ -196,6 +205,8 @@ pub struct Users {
     pub count: usize,
     /// Kind and name of the first [`MAX_NAMED`] objects.
     pub named: Vec<String>,
+    /// What to do, unless it is to delete them.
+    pub advice: Option<&'static str>,
 }
 
 /// The number of referring objects that a message names.
@@ -272,8 +283,8 @@ impl BlockedDeletion {
 
     /// Decides what the conditions say about a deletion that waits for `users`. `stored` are the object's conditions.
     pub fn next(&self, users: &Users, stored: &[Condition], now: Moment) -> BlockedStep {
-        let message =
-            format!("The deletion waits for {users}: delete these objects, or let them refer to another one");
+        let advice = users.advice.unwrap_or("delete these objects, or let them refer to another one");
+        let message = format!("The deletion waits for {users}: {advice}");
         let stored = condition::find(stored, deletion_blocked::TYPE).map(|stored| stored.message.as_str());
         let said = stored.or(self.said.as_ref().map(|(_, said)| said.as_str()));
         if users.count == 0 || said == Some(&message) {

@@ -6,6 +6,7 @@ mod ports;
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+use std::time::Duration;
 
 use actix::Recipient;
 use actix_rt::ArbiterHandle;
@@ -32,6 +33,9 @@ use crate::adapters::traces;
 use crate::messages::registry_actor::CheckManifest;
 use crate::messages::render_pool::PoolMessage;
 use crate::messages::root::CriticalPartDied;
+
+/// How often an actor checks whether the Targets are listed.
+pub(super) const UNTIL_LISTED: Duration = Duration::from_secs(1);
 
 /// The finalizers that are being added, by uid and finalizer. Hundreds of referrers may need the same one at the same
 /// time. The first one adds it, and the others wait for the result: whether it succeeded.

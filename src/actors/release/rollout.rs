@@ -19,14 +19,11 @@ use solar_core::rollout::{self, CachedRollout, Decision, Running};
 use solar_core::target::TARGET;
 
 use super::ReleaseKind;
-use crate::actors::app::App;
+use crate::actors::app::{App, UNTIL_LISTED};
 use crate::actors::error::ReconcileError;
 use crate::actors::pending_writes::keep;
 use crate::actors::references::controlled_by;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
-
-/// How often to check whether the Targets are listed.
-const UNTIL_LISTED: Duration = Duration::from_secs(1);
 
 /// Why the cursor stays where it is.
 enum Halt {

@@ -39,6 +39,8 @@ pub(super) enum BootstrapState {
     Removes {
         /// The releases; empty if no release is left.
         releases: Vec<Missing>,
+        /// The unique names of those whose workloads stay.
+        kept: Vec<String>,
         /// When to create the chart.
         after: Duration,
     },
@@ -226,8 +228,10 @@ pub(super) fn plan(
         return BootstrapState::Oversized(excess);
     }
     if let Some(after) = removal_in(view, &releases.removed) {
-        let releases = if was_emptied { Vec::new() } else { releases.removed.clone() };
-        return BootstrapState::Removes { releases, after };
+        let kept: Vec<_> =
+            parts.removals.staying.iter().filter(|(_, it)| it.keep).map(|it| it.0.clone()).collect();
+        let releases = if was_emptied && kept.is_empty() { Vec::new() } else { releases.removed.clone() };
+        return BootstrapState::Removes { releases, kept, after };
     }
     let with = |userdata| with_userdata(view, owned, registry, record, parts, userdata);
     let begun = view.memory.begun.userdata.filter(|begun| *begun != view.target.userdata).map(with);

@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use crate::actor::ActorKind;
-use crate::hash::PayloadHash;
+use crate::hash::{PayloadHash, hash8};
 use crate::interner::Interner;
 use crate::layout;
 use crate::object::{Meta, ObjectName, annotation};
@@ -65,6 +65,16 @@ impl CachedTarget {
     }
 }
 
+/// Returns the annotation's value that confirms a bootstrap version of the Target with this uid. Its suffix keeps a typo, or
+/// a command for another Target, from confirming a later removal.
+pub(super) fn confirmation(uid: &str, version: i64) -> String {
+    format!("{version}-{}", hash8(&format!("{uid} {version}")))
+}
+
+fn confirmed_version(uid: &str, value: &str) -> Option<i64> {
+    value.split('-').next()?.parse().ok().filter(|version| confirmation(uid, *version) == value)
+}
+
 impl From<&api::Target> for CachedTarget {
     fn from(target: &api::Target) -> Self {
         let meta = Meta::of(&target.metadata);
@@ -82,7 +92,7 @@ impl From<&api::Target> for CachedTarget {
             report_interval: target_report::interval(target.spec.report_interval.as_deref()),
             stated_identities: stated.collect(),
             confirmed_version: annotation(&target.metadata, api::names::CONFIRM_REMOVAL_ANNOTATION)
-                .and_then(|version| version.trim().parse().ok()),
+                .and_then(|value| confirmed_version(&meta.uid, value.trim())),
             labels: target.metadata.labels.clone().unwrap_or_default(),
             registry: ObjectName::referred(&target.spec.render_registry_ref, &meta.name.namespace),
             userdata: PayloadHash::of_object(target.spec.userdata.as_ref()),

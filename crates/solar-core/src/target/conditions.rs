@@ -160,7 +160,7 @@ pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
         BootstrapState::Unknown => {
             return Wanted::no(TYPE, WAITING, "Waits for the releases to be resolved and rendered");
         }
-        BootstrapState::Removes { releases, .. } => {
+        BootstrapState::Removes { releases, kept, .. } => {
             let names = releases.iter().filter_map(|missing| match missing {
                 Missing::Release(name) => Some(&**name),
                 Missing::Dependents(_) | Missing::UnknownReleases | Missing::PullSecret(_) => None,
@@ -172,10 +172,19 @@ pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
                     an earlier Target of this name"
                         .to_owned()
                 }
-                _ => format!(
-                    "The next bootstrap chart uninstalls {}, unless a ReleaseBinding follows soon",
-                    names.collect::<Vec<_>>().join(", ")
-                ),
+                _ => {
+                    let (kept, others): (Vec<_>, Vec<_>) =
+                        names.partition(|name| kept.iter().any(|it| it == name));
+                    let actions = [("uninstalls", others), ("hands over", kept)]
+                        .into_iter()
+                        .filter(|it| !it.1.is_empty());
+                    let actions: Vec<_> =
+                        actions.map(|(verb, names)| format!("{verb} {}", names.join(", "))).collect();
+                    format!(
+                        "The next bootstrap chart {}, unless a ReleaseBinding follows soon",
+                        actions.join(" and ")
+                    )
+                }
             };
             return Wanted::no(TYPE, WAITING, message);
         }

@@ -12,6 +12,7 @@ use solar_api::conditions::removing::{AWAITING_CONFIRMATION, AWAITING_DEPENDENTS
 use solar_api::names::CONFIRM_REMOVAL_ANNOTATION;
 use solar_api::{self as api, BootstrapRelease, Removal, RemovalStep};
 
+use super::cached::confirmation;
 use super::installation::Record;
 use super::installed::has_hidden_report;
 use super::owned::Owned;
@@ -229,7 +230,9 @@ impl Removals {
         let target = view.name();
         let confirm = format!(
             "kubectl annotate target {} -n {} --overwrite {CONFIRM_REMOVAL_ANNOTATION}={}",
-            target.name, target.namespace, self.newest
+            target.name,
+            target.namespace,
+            confirmation(&view.target.meta.uid, self.newest)
         );
         let kept = format!(
             "Unbound releases have deletionPolicy Keep, so these HelmReleases must be suspended on the cluster first: {}",

@@ -200,7 +200,7 @@ fn every_referring_kind_protects_exactly_the_objects_that_it_names() {
         let mut cache = Cache::default();
         assert_eq!(kind.users(&cache, &name).count, 0, "{kind:?}");
         put(&mut cache);
-        assert_eq!(kind.users(&cache, &name), Users { count: 1, named: vec![wanted.into()] });
+        assert_eq!(kind.users(&cache, &name), Users { count: 1, named: vec![wanted.into()], advice: None });
         for other in [name.sibling("other"), ObjectName::new("other", name.name.clone())] {
             assert_eq!(kind.users(&cache, &other).count, 0, "{kind:?} {other}");
         }
@@ -252,6 +252,7 @@ fn the_message_names_the_first_users_and_counts_all() {
 #[test]
 fn a_blocked_deletion_is_reported_after_a_delay_and_when_its_users_change() {
     let users = |names: &[&str]| Users {
+        advice: None,
         count: names.len(),
         named: names.iter().map(|name| format!("Release edge/{name}")).collect(),
     };
