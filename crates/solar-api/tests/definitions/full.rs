@@ -189,8 +189,13 @@ fn bootstrap_input() -> Value {
     json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any() } })
 }
 
+fn cause() -> Value {
+    json!({ "type": "NoRegistryBinding", "kind": "Release", "namespace": "fleet", "name": "web", "host": "h" })
+}
+
 fn render_task_status(succeeded: &str, failed: &str) -> Value {
     json!({
+        "cause": cause(),
         "conditions": [
             condition("JobSucceeded", succeeded, "R"),
             condition("JobFailed", failed, "R"),
@@ -270,7 +275,7 @@ fn catalog() -> Vec<Full> {
                 "webhookSecretRef": { "name": "token" },
                 "discovery": { "components": ["a.io/web"], "include": ["a.io/*"], "exclude": ["b"], "semver": "1.x" },
             }),
-            status: json!({ "conditions": [condition("Ready", "False", "LoginFailed")], "discovery": scanned() }),
+            status: json!({ "conditions": [condition("Ready", "False", "LoginFailed")], "discovery": scanned(), "cause": cause() }),
             cells: json!(["h:5000", "False", "LoginFailed", true]),
         },
         Full {
@@ -332,7 +337,7 @@ fn bindings() -> Vec<Full> {
             kind: "Profile",
             plural: "profiles",
             spec: json!({ "releaseRef": { "name": "web" }, "targetSelector": selector(), "userdata": any() }),
-            status: json!({ "matchedTargets": 2, "conditions": [condition("EmptySelector", "True", "AllTargets")] }),
+            status: json!({ "matchedTargets": 2, "cause": cause(), "conditions": [condition("EmptySelector", "True", "AllTargets")] }),
             cells: json!(["web", 2, "AllTargets"]),
         },
         Full {
@@ -358,6 +363,7 @@ fn rendering() -> Vec<Full> {
             plural: "targets",
             spec: json!({ "renderRegistryRef": reference("registry"), "userdata": any(), "formerNames": ["old"], "reportInterval": "7d" }),
             status: json!({
+                "cause": cause(),
                 "bootstrapVersion": 3,
                 "chartURL": "oci://h/a/b:v0.0.3",
                 "observedGeneration": 1,
@@ -414,6 +420,7 @@ fn rendering() -> Vec<Full> {
                 "registryRef": reference("registry"),
             }),
             status: json!({
+                "cause": cause(),
                 "chartURL": "oci://h/a/b:v0.0.1",
                 "digest": "sha256:00",
                 "conditions": [
