@@ -315,12 +315,15 @@ pub async fn until_all_gone(sim: &Simulation) {
     .await;
 }
 
-/// Reason and message of `OCICleanup` on the release chart's artifact, while the condition is False.
+/// Reason and message of `OCICleanup` on an artifact of the release chart, while the condition is False.
 pub fn cleanup_failure(sim: &Simulation) -> Option<(String, String)> {
-    let artifact = sim.server.objects("RenderArtifact").find(|it| it["spec"]["repository"] == RELEASE)?;
-    let name = artifact["metadata"]["name"].as_str()?.to_owned();
-    let (status, reason, message) = sim.condition("RenderArtifact", "fleet", &name, "OCICleanup")?;
-    (status == "False").then_some((reason, message))
+    let artifacts = sim.server.objects("RenderArtifact").filter(|it| it["spec"]["repository"] == RELEASE);
+    let names: Vec<_> =
+        artifacts.filter_map(|it| Some(it["metadata"]["name"].as_str()?.to_owned())).collect();
+    names.iter().find_map(|name| {
+        let (status, reason, message) = sim.condition("RenderArtifact", "fleet", name, "OCICleanup")?;
+        (status == "False").then_some((reason, message))
+    })
 }
 
 /// Waits until `OCICleanup` is False, and returns its reason and message.
