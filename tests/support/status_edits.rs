@@ -50,6 +50,8 @@ pub fn without_volatile_fields(object: &Value) -> Value {
     let mut status = object["status"].clone();
     let mut none = Vec::new();
     let conditions = status["conditions"].as_array_mut().unwrap_or(&mut none);
+    // Only a slow render gets this condition.
+    conditions.retain(|condition| condition["type"] != "JobScheduled");
     conditions.sort_by_key(|condition| condition["type"].to_string());
     for condition in conditions {
         condition.as_object_mut().unwrap().remove("lastTransitionTime");
