@@ -531,7 +531,7 @@ fn is_held(object: &Value, finalizer: &str) -> bool {
 
 /// Returns whether no job will push the artifact's chart soon. Its RenderTask has failed or does not exist, as for an
 /// outdated chart of a suspended Target. Or its binding was restored, and its Target does not adopt it, because it needs
-/// another chart and is not ready.
+/// another chart and is not ready. Or its task was restored, and its Target was suspended before it adopted the task.
 fn has_no_next_attempt(world: &World, artifact: &Value) -> bool {
     let namespace = text(artifact, "/metadata/namespace");
     let task = world.server.get_object("RenderTask", namespace, text(artifact, "/spec/renderTaskRef"));
@@ -541,7 +541,9 @@ fn has_no_next_attempt(world: &World, artifact: &Value) -> bool {
     let mut bindings = bindings.iter().filter(|binding| {
         name_of(binding).0 == namespace && text(binding, "/spec/renderArtifactRef/name") == name
     });
+    let target = world.server.get_object("Target", namespace, text(&task, "/spec/ownerName"));
     condition(&task, "JobFailed").is_some_and(|it| it["status"] == "True")
+        || task["metadata"]["ownerReferences"].is_null() && target.is_some_and(|it| suspended(&it))
         || bindings.all(|binding| binding["metadata"]["ownerReferences"].is_null())
 }
 
