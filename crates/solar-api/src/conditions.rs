@@ -19,6 +19,8 @@ pub const STALLED: &[&str] = &[
     render_task::TAG_TAKEN,
     rolled_out::BUDGET_EXCEEDED,
     rolled_out::INVALID,
+    rolled_out::TOO_FEW_TARGETS,
+    rolled_out::WITHDRAWN,
     values_valid::INVALID,
     settings_valid::INVALID,
     available::DESCRIPTOR_MISSING,
@@ -201,6 +203,8 @@ pub mod installed {
     pub const INSTALLING: &str = "Installing";
     /// A chart fails on a cluster, or was suspended or edited there.
     pub const FAILED: &str = "Failed";
+    /// A workload is installed, but has too few available Pods.
+    pub const UNHEALTHY: &str = "Unhealthy";
     /// No recent report says what runs.
     pub const SILENT: &str = "Silent";
 }
@@ -401,7 +405,7 @@ pub mod rolled_out {
     pub const SOAKING: &str = "Soaking";
     /// The next stage needs an approval.
     pub const AWAITING_APPROVAL: &str = "AwaitingApproval";
-    /// `spec.rollout.paused` is set.
+    /// `spec.rollout.paused` is set, or a withdrawn revision was applied again.
     pub const PAUSED: &str = "Paused";
     /// Too many Targets fail or are silent.
     pub const BUDGET_EXCEEDED: &str = "BudgetExceeded";
@@ -409,6 +413,12 @@ pub mod rolled_out {
     pub const INVALID: &str = "InvalidRollout";
     /// The API server refuses the ReleaseRevision.
     pub const REVISION_NOT_STORED: &str = "RevisionNotStored";
+    /// The next batch waits for the window of its stage.
+    pub const OUTSIDE_WINDOW: &str = "OutsideWindow";
+    /// A stage has lost all its Targets, or has fewer than its `minTargets`.
+    pub const TOO_FEW_TARGETS: &str = "TooFewTargets";
+    /// The revision of the spec was undone.
+    pub const WITHDRAWN: &str = "Withdrawn";
     /// All reasons.
     pub const REASONS: &[&str] = &[
         COMPLETE,
@@ -419,6 +429,9 @@ pub mod rolled_out {
         BUDGET_EXCEEDED,
         INVALID,
         REVISION_NOT_STORED,
+        OUTSIDE_WINDOW,
+        TOO_FEW_TARGETS,
+        WITHDRAWN,
     ];
 }
 

@@ -23,6 +23,7 @@ mod render_artifact;
 mod render_binding;
 mod render_task;
 mod rollout;
+mod rollout_status;
 mod schema;
 mod shared;
 mod target;
@@ -63,10 +64,15 @@ pub use render_task::{
     Removal, RemovalStep, RenderTask, RenderTaskSpec, RenderTaskStatus, RenderTaskType,
     ResolvedResourceAccess,
 };
-pub use rollout::{Approval, Gate, Rollout, RolloutPhase, RolloutStatus, Stage, StageApproval, StageStatus};
+pub use rollout::{Approval, Gate, Rollout, Stage, StageApproval, TargetSkip, Window};
+pub use rollout_status::{
+    RevisionCount, RolloutPhase, RolloutStatus, StagePhase, StageRecord, StageStatus, Withdrawal,
+};
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 pub use target::{Target, TargetSpec, TargetStatus};
-pub use target_report::{ChartState, ReportedChart, TargetReport, TargetReportSpec, TargetReportStatus};
+pub use target_report::{
+    ChartState, Health, HealthState, ReportedChart, TargetReport, TargetReportSpec, TargetReportStatus,
+};
 pub use values::{Override, TargetValues, ValueFromTarget};
 pub use workload::{
     CrdPolicy, DeletionPolicy, Dependency, DriftDetection, DriftMode, HelmPatch, HelmSettings, IgnoreRule,

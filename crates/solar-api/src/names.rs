@@ -43,6 +43,8 @@ pub const LAST_BOOTSTRAP_ANNOTATION: &str = "solar.opendefense.cloud/last-bootst
 pub const REPLACED_AT_ANNOTATION: &str = "solar.opendefense.cloud/replaced-at";
 /// On a Release: a copy of the cursor in `status.rollout`, for backups without status. The controller sets it.
 pub const ROLLOUT_ANNOTATION: &str = "solar.opendefense.cloud/rollout";
+/// On a Release: the last request of `rollout undo` or `rollout resume`, as JSON.
+pub const ROLLOUT_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/rollout-request";
 /// On a Registry: the last webhooks that replicas on standby have received. The controller sets it.
 pub const WEBHOOK_HINTS_ANNOTATION: &str = "solar.opendefense.cloud/webhook-hints";
 /// On a discovered ComponentVersion: the name of its Component, cut to 63 characters.

@@ -1,6 +1,6 @@
 //! The stages in which a change of a Release reaches its Targets.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -10,6 +10,7 @@ use crate::schema;
 
 /// How a change reaches the Targets.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
 pub struct Rollout {
     /// When a Target is done: once the change is `Installed`, or, for fleets without reports, `Rendered`.
     #[serde(default)]
@@ -25,6 +26,13 @@ pub struct Rollout {
     /// The approvals for stages with `approval: Manual`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub approvals: Vec<StageApproval>,
+    /// The Targets that a revision does not wait for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub skips: Vec<TargetSkip>,
+    /// Withdraws a revision once failures have stalled it this long, such as `5m`; never by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
+    pub undo_after: Option<String>,
 }
 
 /// When a Target is done.
@@ -81,6 +89,47 @@ pub struct Stage {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
     pub soak: Option<String>,
+    /// When a Target of this stage is done, if that differs from `spec.rollout.gate`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gate: Option<Gate>,
+    /// The rollout stalls while the stage has fewer Targets. By default, a stage that never had one is skipped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(range(min = 0))]
+    pub min_targets: Option<i32>,
+    /// The shortest time between the starts of two batches, such as `15m`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
+    pub batch_interval: Option<String>,
+    /// When batches may start; at any time by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub window: Option<Window>,
+}
+
+/// A time of the week, as a clock in its time zone shows it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct Window {
+    /// The days on which it opens, from `Mon` to `Sun`; all by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub days: Option<Vec<String>>,
+    /// When it opens, such as `22:00`; `00:00` by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub from: Option<String>,
+    /// When it closes; `24:00` by default. A time before `from` is on the next day.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+    /// An IANA time zone, such as `Europe/Berlin`; `UTC` by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
+}
+
+/// Lets one revision go on without one Target.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct TargetSkip {
+    /// The revision, as in `status.rollout.revision`.
+    pub revision: String,
+    /// The Target as `NAMESPACE/NAME`, or as `NAME` in the namespace of the Release.
+    pub target: String,
 }
 
 /// Allows one revision to enter one stage.
@@ -90,84 +139,4 @@ pub struct StageApproval {
     pub revision: String,
     /// Name of the stage.
     pub stage: String,
-}
-
-/// How the Targets get the current revision.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub enum RolloutPhase {
-    #[default]
-    #[allow(missing_docs, reason = "a description would change the form of the schema")]
-    Staged,
-    #[allow(missing_docs, reason = "a description would change the form of the schema")]
-    AtOnce,
-    #[allow(missing_docs, reason = "a description would change the form of the schema")]
-    Complete,
-}
-
-/// How far a change has come.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
-#[serde(rename_all = "camelCase")]
-pub struct RolloutStatus {
-    /// `Staged`, `AtOnce` for the first revision and a return to the stable one, or `Complete`.
-    pub phase: RolloutPhase,
-    /// The revision that is rolled out.
-    pub revision: String,
-    /// The last revision that has passed all stages. New Targets get it until the cursor passes them.
-    pub stable: String,
-    /// The stable revision before that.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub previous: Option<String>,
-    /// The last stage that has started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stage: Option<String>,
-    /// `NAMESPACE/NAME` of the last Target of that stage that may have the revision. Targets are sorted by name.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cursor: Option<String>,
-    /// The cursor before the current batch.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub previous_cursor: Option<String>,
-    /// Identifies the names and selectors of the stages that the cursor refers to.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub stages_hash: Option<String>,
-    /// When the current batch started.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "schema::optional_time")]
-    pub batch_time: Option<Time>,
-    /// When the stage began to soak.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "schema::optional_time")]
-    pub soak_time: Option<Time>,
-    /// The uid of the Release. Another one means that it was restored from a backup.
-    #[serde(default, rename = "releaseUID", skip_serializing_if = "Option::is_none")]
-    pub release_uid: Option<String>,
-    /// When the Release was restored.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(schema_with = "schema::optional_time")]
-    pub restore_time: Option<Time>,
-    /// The stage that waits for an approval.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub awaits_approval: Option<String>,
-    /// The Targets that are done, and all Targets, such as `12/200`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub progress: Option<String>,
-    /// The stages, until the rollout is complete.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub stages: Vec<StageStatus>,
-}
-
-/// The Targets of a stage. Those that the cursor has not passed only count in `total`.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
-pub struct StageStatus {
-    /// Name of the stage.
-    pub name: String,
-    /// All its Targets.
-    pub total: i32,
-    /// Targets that have passed the gate.
-    pub done: i32,
-    /// Targets that are on their way.
-    pub pending: i32,
-    /// Targets that fail, or have missed the deadline.
-    pub failed: i32,
-    /// Targets that are silent, suspended or without a report.
-    pub silent: i32,
 }

@@ -94,6 +94,10 @@ pub struct TargetStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub report_time: Option<Time>,
+    /// When a rollout last asked for a new report. An agent answers at once.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub report_request_time: Option<Time>,
     /// The conditions `RegistryResolved`, `ReleasesResolved`, `ReleasesRendered`, `BootstrapReady`, `Ready`,
     /// `Removing` and `Installed`.
     #[serde(default)]

@@ -34,6 +34,10 @@ pub struct TargetReportSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub observed_at: Option<Time>,
+    /// The `status.reportRequestTime` of the Target that the reporter had seen before it observed the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub requested_at: Option<Time>,
     /// UID of the Target, if the reporter knows it.
     #[serde(default, rename = "targetUID", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
@@ -108,6 +112,35 @@ pub struct ReportedChart {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
     pub message: Option<String>,
+    /// The health of its Deployments, StatefulSets and DaemonSets. Absent if the reporter cannot read them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health: Option<Health>,
+}
+
+/// The health of the workloads of a release.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Health {
+    /// `Healthy` or `Unhealthy`.
+    pub state: HealthState,
+    /// Since when it has been unhealthy, by the same clock as `observedAt`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub since: Option<Time>,
+    /// The unhealthy object, with its numbers. At most 1024 bytes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
+    pub message: Option<String>,
+}
+
+/// Whether workloads have enough available Pods.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum HealthState {
+    /// All of them have.
+    Healthy,
+    /// One of them has too few, or was deleted.
+    #[default]
+    Unhealthy,
 }
 
 impl ReportedChart {

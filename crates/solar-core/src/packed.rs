@@ -200,6 +200,17 @@ impl Pack for api::RolloutPhase {
     }
 }
 
+impl Pack for api::StagePhase {
+    fn write(&self, to: &mut Vec<u8>) {
+        (*self as u64).write(to);
+    }
+
+    fn read(from: &mut &[u8]) -> Option<Self> {
+        let number = u64::read(from)?;
+        [Self::Waiting, Self::Started, Self::Passed].into_iter().find(|phase| *phase as u64 == number)
+    }
+}
+
 impl Pack for Time {
     fn write(&self, to: &mut Vec<u8>) {
         self.0.as_second().write(to);
@@ -257,12 +268,16 @@ macro_rules! pack_fields {
 
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
-    api::TargetStatus { bootstrap_version, chart_url, observed_generation, report_time, conditions, cause }
+    api::TargetStatus { bootstrap_version, chart_url, observed_generation, report_time, report_request_time, conditions, cause }
     api::ReleaseStatus { observed_generation, conditions, effective_unique_name, render_task_ref, targets, rollout }
     api::RolloutStatus {
-        phase, revision, stable, previous, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
-        release_uid, restore_time, awaits_approval, progress, stages
+        phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
+        report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,
+        withdrawn, last_request, revisions
     }
+    api::StageRecord { name, phase, targets, failed }
+    api::Withdrawal { revision, to, cause }
+    api::RevisionCount { revision, targets }
     api::StageStatus { name, total, done, pending, failed, silent }
     api::TargetCounts { installed, installing, failed, unknown }
     api::ComponentVersionStatus { observed_generation, conditions, descriptor_missing_since, observed_recheck }

@@ -56,6 +56,7 @@ fn reported_chart() -> Value {
     json!({
         "name": "web", "state": "Failed", "since": "2026-01-02T03:04:05Z", "digest": digest, "attemptedDigest": digest,
         "chartVersion": "1.0.0", "appVersion": "1.0", "message": "why", "waitsFor": "db", "isHandedOver": true,
+        "health": { "state": "Unhealthy", "since": "2026-01-02T03:04:05Z", "message": "why" },
     })
 }
 
@@ -123,9 +124,12 @@ fn rollout() -> Value {
         "paused": true,
         "stages": [{
             "name": "canary", "targetSelector": selector(), "approval": "Manual", "batchSize": 2, "maxFailed": "1%",
-            "maxSilent": "100%", "deadline": "1h", "soak": "2d",
+            "maxSilent": "100%", "deadline": "1h", "soak": "2d", "gate": "Installed", "minTargets": 1, "batchInterval": "15m",
+            "window": { "days": ["Mon"], "from": "22:00", "to": "04:00", "timeZone": "Europe/Berlin" },
         }],
         "approvals": [{ "revision": "r2", "stage": "canary" }],
+        "skips": [{ "revision": "r2", "target": "a/b" }],
+        "undoAfter": "5m",
     })
 }
 
@@ -136,6 +140,10 @@ fn rollout_status() -> Value {
         "previousCursor": "a/b", "stagesHash": "s1", "batchTime": time, "soakTime": time, "restoreTime": time,
         "releaseUID": "uid", "awaitsApproval": "rest", "progress": "4/10",
         "stages": [{ "name": "canary", "total": 10, "done": 4, "pending": 3, "failed": 2, "silent": 1 }],
+        "earlier": ["r9"], "reportRequestTime": time, "stallTime": time, "release": "a/web", "lastRequest": "1",
+        "records": [{ "name": "canary", "phase": "Started", "targets": ["a/b"], "failed": ["a/b"] }],
+        "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why" }],
+        "revisions": [{ "revision": "r2", "targets": 4 }],
     })
 }
 
@@ -376,6 +384,7 @@ fn rendering() -> Vec<Full> {
                     condition("Installed", "Unknown", "Silent"),
                 ],
                 "reportTime": "2026-01-02T03:04:05Z",
+                "reportRequestTime": "2026-01-02T03:04:05Z",
             }),
             cells: json!(["registry", "False", "Pending", 3, "Unknown", "Pending", "Waiting"]),
         },
@@ -384,6 +393,7 @@ fn rendering() -> Vec<Full> {
             plural: "targetreports",
             spec: json!({
                 "observedAt": "2999-01-02T03:04:05Z",
+                "requestedAt": "2026-01-02T03:04:05Z",
                 "targetUID": "uid",
                 "reporter": "agent",
                 "bootstrapURL": "oci://registry.example/default/bootstrap-t",

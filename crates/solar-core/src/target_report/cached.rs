@@ -48,6 +48,8 @@ pub struct Observation {
     pub observed_at: Timestamp,
     /// When it was written, by the clock of the API server or the controller.
     pub arrived_at: Option<Timestamp>,
+    /// The last request for a report that it answers.
+    pub requested_at: Option<Timestamp>,
     /// The uid of its Target, if it is known.
     pub target_uid: Option<Box<str>>,
     /// The process that has written it, if it is known.
@@ -131,6 +133,7 @@ impl Observation {
         Some(Self {
             observed_at: spec.observed_at.as_ref()?.0,
             arrived_at: None,
+            requested_at: spec.requested_at.as_ref().map(|time| time.0),
             target_uid: spec.target_uid.as_deref().map(Into::into),
             reporter: spec.reporter.as_deref().map(Into::into),
             follows: spec
@@ -149,11 +152,17 @@ impl Observation {
         self.arrived_at.map_or(self.observed_at, |arrived| arrived.min(self.observed_at))
     }
 
+    /// Returns the latest request for a report that it satisfies. An answer does not depend on the reporter's clock.
+    pub fn covers(&self) -> Timestamp {
+        self.requested_at.map_or(self.time(), |requested| requested.max(self.time()))
+    }
+
     /// Returns whether `other` only differs in its times and its reporter.
     pub fn is_repeated_by(&self, other: &Self) -> bool {
         let Self {
             observed_at: _,
             arrived_at: _,
+            requested_at: _,
             reporter: _,
             target_uid,
             follows,

@@ -99,6 +99,7 @@ proptest! {
             chart_url: a.clone(),
             observed_generation: numbers.1,
             report_time: time.clone(),
+            report_request_time: time.clone(),
             conditions: conditions.clone(),
         })?;
         comes_back(api::ReleaseStatus {

@@ -1,0 +1,164 @@
+//! How far the change of a Release has come.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::KubeSchema;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use crate::schema;
+
+/// How the Targets get the current revision.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub enum RolloutPhase {
+    #[default]
+    #[allow(missing_docs, reason = "a description would change the form of the schema")]
+    Staged,
+    #[allow(missing_docs, reason = "a description would change the form of the schema")]
+    AtOnce,
+    #[allow(missing_docs, reason = "a description would change the form of the schema")]
+    Complete,
+}
+
+/// How far a change has come.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RolloutStatus {
+    /// `Staged`, `AtOnce` for the first revision and a return to the stable one, or `Complete`.
+    pub phase: RolloutPhase,
+    /// The revision that is rolled out.
+    pub revision: String,
+    /// The last revision that has passed all stages. New Targets get it until their batch starts.
+    pub stable: String,
+    /// The stable revision before that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous: Option<String>,
+    /// The last few stable revisions before that, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier: Vec<String>,
+    /// The stage that runs, or has run last.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stage: Option<String>,
+    /// `NAMESPACE/NAME` of the last Target of that stage that has been in a batch. Targets are sorted by name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cursor: Option<String>,
+    /// The cursor before the current batch.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub previous_cursor: Option<String>,
+    /// Identifies the names and selectors of the stages that the cursor refers to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stages_hash: Option<String>,
+    /// When the current batch started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub batch_time: Option<Time>,
+    /// When the stage began to soak.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub soak_time: Option<Time>,
+    /// When the time of the soak ran out. It ends with reports that are not older.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub report_request_time: Option<Time>,
+    /// Since when failures have stalled the rollout.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub stall_time: Option<Time>,
+    /// `NAMESPACE/NAME` of the Release. Another one means that the Release is a copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<String>,
+    /// The uid of the Release. Another one means that it was restored from a backup.
+    #[serde(default, rename = "releaseUID", skip_serializing_if = "Option::is_none")]
+    pub release_uid: Option<String>,
+    /// When the Release was restored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub restore_time: Option<Time>,
+    /// The stage that waits for an approval.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub awaits_approval: Option<String>,
+    /// The Targets that are done, and all Targets, such as `12/200`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<String>,
+    /// The stages, until the rollout is complete.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stages: Vec<StageStatus>,
+    /// What has happened to the revision in each stage.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub records: Vec<StageRecord>,
+    /// The last revisions that were undone, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub withdrawn: Vec<Withdrawal>,
+    /// The id of the last request from `rollout undo` or `rollout resume` that was handled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_request: Option<String>,
+    /// The most common revisions of the Targets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revisions: Vec<RevisionCount>,
+}
+
+/// What has happened to a revision in one stage. The lists are limited in size.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct StageRecord {
+    /// Name of the stage.
+    pub name: String,
+    /// `Waiting`, `Started` or `Passed`.
+    pub phase: StagePhase,
+    /// The first Targets that it has had, as `NAMESPACE/NAME`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub targets: Vec<String>,
+    /// The Targets that have failed in it, and have not reported the revision as healthy since.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failed: Vec<String>,
+}
+
+/// How far a revision has come in one stage.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum StagePhase {
+    #[default]
+    #[allow(missing_docs, reason = "a description would change the form of the schema")]
+    Waiting,
+    #[allow(missing_docs, reason = "a description would change the form of the schema")]
+    Started,
+    #[allow(missing_docs, reason = "a description would change the form of the schema")]
+    Passed,
+}
+
+/// A revision that was undone. No Target keeps it, and it is only rolled out again after `rollout resume`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct Withdrawal {
+    /// The revision.
+    pub revision: String,
+    /// The revision that its Targets get instead, if that is not the stable one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+    /// Why it was withdrawn. Absent once the Release has had another content.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+}
+
+/// The number of Targets with one revision.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct RevisionCount {
+    /// The revision.
+    pub revision: String,
+    /// The Targets that have it, or are getting it.
+    pub targets: i32,
+}
+
+/// The Targets of a stage. Those that wait for their batch only count in `total`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct StageStatus {
+    /// Name of the stage.
+    pub name: String,
+    /// All its Targets.
+    pub total: i32,
+    /// Targets that have passed the gate, or are skipped.
+    pub done: i32,
+    /// Targets that are on their way.
+    pub pending: i32,
+    /// Targets that fail, or have missed the deadline.
+    pub failed: i32,
+    /// Targets that are silent, suspended or without a report.
+    pub silent: i32,
+}
