@@ -61,7 +61,13 @@ pub(super) async fn deliver(
         let report =
             current(&releases.borrow_and_update(), &sources.borrow_and_update()).filter(|_| has_target);
         let target_uid = target.as_ref().and_then(|it| it.uid.clone());
-        let report = report.map(|it| TargetReportSpec { target_uid, reporter: Some(reporter.clone()), ..it });
+        let requested_at = target.as_ref().and_then(|it| it.requested_at).map(Time);
+        let report = report.map(|it| TargetReportSpec {
+            target_uid,
+            requested_at,
+            reporter: Some(reporter.clone()),
+            ..it
+        });
         let interval = target.as_ref().map_or(DEFAULT_INTERVAL, |target| target.interval);
         let now = agent.clock.now();
         let due = report.as_ref().map(|report| schedule.due(report, interval, now));

@@ -13,6 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::BoxFuture;
+use jiff::Timestamp;
 use kube::Client;
 use kube::api::ApiResource;
 use kube::runtime::watcher;
@@ -55,6 +56,8 @@ struct Target {
     interval: Duration,
     /// The tag of the current bootstrap chart.
     tag: Option<String>,
+    /// When a rollout last asked for a report.
+    requested_at: Option<Timestamp>,
 }
 
 impl From<&Value> for Target {
@@ -64,6 +67,7 @@ impl From<&Value> for Target {
             uid: target["metadata"]["uid"].as_str().map(Into::into),
             interval: target_report::interval(target["spec"]["reportInterval"].as_str()),
             tag: url.and_then(|url| url.rsplit_once(':')).map(|(_, tag)| tag.to_owned()),
+            requested_at: target["status"]["reportRequestTime"].as_str().and_then(|time| time.parse().ok()),
         }
     }
 }

@@ -71,7 +71,8 @@ impl Schedule {
             let installing = charts(report).filter(|chart| chart.state == ChartState::Installing);
             // A chart that is stuck does not delay the results of others.
             let mut begun = installing.filter(|chart| !charts(&sent.report).any(|before| before == *chart));
-            let wait = if begun.next().is_some() { IN_PROGRESS } else { SETTLED };
+            let is_answer = report.requested_at != sent.report.requested_at;
+            let wait = if begun.next().is_some() && !is_answer { IN_PROGRESS } else { SETTLED };
             due = due.min(*self.differs_since.get_or_insert(now) + wait);
         }
         due.max(self.not_before)

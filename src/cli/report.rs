@@ -50,7 +50,7 @@ pub fn run(args: &ReportArgs) -> Result<(), String> {
     report.metadata.namespace = Some(name.namespace.to_string());
     let mut report = json!(report);
     // `kubectl apply` would keep the fields that an agent has written, unless they are null.
-    for field in ["targetUID", "reporter", "bootstrapURL"] {
+    for field in ["targetUID", "reporter", "requestedAt", "bootstrapURL"] {
         report["spec"][field] = report["spec"][field].take();
     }
     for field in ["since", "digest", "attemptedDigest", "message"] {

@@ -4,7 +4,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
-use crate::rollout::{Rollout, RolloutStatus};
+use crate::rollout::Rollout;
+use crate::rollout_status::RolloutStatus;
 use crate::schema;
 use crate::shared::{JsonObject, ObjectReference};
 use crate::values::{Override, ValueFromTarget};

@@ -1,13 +1,22 @@
 //! A simulated cluster: the model of Flux, which installs real charts but runs nothing.
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
 use flux_model::{Charts, Event, Reference, Release, Workload};
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use oci_embedded::RegistryStore;
 use oci_registry::{Address, Digest, chart_layer};
-use solar_api::{ChartState, ReportedChart, TargetReportSpec};
+use serde_json::Value;
+use solar_api::{ChartState, Health, HealthState, ReportedChart, TargetReportSpec};
 
 /// A workload with this value fails, with the value as its message.
 const FAILURE_VALUE: &str = "simulatedFailure";
+/// A workload with this value is installed, and then crashes with the value as its message.
+const CRASH_VALUE: &str = "simulatedCrash";
+/// How long such a workload is healthy.
+const BEFORE_CRASH: SignedDuration = SignedDuration::from_secs(5);
 
 /// The charts of these registries. Hosts are ignored, because release charts are pulled by digest.
 pub struct StoredCharts<'a>(pub Vec<&'a RegistryStore>);
@@ -48,6 +57,8 @@ pub struct SimulatedCluster {
     installed: Option<String>,
     /// The digest of a later one that its guard has refused.
     refused: Option<String>,
+    /// When workloads crash, by their uid and their Helm revision.
+    crashes: BTreeMap<(u64, u64), Timestamp>,
 }
 
 impl SimulatedCluster {
@@ -76,7 +87,34 @@ impl SimulatedCluster {
         &self.model
     }
 
-    /// Returns its report, without a time. If the cluster `is_failing`, all its workloads fail.
+    /// Adds the crashes until `now` to its `report`, and returns when the next workload crashes. The time of a workload
+    /// runs from the first call that finds it. If the cluster `is_crashing`, all its workloads crash at once.
+    pub fn crash(
+        &mut self,
+        report: &mut TargetReportSpec,
+        is_crashing: bool,
+        now: Timestamp,
+    ) -> Option<Timestamp> {
+        let known = std::mem::take(&mut self.crashes);
+        for (release, entry) in self.model.releases().zip(&mut report.releases) {
+            let (Some(workload), Some(health)) = (release.workload, &mut entry.health) else { continue };
+            let (at, cause) = match &workload.values[CRASH_VALUE] {
+                _ if is_crashing => (now, "every workload crashes on this cluster".to_owned()),
+                Value::Null => continue,
+                value => (now.saturating_add(BEFORE_CRASH).unwrap_or(now), text(value)),
+            };
+            let key = (workload.uid, workload.revision);
+            let at = known.get(&key).map_or(at, |known| at.min(*known));
+            self.crashes.insert(key, at);
+            if at <= now {
+                let message = Some(simulated(&cause));
+                *health = Health { state: HealthState::Unhealthy, since: Some(Time(at)), message };
+            }
+        }
+        self.crashes.values().copied().filter(|at| *at > now).min()
+    }
+
+    /// Returns its report, without a time and before any crash. If the cluster `is_failing`, all its workloads fail.
     pub fn report(&self, is_failing: bool) -> TargetReportSpec {
         let (state, message) = match (&self.installed, &self.refused) {
             (_, Some(_)) => (
@@ -122,12 +160,8 @@ pub fn entry(release: Release<'_>, is_failing: bool) -> ReportedChart {
             (ChartState::Failed, Some("every workload fails on this cluster".to_owned()))
         }
         Some(value) if value.is_null() => (ChartState::Installed, None),
-        Some(value) => {
-            (ChartState::Failed, Some(value.as_str().map_or_else(|| value.to_string(), Into::into)))
-        }
+        Some(value) => (ChartState::Failed, Some(text(value))),
     };
-    let fit =
-        |cause| solar_core::condition::fit_text(&format!("simulated: {cause}"), ReportedChart::MAX_MESSAGE);
     ReportedChart {
         name: release.unique_name.to_owned(),
         state,
@@ -137,7 +171,17 @@ pub fn entry(release: Release<'_>, is_failing: bool) -> ReportedChart {
         has_target_values: release.has_target_values,
         waits_for: release.waits_for.filter(|_| !release.is_handed_over).map(Into::into),
         is_handed_over: release.is_handed_over,
-        message: cause.map(fit),
+        message: cause.as_deref().map(simulated),
+        health: (state == ChartState::Installed)
+            .then(|| Health { state: HealthState::Healthy, ..Health::default() }),
         ..ReportedChart::default()
     }
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), Into::into)
+}
+
+fn simulated(cause: &str) -> String {
+    solar_core::condition::fit_text(&format!("simulated: {cause}"), ReportedChart::MAX_MESSAGE)
 }

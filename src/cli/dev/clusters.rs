@@ -2,8 +2,10 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
+use std::time::Duration;
 
 use futures::StreamExt as _;
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::Api;
 use kube::runtime::watcher::{self, Event};
@@ -23,11 +25,12 @@ use crate::agent;
 #[derive(Default)]
 struct Edge {
     cluster: SimulatedCluster,
-    /// The last report, without its time.
+    /// The last report, without its time and its crashes.
     report: TargetReportSpec,
-    /// When to repeat it; `None` while the cluster is silent.
+    is_crashing: bool,
+    /// When to report again; `None` while the cluster is silent.
     next: Option<Instant>,
-    interval: std::time::Duration,
+    interval: Duration,
 }
 
 impl Edge {
@@ -36,11 +39,28 @@ impl Edge {
         let url = target.status.as_ref().and_then(|status| status.chart_url.as_deref());
         let Some(url) = url.filter(|_| mode != "silent") else { return self.next = None };
         self.cluster.install(url, &StoredCharts(vec![store]));
-        let report = TargetReportSpec { target_uid: target.uid(), ..self.cluster.report(mode == "failing") };
+        let report = TargetReportSpec {
+            target_uid: target.uid(),
+            requested_at: target.status.as_ref().and_then(|status| status.report_request_time.clone()),
+            ..self.cluster.report(mode == "failing")
+        };
         let interval = target_report::interval(target.spec.report_interval.as_deref());
-        if self.next.is_none() || report != self.report || interval != self.interval {
-            (self.report, self.interval, self.next) = (report, interval, Some(Instant::now()));
+        let is_crashing = mode == "crashing";
+        if self.next.is_none()
+            || (&report, interval, is_crashing) != (&self.report, self.interval, self.is_crashing)
+        {
+            (self.report, self.interval, self.is_crashing) = (report, interval, is_crashing);
+            self.next = Some(Instant::now());
         }
+    }
+
+    /// Returns the report of `now`, and plans the next one.
+    fn observe(&mut self, now: Timestamp) -> TargetReportSpec {
+        let mut report = TargetReportSpec { observed_at: Some(Time(now)), ..self.report.clone() };
+        let crash = self.cluster.crash(&mut report, self.is_crashing, now);
+        let wait = crash.map_or(self.interval, |at| at.duration_since(now).unsigned_abs().min(self.interval));
+        self.next = Some(Instant::now() + wait);
+        report
     }
 }
 
@@ -55,9 +75,8 @@ pub async fn simulate(client: Client, store: RegistryStore, clock: Clock) {
             biased;
             () = tokio::time::sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {
                 for (name, edge) in edges.iter_mut().filter(|(_, edge)| edge.next.is_some() && edge.next <= next) {
-                    edge.next = Some(Instant::now() + edge.interval);
-                    let report = TargetReportSpec { observed_at: Some(Time(clock.wall())), ..edge.report.clone() };
-                    if let Err(problem) = agent::store(&client, name, report).await {
+                    if let Err(problem) = agent::store(&client, name, edge.observe(clock.wall())).await {
+                        edge.next = edge.next.min(Some(Instant::now() + retry::AGENT.longest));
                         tracing::debug!(%name, %problem, "a simulated cluster cannot report");
                     }
                 }

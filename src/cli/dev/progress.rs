@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use solar_api::conditions::installed::{self, FAILED, UP_TO_DATE};
+use solar_api::conditions::installed::{self, FAILED, UNHEALTHY, UP_TO_DATE};
 use solar_api::names::SIMULATE_LABEL;
 use solar_core::condition;
 use solar_core::object::ObjectName;
@@ -88,7 +88,7 @@ pub(super) async fn until_installed(shared: &Arc<App>, expected: &[ObjectName]) 
         let conditions = target.status.get().conditions;
         is_active
             && condition::find(&conditions, installed::TYPE)
-                .is_none_or(|it| ![UP_TO_DATE, FAILED].contains(&&*it.reason))
+                .is_none_or(|it| ![UP_TO_DATE, FAILED, UNHEALTHY].contains(&&*it.reason))
     };
     while expected.iter().any(|name| shared.cache.read().targets.get(name).is_some_and(is_waiting)) {
         tokio::time::sleep(INTERVAL).await;

@@ -154,6 +154,7 @@ fn describe(
         (State::Failed(_), Some(problem)) => (Phase::Failed, problem.as_str()),
         (State::Failed(_) | State::Blocked(_), _) => (Phase::Failed, "Blocked"),
         (State::Installed, _) => (Phase::Ready, "Installed"),
+        (State::Unhealthy(_), _) => (Phase::Updating, "Unhealthy"),
         (State::Installing, _) => (Phase::Updating, "Installing"),
         (State::Rendered, _) => (Phase::Idle, "Rendered, no report"),
         (State::Rendering, _) if !matches!(delivery.contact, Contact::Lost(_)) => match wanted {
@@ -195,6 +196,7 @@ mod tests {
                 is_pushed,
                 since: None,
                 contact: Contact::Live,
+                has_health: true,
                 report: None,
             };
             assert_eq!(describe(&delivery, wanted, reported), expected, "{delivery:?}");

@@ -1,13 +1,17 @@
 //! The state of a delivery. This is the only place that compares a report with charts.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use jiff::Timestamp;
 use solar_api::{ChartState, Gate};
 
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
-use crate::target_report::{Chart, Observation, Silence};
+use crate::target_report::{Chart, Health, Observation, Silence};
+
+/// An unhealthy release counts as failed after this long. A restart of its only Pod takes less.
+const UNHEALTHY_LIMIT: Duration = Duration::from_secs(30);
 
 /// One Release on one Target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +28,8 @@ pub struct Delivery {
     pub since: Option<Timestamp>,
     /// Whether the cluster reports.
     pub contact: Contact,
+    /// Whether the last report has its health. Only an installed release has one, and only from a reporter that may read it.
+    pub has_health: bool,
     /// The [version](crate::target_report::CachedReport::version) of the report that the state is based on.
     pub report: Option<i64>,
 }
@@ -43,9 +49,11 @@ pub enum State {
     Rendered,
     /// The cluster is behind.
     Installing,
-    /// The cluster runs it.
+    /// The cluster runs it, and reports nothing unhealthy.
     Installed,
-    /// It fails on the cluster, or was suspended or edited there.
+    /// The cluster runs it, and a workload has just become unhealthy. If that lasts, it has failed.
+    Unhealthy(Arc<str>),
+    /// It fails on the cluster, stays unhealthy, or was suspended or edited there.
     Failed(Arc<str>),
     /// Its charts are in the registry, and no report says what runs.
     Silent(Silence),
@@ -126,6 +134,8 @@ pub struct Evidence<'a> {
     pub bootstrap: Option<PayloadHash>,
     /// Whether any bootstrap chart was pushed. Until then, Flux fails to find one.
     pub has_chart: bool,
+    /// The time of the comparison.
+    pub now: Timestamp,
 }
 
 /// Returns the state of the chart with the digest `wanted`. A state only counts for the digest that it describes.
@@ -170,11 +180,26 @@ impl Evidence<'_> {
         }
     }
 
-    /// Returns `Installed`, `Failed` or `Installing` for a release. `chart` is its entry in the report.
+    /// Returns for how much longer an unhealthy chart does not count as failed.
+    pub fn patience(&self, chart: &Chart) -> Option<Duration> {
+        let Health::Unhealthy(since) = chart.health else { return None };
+        let lasted = Duration::try_from(self.now.duration_since(since)).unwrap_or_default();
+        UNHEALTHY_LIMIT.checked_sub(lasted).filter(|left| !left.is_zero())
+    }
+
+    /// Returns `Installed`, `Unhealthy`, `Failed` or `Installing` for a release. `chart` is its entry in the report.
     fn of_release(&self, chart: Option<&Chart>, pushed: Option<Pushed>) -> State {
         match chart.map(|chart| (chart, self.of_chart(chart, pushed))) {
+            Some((chart, ChartState::Installed)) if chart.is_unhealthy() => {
+                let why = chart.describe_problem("It").into();
+                if self.patience(chart).is_some() { State::Unhealthy(why) } else { State::Failed(why) }
+            }
             Some((_, ChartState::Installed)) => State::Installed,
             Some((chart, state)) if state.is_problem() => State::Failed(chart.describe_problem("It").into()),
+            // A failed poll keeps nothing from a cluster that has the last bootstrap chart.
+            _ if self.has_bootstrap() && self.report.bootstrap.state == ChartState::FetchFailed => {
+                State::Installing
+            }
             _ => self.obstacle().map_or(State::Installing, |why| State::Failed(why.into())),
         }
     }
@@ -235,7 +260,8 @@ mod tests {
     const PUSHED: Pushed = Pushed { digest: PayloadHash([2; 32]), since: None, takes_values: false };
 
     fn facts(report: &Observation) -> Facts<'_> {
-        let evidence = Some(Evidence { report, bootstrap: Some(PayloadHash([4; 32])), has_chart: true });
+        let (bootstrap, now) = (Some(PayloadHash([4; 32])), report.observed_at);
+        let evidence = Some(Evidence { report, bootstrap, has_chart: true, now });
         let chart = report.releases.first();
         Facts { pushed: Some(PUSHED), standstill: None, contact: Contact::Live, evidence, chart }
     }
@@ -266,12 +292,38 @@ mod tests {
     }
 
     #[test]
+    fn an_unhealthy_release_is_not_done_and_fails_after_30_seconds() {
+        let unhealthy =
+            |since| json!({ "state": "Unhealthy", "since": Timestamp::from_second(since).unwrap() });
+        for (health, installed, now, expected) in [
+            (json!(null), 2, 99, "Installed"),
+            (json!({ "state": "Healthy" }), 2, 99, "Installed"),
+            (unhealthy(0), 2, 29, "Unhealthy"),
+            (unhealthy(0), 2, 30, "Failed"),
+            (unhealthy(0), 1, 30, "Installing"),
+            // The report has the time 10.
+            (unhealthy(500), 2, 40, "Failed"),
+            (json!({ "state": "Unhealthy" }), 2, 39, "Unhealthy"),
+            (json!({ "state": "Unhealthy" }), 2, 40, "Failed"),
+        ] {
+            let mut release = chart(Installed, installed, 0);
+            release["health"] = health.clone();
+            let report = observed(chart(Installed, 4, 0), release);
+            let now = Timestamp::from_second(now).unwrap();
+            let evidence = facts(&report).evidence.map(|it| Evidence { now, ..it });
+            assert_eq!(word(Facts { evidence, ..facts(&report) }), expected, "{health} {installed} {now}");
+        }
+    }
+
+    #[test]
     fn a_release_that_is_behind_fails_if_the_cluster_cannot_install_the_bootstrap_chart() {
         for (bootstrap, installed, expected) in [
             (chart(Failed, 3, 4), 1, "Failed"),
             (chart(Failed, 3, 4), 2, "Installed"),
             (chart(Failed, 3, 0), 1, "Installing"),
             (chart(FetchFailed, 3, 0), 1, "Failed"),
+            (chart(FetchFailed, 3, 0), 2, "Installed"),
+            (chart(FetchFailed, 4, 0), 1, "Installing"),
         ] {
             assert_eq!(word(facts(&observed(bootstrap, chart(Installed, installed, 0)))), expected);
         }
@@ -317,6 +369,7 @@ mod tests {
             (State::Installed, true, "new", [true, true], Count::Installed),
             (State::Installed, true, "newer", [false, false], Count::Installing),
             (State::Installing, true, "new", [true, false], Count::Installing),
+            (State::Unhealthy("why".into()), true, "new", [true, false], Count::Installing),
             (failed(), true, "new", [true, false], Count::Failed),
             (failed(), true, "newer", [false, false], Count::Installing),
             (failed(), false, "new", [false, false], Count::Failed),
@@ -328,6 +381,7 @@ mod tests {
                 is_pushed,
                 since: None,
                 contact: Contact::Live,
+                has_health: true,
                 report: Some(1),
             };
             let found = [Gate::Rendered, Gate::Installed].map(|gate| delivery.before(gate, wanted).is_none());

@@ -134,7 +134,11 @@ impl<'a> Run<'a> {
                     tally.pending.push(name);
                 }
                 State::Blocked(why) | State::Failed(why) => tally.failed.push((name, why)),
-                State::Refused(_) | State::Rendering | State::Installing | State::Installed => {
+                State::Refused(_)
+                | State::Rendering
+                | State::Installing
+                | State::Installed
+                | State::Unhealthy(_) => {
                     let since = (*own).max(is_in_batch.then_some(batch_time)).unwrap_or(self.now);
                     match self.stages.list[stage].deadline {
                         Some(deadline) if self.until(since, deadline).is_none() => {

@@ -52,8 +52,10 @@ pub(super) fn of_change(
     if let Some(new) = changed(installed::TYPE) {
         let before = condition::find(&stored.conditions, installed::TYPE).map(|old| &*old.reason);
         let reason = match (before, &*new.reason) {
-            (Some(installed::FAILED), installed::FAILED) | (None | Some(SILENT), installed::SILENT) => None,
-            (_, installed::FAILED) => Some(INSTALL_FAILED),
+            (Some(installed::FAILED), installed::FAILED)
+            | (Some(installed::UNHEALTHY), installed::UNHEALTHY)
+            | (None | Some(SILENT), installed::SILENT) => None,
+            (_, installed::FAILED | installed::UNHEALTHY) => Some(INSTALL_FAILED),
             (_, installed::SILENT) => Some(SILENT),
             _ => None,
         };

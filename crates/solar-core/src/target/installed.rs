@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UP_TO_DATE};
+use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UNHEALTHY, UP_TO_DATE};
 use solar_api::conditions::ready;
 use solar_api::conditions::render_task::JOB_SUCCEEDED;
 use solar_api::{self as api, ChartState};
@@ -23,7 +23,7 @@ use crate::hash::PayloadHash;
 use crate::object::ObjectName;
 use crate::retry;
 use crate::table::IndexKey;
-use crate::target_report::{self, Chart, Silence, last_observation, standing};
+use crate::target_report::{self, Chart, Health, Silence, last_observation, standing};
 
 /// The report of a Target, beside its charts.
 pub(super) struct Comparison<'a> {
@@ -60,6 +60,7 @@ impl<'a> Comparison<'a> {
             report,
             bootstrap: digest.as_deref().and_then(PayloadHash::of_digest),
             has_chart: digest.is_some() || view.target.status.get().chart_url.is_some(),
+            now: view.now,
         });
         let current = bootstrap.wanted().filter(
             |it| matches!(&it.state.stage, Stage::Rendered { digest: own } if Some(own) == digest.as_ref()),
@@ -100,13 +101,16 @@ impl<'a> Comparison<'a> {
             is_pushed: self.pushed.contains_key(release),
             since,
             contact: self.contact,
+            has_health: false,
             report: view.cache.reports.get(view.name()).map(|report| report.version),
         };
         let mut deliveries = BTreeMap::new();
         for bound in &self.releases.accepted {
             let (name, content) = (&bound.release.meta.name, bound.release.content.id(&bound.version));
-            let state = State::of(self.facts(bound, standstill.as_ref()));
-            deliveries.insert(name, delivery(name, Some(content.into()), state));
+            let facts = self.facts(bound, standstill.as_ref());
+            let has_health = facts.chart.is_some_and(|chart| chart.health != Health::Unreported);
+            let delivery = delivery(name, Some(content.into()), State::of(facts));
+            deliveries.insert(name, Delivery { has_health, ..delivery });
         }
         let answers: BTreeMap<_, _> =
             self.releases.acceptances.iter().map(|it| (&it.binding, &it.accepted)).collect();
@@ -126,9 +130,12 @@ impl<'a> Comparison<'a> {
         deliveries.into_values().collect()
     }
 
-    /// Returns when to check again whether reports can be read. No event announces that for a Target without one.
+    /// Returns when to look again without an event: whether reports can be read, or an unhealthy release has failed.
     pub(super) fn ask_again(&self) -> Option<Duration> {
-        (self.contact == Contact::Lost(Silence::Forbidden)).then_some(retry::LONGEST)
+        let Some(evidence) = self.evidence else {
+            return (self.contact == Contact::Lost(Silence::Forbidden)).then_some(retry::LONGEST);
+        };
+        evidence.report.releases.iter().filter_map(|chart| evidence.patience(chart)).min()
     }
 
     /// Returns which of the Target's old charts the cluster may still need.
@@ -170,19 +177,32 @@ impl<'a> Comparison<'a> {
         (current, earlier)
     }
 
+    /// Returns a sentence for each release whose current chart has been unhealthy for too long.
+    fn unhealthy(&self, evidence: Evidence<'_>) -> Vec<String> {
+        let describe = |bound: &BoundRelease| {
+            let Facts { chart, pushed, .. } = self.facts(bound, None);
+            let chart = chart.filter(|chart| chart.is_unhealthy() && evidence.patience(chart).is_none())?;
+            (evidence.of_chart(chart, pushed) == ChartState::Installed)
+                .then(|| chart.describe_problem(&format!("Release {}", bound.release.meta.name)))
+        };
+        self.releases.accepted.iter().filter_map(describe).collect()
+    }
+
     /// Returns the condition `Installed` for a report that counts. The cluster has been behind `since` then, if it is.
     ///
     /// The message does not follow the progress of single Releases, because each step would cost a write.
     fn condition(&self, evidence: Evidence<'_>, since: Timestamp) -> Wanted {
         let (accepted, report) = (&self.releases.accepted, evidence.report);
-        let (problems, earlier) = self.problems(evidence);
+        let (mut problems, earlier) = self.problems(evidence);
+        let reason = if problems.is_empty() { UNHEALTHY } else { FAILED };
+        problems.extend(self.unhealthy(evidence));
         match &problems[..] {
             [] => {}
-            [only] => return Wanted::no(TYPE, FAILED, only),
+            [only] => return Wanted::no(TYPE, reason, only),
             [first, ..] => {
                 return Wanted::no(
                     TYPE,
-                    FAILED,
+                    reason,
                     format!("{} charts have a problem. {first}", problems.len()),
                 );
             }
@@ -225,7 +245,12 @@ impl<'a> Comparison<'a> {
                 chart.waits_for.as_ref()?
             ))
         });
-        waiting.unwrap_or_else(|| "installs or removes Releases".to_owned())
+        let unhealthy = || {
+            let mut accepted = self.releases.accepted.iter();
+            let bound = accepted.find(|it| matches!(State::of(self.facts(it, None)), State::Unhealthy(_)))?;
+            Some(format!("Release {} waits for its Pods", bound.release.meta.name))
+        };
+        waiting.or_else(unhealthy).unwrap_or_else(|| "installs or removes Releases".to_owned())
     }
 }
 
@@ -291,7 +316,8 @@ pub(super) fn set(status: &mut api::TargetStatus, installed: Option<&Comparison<
             (installed.view, wanted)
         }
         Some((installed, Contact::Lost(silence), evidence)) => {
-            let problem = evidence.and_then(|it| installed.problems(it).0.into_iter().next());
+            let problem = evidence
+                .and_then(|it| installed.problems(it).0.into_iter().chain(installed.unhealthy(it)).next());
             let problem =
                 problem.map(|problem| format!(". By its last report: {problem}")).unwrap_or_default();
             (installed.view, Wanted::unknown(TYPE, SILENT, format!("{silence}{problem}")))

@@ -1,5 +1,6 @@
 //! The cached part of a TargetReport.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -85,14 +86,35 @@ pub struct Chart {
     pub version: Option<Arc<str>>,
     /// The version of its application.
     pub app_version: Option<Arc<str>>,
-    /// The cause of a problem.
+    /// The health of the workloads of the installed chart.
+    pub health: Health,
+    /// The cause of a problem, or the unhealthy object.
     pub message: Option<Box<str>>,
 }
 
+/// The health of the workloads of a chart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Health {
+    /// The reporter cannot read them, or the chart is not installed.
+    Unreported,
+    /// They have enough available Pods.
+    Healthy,
+    /// One of them has been unhealthy since then. From the arrival of the report on, this is a time of the controller.
+    Unhealthy(Timestamp),
+}
+
 impl Chart {
-    fn of(chart: &api::ReportedChart, messages_left: &mut usize) -> Self {
+    fn of(chart: &api::ReportedChart, observed_at: Timestamp, messages_left: &mut usize) -> Self {
         let digest = |digest: &Option<String>| PayloadHash::of_digest(digest.as_deref()?);
-        let message = chart.message.as_deref().filter(|_| chart.state.is_problem() && *messages_left > 0);
+        let (health, message) = match chart.health.as_ref().filter(|_| chart.state == ChartState::Installed) {
+            None => (Health::Unreported, chart.message.as_deref().filter(|_| chart.state.is_problem())),
+            Some(health) if health.state == api::HealthState::Healthy => (Health::Healthy, None),
+            Some(health) => {
+                let since = health.since.as_ref().map_or(observed_at, |since| since.0.min(observed_at));
+                (Health::Unhealthy(since), health.message.as_deref())
+            }
+        };
+        let message = message.filter(|_| *messages_left > 0);
         *messages_left -= usize::from(message.is_some());
         Self {
             name: escape::line(&chart.name).into(),
@@ -104,6 +126,7 @@ impl Chart {
             waits_for: chart.waits_for.as_deref().map(|name| escape::line(name).into()),
             version: chart.chart_version.as_deref().map(|version| escape::line(version).into()),
             app_version: chart.app_version.as_deref().map(|version| escape::line(version).into()),
+            health,
             message: message.map(|message| escape::line(message).into()),
         }
     }
@@ -113,12 +136,18 @@ impl Chart {
         self.attempted.or(self.installed)
     }
 
+    /// Returns whether it is installed, and has an unhealthy workload.
+    pub fn is_unhealthy(&self) -> bool {
+        matches!(self.health, Health::Unhealthy(_))
+    }
+
     /// Returns a sentence about its problem, with `what` as the subject.
     pub(crate) fn describe_problem(&self, what: &str) -> String {
         let predicate = match self.state {
             ChartState::Suspended => "is suspended",
             ChartState::Edited => "was edited",
             ChartState::FetchFailed => "cannot be fetched",
+            ChartState::Installed => "is unhealthy",
             _ => "fails",
         };
         let why = self.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
@@ -129,9 +158,10 @@ impl Chart {
 impl Observation {
     /// Returns the content of a report, or `None` if it is empty.
     pub fn of(spec: &api::TargetReportSpec) -> Option<Self> {
-        let mut messages_left = MAX_MESSAGES;
+        let (observed_at, mut messages_left) = (spec.observed_at.as_ref()?.0, MAX_MESSAGES);
+        let mut chart = |chart: &api::ReportedChart| Chart::of(chart, observed_at, &mut messages_left);
         Some(Self {
-            observed_at: spec.observed_at.as_ref()?.0,
+            observed_at,
             arrived_at: None,
             requested_at: spec.requested_at.as_ref().map(|time| time.0),
             target_uid: spec.target_uid.as_deref().map(Into::into),
@@ -141,9 +171,31 @@ impl Observation {
                 .as_deref()
                 .map(|url| layout::chart_path(url.trim_end_matches('/')).into()),
             version: spec.bootstrap_version,
-            bootstrap: Chart::of(&spec.bootstrap.clone().unwrap_or_default(), &mut messages_left),
-            releases: spec.releases.iter().map(|chart| Chart::of(chart, &mut messages_left)).collect(),
+            bootstrap: chart(&spec.bootstrap.clone().unwrap_or_default()),
+            releases: spec.releases.iter().map(chart).collect(),
         })
+    }
+
+    /// Notes its first arrival. Only the length of an unhealthiness is taken from the reporter, whose clock may be wrong.
+    pub(super) fn arrives(&mut self, at: Timestamp) {
+        if self.arrived_at.is_some() {
+            return;
+        }
+        self.arrived_at = Some(at);
+        for chart in &mut self.releases {
+            if let Health::Unhealthy(since) = &mut chart.health {
+                *since = at.saturating_sub(self.observed_at.duration_since(*since)).unwrap_or(at);
+            }
+        }
+    }
+
+    /// Lets each unhealthiness of `earlier` go on, so that neither a heartbeat nor a new reporter starts it again.
+    pub(super) fn continues(&mut self, earlier: &Self) {
+        let unhealthy = earlier.releases.iter().filter(|chart| chart.is_unhealthy());
+        let before: BTreeMap<_, _> = unhealthy.map(|it| ((&*it.name, it.installed), it.health)).collect();
+        for chart in self.releases.iter_mut().filter(|chart| chart.is_unhealthy()) {
+            chart.health = before.get(&(&*chart.name, chart.installed)).copied().unwrap_or(chart.health);
+        }
     }
 
     /// Returns the time from which the report counts. It is never later than its arrival, so a clock that is ahead can
@@ -194,8 +246,10 @@ pub fn arrival(report: &ObjectMeta) -> Option<Timestamp> {
 
 impl From<&api::TargetReport> for CachedReport {
     fn from(report: &api::TargetReport) -> Self {
-        let arrived_at = arrival(&report.metadata);
-        let observation = Observation::of(&report.spec).map(|it| Observation { arrived_at, ..it });
+        let mut observation = Observation::of(&report.spec);
+        if let Some((observation, at)) = observation.as_mut().zip(arrival(&report.metadata)) {
+            observation.arrives(at);
+        }
         let conditions = report.status.as_ref().map(|status| status.conditions.clone()).unwrap_or_default();
         let is_contested =
             conditions.iter().any(|it| it.reason == api::conditions::report_problem::SEVERAL_CLUSTERS);

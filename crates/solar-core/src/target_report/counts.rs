@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UP_TO_DATE};
+use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UNHEALTHY, UP_TO_DATE};
 use solar_api::conditions::ready;
 use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
 
@@ -13,14 +13,15 @@ use crate::object::ObjectName;
 use crate::target::{CachedTarget, Readiness};
 
 /// Status and reason of the Targets that are not up to date, the worst first.
-const BEHIND: [(&str, &str); 3] = [("False", FAILED), ("Unknown", SILENT), ("False", INSTALLING)];
+const BEHIND: [(&str, &str); 4] =
+    [("False", FAILED), ("False", UNHEALTHY), ("Unknown", SILENT), ("False", INSTALLING)];
 
 /// The number of Targets with a report, and the names of the outdated Targets.
 #[derive(Debug, Default)]
 pub struct InstallationCounts {
     up_to_date: usize,
     /// For each of [`BEHIND`]: when a report could have shown the next state, and the Target.
-    behind: [BTreeSet<(Timestamp, ObjectName)>; 3],
+    behind: [BTreeSet<(Timestamp, ObjectName)>; BEHIND.len()],
 }
 
 impl InstallationCounts {
@@ -54,7 +55,7 @@ impl InstallationCounts {
         [("True", UP_TO_DATE, self.up_to_date)].into_iter().chain(behind)
     }
 
-    /// Returns the Targets that are not up to date: failed ones, silent ones, then the others.
+    /// Returns the Targets that are not up to date: failed ones, unhealthy ones, silent ones, then the others.
     pub fn behind(&self) -> impl Iterator<Item = &ObjectName> {
         self.behind.iter().flatten().map(|(_, name)| name)
     }

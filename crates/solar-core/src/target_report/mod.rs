@@ -11,7 +11,7 @@ mod counts;
 mod standing;
 mod triggers;
 
-pub use cached::{CachedReport, Chart, Observation, TARGET_REPORT, arrival};
+pub use cached::{CachedReport, Chart, Health, Observation, TARGET_REPORT, arrival};
 pub use counts::InstallationCounts;
 pub use standing::{
     DEFAULT_INTERVAL, Plan, Silence, interval, is_shown_as_silent, last_observation, plan, standing,

@@ -40,7 +40,7 @@ impl Triggers for CachedReport {
 
     fn arrives(&mut self, at: Timestamp) {
         if let Some(observation) = &mut self.observation {
-            observation.arrived_at.get_or_insert(at);
+            observation.arrives(at);
         }
     }
 
@@ -56,6 +56,7 @@ impl Triggers for CachedReport {
                 new.clone_from(earlier);
                 self.is_outdated = true;
             }
+            new.continues(earlier);
             if new.reporter != earlier.reporter {
                 let goes_on = old.contested_at.is_some()
                     && self.rival.as_ref().is_some_and(|it| it.reporter == new.reporter);
