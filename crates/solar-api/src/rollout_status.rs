@@ -94,6 +94,9 @@ pub struct RolloutStatus {
     /// The most common revisions of the Targets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revisions: Vec<RevisionCount>,
+    /// The number of Targets that run the revision, and do not report its health.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub without_health: Option<i32>,
 }
 
 /// What has happened to a revision in one stage. The lists are limited in size.
@@ -146,14 +149,14 @@ pub struct RevisionCount {
     pub targets: i32,
 }
 
-/// The Targets of a stage. Those that wait for their batch only count in `total`.
+/// The Targets of a stage. Those that are skipped, or wait for their batch, only count in `total`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 pub struct StageStatus {
     /// Name of the stage.
     pub name: String,
     /// All its Targets.
     pub total: i32,
-    /// Targets that have passed the gate, or are skipped.
+    /// Targets that have passed the gate.
     pub done: i32,
     /// Targets that are on their way.
     pub pending: i32,

@@ -273,7 +273,7 @@ pack_fields! {
     api::RolloutStatus {
         phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
         report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,
-        withdrawn, last_request, revisions
+        withdrawn, last_request, revisions, without_health
     }
     api::StageRecord { name, phase, targets, failed }
     api::Withdrawal { revision, to, cause }

@@ -143,7 +143,7 @@ fn rollout_status() -> Value {
         "earlier": ["r9"], "reportRequestTime": time, "stallTime": time, "release": "a/web", "lastRequest": "1",
         "records": [{ "name": "canary", "phase": "Started", "targets": ["a/b"], "failed": ["a/b"] }],
         "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why" }],
-        "revisions": [{ "revision": "r2", "targets": 4 }],
+        "revisions": [{ "revision": "r2", "targets": 4 }], "withoutHealth": 1,
     })
 }
 
