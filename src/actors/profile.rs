@@ -245,7 +245,13 @@ async fn perform(app: &App, target: &ObjectName, step: BindingStep) -> Result<()
     Ok(())
 }
 
-fn binding(profile: &Meta, name: String, target: &ObjectName, release: &ObjectName) -> ReleaseBinding {
+/// Returns the ReleaseBinding that `profile` creates for `target`.
+pub(crate) fn binding(
+    profile: &Meta,
+    name: String,
+    target: &ObjectName,
+    release: &ObjectName,
+) -> ReleaseBinding {
     let namespace = &profile.name.namespace;
     let target_ref: ObjectReference = target.reference_from(namespace);
     ReleaseBinding {

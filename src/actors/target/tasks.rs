@@ -124,23 +124,11 @@ async fn confirm_unbound(
     let bindings = app.api.list_by::<ReleaseBinding>(None, "spec.targetRef.name", &target.name).await?;
     let watched = app.options.target.watched.as_deref();
     let is_empty = new_task.releases.is_empty();
-    let message = match target::still_bound(&app.cache.read(), target, &bindings, watched, is_empty) {
-        None => return Ok(()),
-        Some(StillBound::Unknown(binding)) => return Err(ReconcileError::Outdated(binding)),
-        Some(StillBound::NotWatched(binding)) => format!(
-            "ReleaseBinding {binding} binds a Release from a namespace that is not watched, so the last bootstrap chart \
-             stays: add the namespace to --watch-namespace, or delete the ReleaseBinding"
-        ),
-        Some(StillBound::Replaced(successor)) => format!(
-            "Target {successor} replaces this one, so the last bootstrap chart stays: connect the cluster to that Target, and \
-             delete this one"
-        ),
-        Some(StillBound::ToMissingTarget { binding, missing }) => format!(
-            "ReleaseBinding {binding} now names Target {missing}, which does not exist, so the last bootstrap chart stays: \
-             correct spec.targetRef, create that Target, or delete the ReleaseBinding"
-        ),
-    };
-    Err(invalid_task(target.sibling(new_task.name.clone()), message))
+    match target::still_bound(&app.cache.read(), target, &bindings, watched, is_empty) {
+        None => Ok(()),
+        Some(StillBound::Unknown(binding)) => Err(ReconcileError::Outdated(binding)),
+        Some(why) => Err(invalid_task(target.sibling(new_task.name.clone()), why.to_string())),
+    }
 }
 
 /// Fails if an API read shows a RegistryBinding that `--watch-namespace` excludes, and that may define the Secret which the

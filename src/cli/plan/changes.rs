@@ -110,9 +110,10 @@ impl Comparison<'_> {
             changes.extend(earlier.map(|_| Change::new(Action::Unblocked, None, earlier)));
             return changes;
         };
-        // A Release that is still bound stays, whatever is wrong with it.
+        // A Release that is still bound stays, whatever is wrong with it. A Target that is replaced gets no next chart.
         let is_unbound = |it: &&Workload| {
-            old.is_some_and(|old| old.bound.contains(&it.release))
+            !new.is_replaced
+                && old.is_some_and(|old| old.bound.contains(&it.release))
                 && !new.bound.contains(&it.release)
                 && !new.wanted.iter().any(|other| other.unique_name == it.unique_name)
         };

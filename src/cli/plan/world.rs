@@ -19,13 +19,14 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::rollout::Stages;
 use solar_core::table::IndexKey;
 use solar_core::target::{self, CachedTarget, TargetOptions};
+use solar_core::triggers::Triggers as _;
 use solar_explain::Snapshot;
 use solar_fleet::{Raw, Source};
 
 use super::apply::{Applied, apply};
 use super::manifests::{EDITABLE, Manifest};
 use super::workloads::{Charts, Workload, Workloads};
-use crate::actors::references::controlled_by;
+use crate::actors::profile::binding;
 
 pub(super) struct World {
     snapshot: Snapshot,
@@ -57,6 +58,8 @@ pub(super) struct TargetOutcome {
     pub wanted: Vec<Workload>,
     /// Why it keeps its last chart instead.
     pub obstacle: Option<String>,
+    /// Whether another Target replaces it.
+    pub is_replaced: bool,
     /// The workloads in that chart, if there is an obstacle and they are known.
     pub delivered: Option<Vec<Workload>>,
 }
@@ -116,7 +119,15 @@ impl World {
         let stored = self.replaced.get(&(*kind, name.clone()));
         let Applied { object, lost_nulls } = apply(manifest, stored, is_server_side, now);
         let raw = Raw::from_json(&object.to_string()).map_err(|error| error.to_string())?;
+        let earlier =
+            self.snapshot.cache.release_bindings.get(name).cloned().filter(|_| *kind == "ReleaseBinding");
         solar_fleet::store(&mut self.snapshot, kind, &raw);
+        // As in the controller's cache, an edited binding remembers the Target that it has left.
+        if let (Some(earlier), Some(edited)) = (earlier, self.snapshot.cache.release_bindings.get(name)) {
+            let mut edited = CachedReleaseBinding::clone(edited);
+            edited.before_insert(Some(&earlier), true);
+            self.snapshot.cache.insert(edited);
+        }
         if let Some(unreadable) = self.snapshot.cache.unreadable.get(kind, name) {
             return Err(unreadable.cause.clone());
         }
@@ -165,7 +176,8 @@ impl World {
                 .collect();
             let delivered =
                 obstacle.as_ref().and_then(|_| workloads.delivered(&target, &bound, &objects.charts));
-            targets.insert(name, TargetOutcome { target, bound, wanted, obstacle, delivered });
+            let is_replaced = preview.is_replaced;
+            targets.insert(name, TargetOutcome { target, bound, wanted, obstacle, is_replaced, delivered });
         }
         Outcome { targets, releases: objects.releases.clone() }
     }
@@ -196,14 +208,7 @@ impl World {
 fn bind(cache: &mut Cache, target: &ObjectName, step: BindingStep, now: Timestamp) {
     match step {
         BindingStep::Create { profile, name, release } => {
-            let spec = api::ReleaseBindingSpec {
-                target_ref: target.reference(),
-                release_ref: api::LocalReference { name: release.name.to_string() },
-            };
-            let mut binding = api::ReleaseBinding::new(&name, spec);
-            binding.metadata.namespace = Some(profile.name.namespace.to_string());
-            binding.metadata.owner_references =
-                Some(vec![controlled_by::<api::Profile>(&profile.name, &profile.uid)]);
+            let binding = binding(&profile, name, target, &release);
             cache.insert(CachedReleaseBinding { created: now.as_second(), ..(&binding).into() });
         }
         BindingStep::Correct { binding, release, .. } => {

@@ -132,6 +132,38 @@ fn a_typo_uninstalls_nothing_and_its_correction_is_compared_with_what_runs() {
 }
 
 #[test]
+fn a_renamed_target_uninstalls_nothing_when_its_bindings_move() {
+    on_paused_time(|| async {
+        let sim = fleet(&["c-1"]).await;
+        let spec = json!({ "targetRef": { "name": "berlin" }, "releaseRef": { "name": "web" } });
+        let moved = object("ReleaseBinding", "fleet", "c-1-web", spec);
+        let berlin = |former: &[&str]| {
+            let spec = json!({ "renderRegistryRef": { "name": "charts" }, "formerNames": former });
+            object("Target", "fleet", "berlin", spec)
+        };
+        let renamed = [berlin(&["c-1"]), moved.clone()];
+        assert_eq!(changes(&sim, &renamed).await, ["blocked null c-1", "install null berlin"]);
+        assert_eq!(
+            changes(&sim, &[berlin(&[]), moved.clone()]).await,
+            ["uninstall null c-1", "install null berlin"]
+        );
+        let text = show(&sim, moved.to_string(), "text").await.unwrap().0;
+        assert!(
+            text.contains("with the next chart") && text.contains("berlin, which does not exist"),
+            "{text}"
+        );
+
+        let chart = || sim.server.get_object("Target", "fleet", "c-1").unwrap()["status"]["chartURL"].take();
+        let before = chart();
+        sim.server.install(berlin(&["c-1"])).unwrap();
+        sim.patch("releasebindings", "fleet", "c-1-web", json!({ "spec": moved["spec"] })).await;
+        pass(10 * MOMENT).await;
+        assert_eq!(chart(), before);
+        assert_eq!(changes(&sim, &renamed).await, [""; 0]);
+    });
+}
+
+#[test]
 fn an_outdated_crd_is_named() {
     on_paused_time(|| async {
         let sim = fleet(&["c-1"]).await;

@@ -1,6 +1,7 @@
 //! What API reads must show before a step that cannot be undone.
 
 use std::collections::BTreeSet;
+use std::fmt;
 use std::sync::Arc;
 
 use solar_api as api;
@@ -32,6 +33,29 @@ pub enum StillBound {
     },
 }
 
+impl fmt::Display for StillBound {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let stays = "so the last bootstrap chart stays";
+        match self {
+            Self::NotWatched(binding) => write!(
+                f,
+                "ReleaseBinding {binding} binds a Release from a namespace that is not watched, {stays}: add the \
+                 namespace to --watch-namespace, or delete the ReleaseBinding"
+            ),
+            Self::Unknown(binding) => write!(f, "ReleaseBinding {binding} is not in the cache yet, {stays}"),
+            Self::Replaced(successor) => write!(
+                f,
+                "Target {successor} replaces this one, {stays}: connect the cluster to that Target, and delete this one"
+            ),
+            Self::ToMissingTarget { binding, missing } => write!(
+                f,
+                "ReleaseBinding {binding} now names Target {missing}, which does not exist, {stays}: correct \
+                 spec.targetRef, create that Target, or delete the ReleaseBinding"
+            ),
+        }
+    }
+}
+
 /// Looks for a ReleaseBinding of `target` that the plan did not consider, before a bootstrap chart uninstalls releases.
 /// `is_empty`: it uninstalls all of them.
 ///
@@ -44,12 +68,8 @@ pub fn still_bound(
     watched: Option<&[Arc<str>]>,
     is_empty: bool,
 ) -> Option<StillBound> {
-    let mut successors = cache.targets.by(&IndexKey::Target(target.clone()));
-    // A former name may be used again, for the same cluster or for another one. Then this Target is the newer one.
-    let age = |target: &CachedTarget| (target.created, target.former_names.len());
-    let own = cache.targets.get(target).map(|target| age(target));
-    if let Some(successor) = successors.find(|successor| Some(age(successor)) > own) {
-        return Some(StillBound::Replaced(successor.meta.name.clone()));
+    if let Some(replaced) = replaced(cache, target) {
+        return Some(replaced);
     }
     let bindings = cache.render_bindings.by(&IndexKey::Owner(target.clone()));
     let artifacts = bindings
@@ -71,20 +91,37 @@ pub fn still_bound(
             || grant::allowed(cache, "ReleaseBinding", &name.namespace, "Target", &target.namespace);
         (!is_known || is_empty && is_granted()).then_some(StillBound::Unknown(name))
     });
-    still_bound.or_else(|| {
-        let bound = cache.release_bindings.by(&IndexKey::Target(target.clone()));
-        let bound: BTreeSet<&ObjectName> = bound.map(|binding| &binding.release).collect();
-        let unbound = charts.iter().filter_map(|chart| layout::parse_release_repository(chart));
-        let unbound = unbound.filter(|release| !bound.contains(release));
-        let mut others = unbound.flat_map(|release| cache.release_bindings.by(&IndexKey::Release(release)));
-        let edited = others.find(|binding| {
-            binding.former_targets.contains(target)
-                && is_watched(&binding.target)
-                && cache.targets.get(&binding.target).is_none()
-        })?;
-        let (binding, missing) = (edited.meta.name.clone(), edited.target.clone());
-        Some(StillBound::ToMissingTarget { binding, missing })
-    })
+    still_bound.or_else(|| to_missing_target(cache, target, charts.iter().map(AsRef::as_ref), is_watched))
+}
+
+/// Looks for a Target that replaces `target`.
+pub(super) fn replaced(cache: &Cache, target: &ObjectName) -> Option<StillBound> {
+    let mut successors = cache.targets.by(&IndexKey::Target(target.clone()));
+    // A former name may be used again, for the same cluster or for another one. Then this Target is the newer one.
+    let age = |target: &CachedTarget| (target.created, target.former_names.len());
+    let own = cache.targets.get(target).map(|target| age(target));
+    let successor = successors.find(|successor| Some(age(successor)) > own)?;
+    Some(StillBound::Replaced(successor.meta.name.clone()))
+}
+
+/// Looks for a ReleaseBinding that has left `target` for a Target that does not exist. `charts` are the chart paths that
+/// `target` uses.
+pub(super) fn to_missing_target<'a>(
+    cache: &Cache,
+    target: &ObjectName,
+    charts: impl Iterator<Item = &'a str>,
+    is_watched: impl Fn(&ObjectName) -> bool,
+) -> Option<StillBound> {
+    let bound = cache.release_bindings.by(&IndexKey::Target(target.clone()));
+    let bound: BTreeSet<&ObjectName> = bound.map(|binding| &binding.release).collect();
+    let unbound = charts.filter_map(layout::parse_release_repository).filter(|it| !bound.contains(it));
+    let mut others = unbound.flat_map(|release| cache.release_bindings.by(&IndexKey::Release(release)));
+    let edited = others.find(|binding| {
+        binding.former_targets.contains(target)
+            && is_watched(&binding.target)
+            && cache.targets.get(&binding.target).is_none()
+    })?;
+    Some(StillBound::ToMissingTarget { binding: edited.meta.name.clone(), missing: edited.target.clone() })
 }
 
 /// Returns a RegistryBinding of `target` in a namespace that is not watched, if it has a grant. It may define the pull
