@@ -7,7 +7,7 @@ use clap::ValueEnum;
 use jiff::Timestamp;
 use solar_explain::escape;
 use solar_explain::fleet::Phase;
-pub(crate) use solar_explain::fleet::grouped;
+pub(crate) use solar_explain::fleet::{counted, grouped};
 
 /// The shortest pause between two readings with `--watch`.
 const PAUSE: Duration = Duration::from_secs(2);

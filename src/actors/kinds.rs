@@ -47,26 +47,13 @@ use super::render_task::RenderTaskKind;
 use super::target::TargetKind;
 use super::target_report::TargetReportKind;
 use super::watch;
-use crate::adapters::kubernetes::{Api, ApiError, Namespaced, kind_name};
+use crate::adapters::kubernetes::{Api, ApiError, Namespaced, kind_name, kind_of_plural};
 use crate::messages::root::KindSynced;
 use crate::messages::watch::WatchMessage;
 
 /// The kinds needed to bring a chart from a Target to the registry. The three kinds of actors involved wait for each
 /// other, so each needs all of these.
-const CHARTS: &[&str] = &[
-    "ComponentVersion",
-    "ReferenceGrant",
-    "Registry",
-    "RegistryBinding",
-    "Release",
-    "ReleaseBinding",
-    "ReleaseRevision",
-    "RenderArtifact",
-    "RenderBinding",
-    "RenderTask",
-    "Target",
-    "TargetReport",
-];
+const CHARTS: &[&str] = solar_fleet::DELIVERIES;
 
 /// The kinds that scans need.
 const DISCOVERY: &[&str] = &["Component", "ComponentVersion", "Registry"];
@@ -270,6 +257,14 @@ impl ObjectKind {
         self.actors.push(ActorsOfKind { kind, start: Kind::of::<R>, next_steps: R::next_steps, needs });
         self
     }
+}
+
+/// Finds a kind by any name that kubectl accepts, in any case.
+pub fn named(name: &str) -> Option<&'static ObjectKind> {
+    let name = name.to_lowercase();
+    kinds().iter().find(|kind| {
+        kind.name.eq_ignore_ascii_case(&name) || kind.name == kind_of_plural(&name) || kind.short_names.contains(&&*name)
+    })
 }
 
 /// Returns every kind of actors.

@@ -8,14 +8,14 @@ use kube::{Api, Client};
 use oci_registry::Address;
 use solar_api::conditions::{ready, target_resolved};
 use solar_api::{Registry, RegistryBinding, Target};
-use solar_core::object::ObjectName;
+use solar_core::object::{Meta, ObjectName};
 use solar_core::pull_access::PullAccess;
 use solar_core::registry::CachedRegistry;
 use solar_core::{condition, layout};
 
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
 use crate::cli::agent::manifests::agent_manifests;
-use crate::cli::connect::{ConnectArgs, Connection, TargetArgs, explain, object_name};
+use crate::cli::connect::{ConnectArgs, Connection, TargetArgs, explain};
 
 /// Flags of `bootstrap`.
 #[derive(Debug, Args)]
@@ -264,7 +264,7 @@ async fn bound_registries(client: &Client, target: &ObjectName) -> Result<Vec<Ca
     let by_target = ListParams::default().fields(&format!("spec.targetRef.name={}", target.name));
     let mut found = Vec::new();
     for binding in bindings.list(&by_target).await? {
-        let own = object_name(&binding.metadata);
+        let own = Meta::of(&binding.metadata).name;
         let conditions = binding.status.as_ref().map(|status| &*status.conditions).unwrap_or_default();
         let is_granted =
             condition::find(conditions, target_resolved::TYPE).is_some_and(|it| it.status == "True");

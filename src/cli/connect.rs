@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::Client;
 use solar_core::object::ObjectName;
 use tokio::runtime::{self, Runtime};
@@ -135,9 +134,4 @@ pub(crate) fn namespace<'a>(
 pub(super) fn namespace_name(text: &str) -> Result<String, String> {
     let is_possible = ObjectName::new(text, "any").is_possible();
     is_possible.then(|| text.to_owned()).ok_or_else(|| "no namespace can have this name".to_owned())
-}
-
-/// Returns the name of an object that exists.
-pub(crate) fn object_name(meta: &ObjectMeta) -> ObjectName {
-    ObjectName::new(meta.namespace.as_deref().unwrap_or_default(), meta.name.as_deref().unwrap_or_default())
 }

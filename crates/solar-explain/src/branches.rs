@@ -9,7 +9,7 @@ use solar_core::target_report::Chart;
 use solar_core::{condition, layout, target};
 
 use crate::finding::{detail, findings};
-use crate::fleet::{Phase, grouped};
+use crate::fleet::{Phase, counted, grouped};
 use crate::references::needs;
 use crate::{Finding, Gap, Node, Object, Query, Snapshot};
 
@@ -328,8 +328,8 @@ fn line(state: &'static str, detail: String) -> Node {
 /// Returns the line for `count` objects that are not shown, of which `bad` are not ready.
 fn others(bad: usize, count: usize, what: &str, is_all: bool) -> Node {
     let more = if is_all { "" } else { "more " };
-    let (plural, are) = if count == 1 { ("", "is") } else { ("s", "are") };
-    let counted = format!("{} {more}{what}{plural}", grouped(count));
+    let are = if count == 1 { "is" } else { "are" };
+    let counted = counted(count, &format!("{more}{what}"));
     match bad {
         0 => line("ready", format!("{counted} {are} ready")),
         _ => line("waiting", format!("{counted}, {} of them not ready", grouped(bad))),

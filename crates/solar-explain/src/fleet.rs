@@ -394,6 +394,11 @@ pub fn causes(explanations: impl IntoIterator<Item = Explanation>) -> Vec<Shared
     causes
 }
 
+/// Returns a number with its noun, such as `1,200 Targets`.
+pub fn counted(count: usize, noun: &str) -> String {
+    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
+}
+
 /// Returns a number with separators, such as 10,000.
 pub fn grouped(number: usize) -> String {
     let digits = number.to_string();

@@ -12,7 +12,7 @@ use kube::core::Status;
 use object_actors::count_write;
 use serde::Serialize;
 use serde_json::{Value, json};
-use solar_core::object::ObjectName;
+use solar_core::object::{Meta, ObjectName};
 use tokio::sync::Semaphore;
 
 use super::patch::merge_difference;
@@ -188,10 +188,7 @@ impl Api {
 
     /// Creates `object`. The API server refuses fields that an outdated CRD lacks, instead of dropping them.
     pub async fn create<K: Namespaced>(&self, object: &K) -> Result<K, ApiError> {
-        let name = ObjectName::new(
-            object.meta().namespace.as_deref().unwrap_or_default(),
-            object.meta().name.as_deref().unwrap_or_default(),
-        );
+        let name = Meta::of(object.meta()).name;
         let create = async {
             // `PostParams` has no field validation.
             let path = self.of::<K>(&name).resource_url().to_owned();

@@ -23,20 +23,12 @@ pub fn merge_difference(old: &Value, new: &Value) -> Option<Value> {
 pub fn add_finalizer(uid: &str, present: &[Box<str>], finalizer: &str) -> Patch<Value> {
     let mut wanted: Vec<&str> = present.iter().map(AsRef::as_ref).collect();
     wanted.push(finalizer);
-    let operations = if present.is_empty() {
-        json!([
-            { "op": "test", "path": "/metadata/uid", "value": uid },
-            { "op": "test", "path": "/metadata/finalizers", "value": null },
-            { "op": "add", "path": "/metadata/finalizers", "value": wanted },
-        ])
-    } else {
-        json!([
-            { "op": "test", "path": "/metadata/uid", "value": uid },
-            { "op": "test", "path": "/metadata/finalizers", "value": present },
-            { "op": "replace", "path": "/metadata/finalizers", "value": wanted },
-        ])
-    };
-    json_patch(operations)
+    let (expected, verb) = if present.is_empty() { (None, "add") } else { (Some(present), "replace") };
+    json_patch(json!([
+        { "op": "test", "path": "/metadata/uid", "value": uid },
+        { "op": "test", "path": "/metadata/finalizers", "value": expected },
+        { "op": verb, "path": "/metadata/finalizers", "value": wanted },
+    ]))
 }
 
 /// Returns a patch that removes `finalizer` from the list, on condition that the list is still `present` and, if

@@ -6,7 +6,7 @@ use serde::Serialize;
 use solar_explain::escape;
 
 use super::changes::{Action, Change, Difference, Groups};
-use crate::terminal::{Color, Terminal, grouped};
+use crate::terminal::{Color, Terminal, counted, grouped};
 
 /// The most Targets that the text names for a change.
 const MAX_NAMED: usize = 5;
@@ -51,10 +51,6 @@ pub(super) fn json(groups: &Groups) -> String {
     escape::lines(&format!("{:#}", serde_json::json!({ "summary": Summary::of(groups), "changes": changes })))
 }
 
-fn targets(count: usize) -> String {
-    format!("{} Target{}", grouped(count), if count == 1 { "" } else { "s" })
-}
-
 pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
     if groups.is_empty() {
         return "No workload would change.".to_owned();
@@ -63,7 +59,7 @@ pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
     let mut lines = Vec::new();
     for (change, names) in groups {
         let Change { release, workload, .. } = change;
-        let (what, on) = (format!("{workload} (Release {release})"), targets(names.len()));
+        let (what, on) = (format!("{workload} (Release {release})"), counted(names.len(), "Target"));
         let when = match (&change.stage, change.stage_number) {
             (Some(name), Some(number)) => format!(", in stage {number}, {name}"),
             _ if change.bypasses_stages => ", at once: this bypasses the stages".to_owned(),
@@ -112,6 +108,6 @@ pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
         .iter()
         .filter(|(count, _)| *count > 0)
         .map(|(count, what)| format!("{} {what}", grouped(*count)));
-    lines.push(format!("{}: {}", targets(affected), parts.collect::<Vec<_>>().join(", ")));
+    lines.push(format!("{}: {}", counted(affected, "Target"), parts.collect::<Vec<_>>().join(", ")));
     lines.join("\n")
 }

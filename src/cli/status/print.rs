@@ -8,7 +8,7 @@ use solar_explain::escape;
 use solar_explain::fleet::{Group, NOT_RECONCILED, Namespace, Phase, SampledCause, Summary};
 
 use crate::cli::{as_typed, program_name};
-use crate::terminal::{Cell, Color, Terminal, age, grouped, table};
+use crate::terminal::{Cell, Color, Terminal, age, counted, grouped, table};
 
 /// Maximum number of ready namespaces that are listed, unless all are requested.
 const MAX_READY: usize = 10;
@@ -121,8 +121,7 @@ fn verdict(summary: &Summary, terminal: Terminal) -> String {
     let parts = parts.iter().filter(|(count, ..)| *count > 0);
     let parts =
         parts.map(|(count, what, color)| terminal.paint(*color, &format!("{} {what}", grouped(*count))));
-    let plural = if *targets == 1 { "" } else { "s" };
-    format!("{} Target{plural}: {}", grouped(*targets), parts.collect::<Vec<_>>().join(", "))
+    format!("{}: {}", counted(*targets, "Target"), parts.collect::<Vec<_>>().join(", "))
 }
 
 /// Returns a bar that shows how many Targets have their new chart.

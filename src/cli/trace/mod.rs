@@ -13,8 +13,8 @@ use solar_explain::{Object, Tree, escape};
 use solar_fleet::Source;
 use tokio::time::Instant;
 
+use crate::actors::kinds;
 use crate::adapters::clock::Clock;
-use crate::adapters::kubernetes::kind_of_plural;
 use crate::cli::connect::{self, ConnectArgs, Connection};
 use crate::terminal::{self, Color, Output, Terminal};
 
@@ -90,13 +90,7 @@ impl TraceArgs {
 
 /// Finds a kind by any name that kubectl accepts, in any case, with or without the API group.
 fn parse_kind(text: &str) -> Result<&'static str, String> {
-    let name = text.split('.').next().unwrap_or_default().to_lowercase();
-    let named = crate::actors::kinds::kinds().iter().find(|kind| {
-        kind.name.eq_ignore_ascii_case(&name)
-            || kind.name == kind_of_plural(&name)
-            || kind.short_names.contains(&&*name)
-    });
-    named
+    kinds::named(text.split('.').next().unwrap_or_default())
         .and_then(|named| KINDS.into_iter().find(|kind| *kind == named.name))
         .ok_or_else(|| format!("`{text}` cannot be traced: use one of {}", KINDS.join(", ").to_lowercase()))
 }

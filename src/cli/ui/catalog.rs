@@ -13,7 +13,8 @@ use solar_explain::fleet::Phase;
 use solar_explain::{Object, Snapshot};
 
 use super::filter::Filter;
-use super::parts::{self, Page, badge, counted, field, link, text};
+use super::parts::{self, Page, badge, field, link, text};
+use crate::terminal::counted;
 
 const COMPONENTS: usize = 25;
 /// The versions of each Component in the list, and on a page of its own.

@@ -12,9 +12,9 @@ use solar_explain::{Explanation, Object, Snapshot, advice};
 
 use super::filter::Filter;
 use super::grid::Grid;
-use super::parts::{self, Page, badge, counted, field, link, slug, text};
+use super::parts::{self, Page, badge, field, link, slug, text};
 use super::release;
-use crate::terminal::grouped;
+use crate::terminal::{counted, grouped};
 
 /// These limits keep the page small, whatever the size of the fleet.
 const ROWS: usize = 100;

@@ -117,11 +117,6 @@ pub(super) fn text(foreign: &str) -> String {
     escape::line(&fit_text(foreign, MAX_MESSAGE))
 }
 
-/// Returns a number with its noun, such as `1,200 Targets`.
-pub(super) fn counted(count: usize, noun: &str) -> String {
-    format!("{} {noun}{}", grouped(count), if count == 1 { "" } else { "s" })
-}
-
 /// Returns the name of a phase in addresses and styles.
 pub(super) fn slug(phase: Phase) -> &'static str {
     match phase {

@@ -17,9 +17,9 @@ use solar_explain::{Explanation, Object, Snapshot, escape};
 
 use super::filter::Filter;
 use super::grid::Grid;
-use super::parts::{self, Page, badge, counted, field, link, text};
+use super::parts::{self, Page, badge, field, link, text};
 use crate::cli::program_name;
-use crate::terminal::{age, grouped};
+use crate::terminal::{age, counted, grouped};
 
 const ROWS: usize = 50;
 /// The most lines of versions, and the most Targets in each.

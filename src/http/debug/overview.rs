@@ -18,7 +18,7 @@ use super::blockers::{Blocker, Blockers};
 use super::compare::{self, Comparison};
 use super::page::{Block, Document, Mark, Value};
 use super::parts::Parts;
-use super::problems::{self, EDITS, Facts, Problem, Remark};
+use super::problems::{self, EDITS, MAX_REMARKS, Problem, Remark, Survey};
 use super::rates::Rate;
 use super::times::{Times, between, short};
 use super::waits::{Chain, Link, Sources};
@@ -35,8 +35,6 @@ const MAX_LISTED: usize = 50;
 const MAX_PROBLEMS: usize = 200;
 /// Targets, and the objects that they own. What these wait for is counted with their Target.
 const OF_TARGETS: [&str; 4] = ["RenderArtifact", "RenderBinding", "RenderTask", "Target"];
-/// Maximum number of remarkable actors of each sort.
-const MAX_REMARKS: usize = 1_000;
 /// The number of busiest actors whose history is examined.
 const BUSIEST: usize = 50;
 /// The number of problems whose objects are compared with the API server.
@@ -91,20 +89,6 @@ struct Readiness {
     count: usize,
 }
 
-/// What one pass over all actors finds.
-#[derive(Default)]
-struct Survey {
-    parts: Parts,
-    hanging: Vec<Remark>,
-    failing: Vec<Remark>,
-    /// Actors whose status another client changes.
-    fights: Vec<Remark>,
-    /// The actors with the most reconciles.
-    busiest: BTreeSet<(u64, ActorKey)>,
-    /// The actor that has been reconciling for the longest time.
-    slowest: Option<Remark>,
-}
-
 /// Describes an actor.
 fn remark(times: &Times, key: &ActorKey, text: &str, since: Instant, count: u32) -> Remark {
     let (kind, name) = (key.kind.0, key.object.clone());
@@ -143,7 +127,8 @@ impl Survey {
         }
     }
 
-    fn facts(mut self, view: &View<'_>) -> Facts {
+    /// Adds what follows from the actors and the cache.
+    fn complete(&mut self, view: &View<'_>) {
         let (app, times) = (view.app, &view.times);
         // A refused status is a cause of its own.
         self.failing.retain(|it| !view.unwritten.contains_key(&Object::new(it.object_kind, &it.name)));
@@ -154,26 +139,10 @@ impl Survey {
                 failing.since = times.of(first.started);
             }
         }
-        let (chains, skipped_targets) = self.chains(view);
-        let (others, has_more) = self.others(view, &chains);
-        let idle_wakes = self.busiest.iter().filter_map(|(_, key)| idle_wakes(view, key)).collect();
-        Facts {
-            now: times.of(times.now),
-            is_leader: app.leads(),
-            fault: fault(view),
-            is_locked: view.is_locked,
-            slowest: self.slowest,
-            chains,
-            skipped_targets,
-            others,
-            is_partial: has_more || skipped_targets > 0,
-            has_more_failing: self.failing.len() == MAX_REMARKS,
-            hanging: self.hanging,
-            failing: self.failing,
-            fights: self.fights,
-            idle_wakes,
-            parts: self.parts,
-        }
+        (self.chains, self.skipped_targets) = self.chains(view);
+        let (others, has_more) = self.others(view);
+        (self.others, self.is_partial) = (others, has_more || self.skipped_targets > 0);
+        self.idle_wakes = self.busiest.iter().filter_map(|(_, key)| idle_wakes(view, key)).collect();
     }
 
     /// Follows what each Target waits for that is not ready or not installed. Also returns how many Targets were skipped. The
@@ -190,9 +159,9 @@ impl Survey {
         from_both_ends(unready, chain, || start.elapsed() > FOLLOWING)
     }
 
-    /// Follows what other objects with a problem wait for, except those in `targets`. Also returns
+    /// Follows what other objects with a problem wait for, except Targets that have a chain. Also returns
     /// whether there may be more.
-    fn others(&self, view: &View<'_>, targets: &[Chain]) -> (Vec<Chain>, bool) {
+    fn others(&self, view: &View<'_>) -> (Vec<Chain>, bool) {
         let mut objects: BTreeSet<Object> = view.unwritten.keys().cloned().collect();
         let mut has_more = false;
         for kind in kinds::kinds() {
@@ -206,7 +175,7 @@ impl Survey {
             }
         }
         let known: BTreeSet<_> =
-            targets.iter().filter_map(|chain| chain.links.first()?.object.as_ref()).collect();
+            self.chains.iter().filter_map(|chain| chain.links.first()?.object.as_ref()).collect();
         let objects = objects.into_iter().filter(|object| !known.contains(object));
         let chain = |Object { kind, name }| chain(view, &self.parts, &ActorKey::new(ActorKind(kind), name));
         (objects.map(chain).collect(), has_more)
@@ -247,12 +216,12 @@ fn from_both_ends<T, R>(
 }
 
 /// Returns what actors wait for, with the largest number of actors first.
-fn blockers(cache: &SharedCache, facts: &Facts) -> Vec<Blocker> {
+fn blockers(cache: &SharedCache, survey: &Survey) -> Vec<Blocker> {
     let mut blockers = Blockers::default();
-    for chain in &facts.chains {
+    for chain in &survey.chains {
         blockers.add_target(chain);
     }
-    blockers.add_parts(&facts.parts);
+    blockers.add_parts(&survey.parts);
     // The cache is locked for one kind at a time.
     for kind in kinds::kinds().iter().filter(|kind| !OF_TARGETS.contains(&kind.name)) {
         blockers.add_references(&cache.read(), kind);
@@ -314,11 +283,18 @@ fn describe(state: &State) -> String {
 impl Overview {
     /// Examines the whole controller.
     pub fn new(view: &View<'_>) -> Self {
-        let mut survey = Survey { parts: Parts::read(view), ..Survey::default() };
+        let mut survey = Survey {
+            now: view.times.of(view.times.now),
+            is_leader: view.app.leads(),
+            fault: fault(view),
+            is_locked: view.is_locked,
+            parts: Parts::read(view),
+            ..Survey::default()
+        };
         let totals = visit(view, |key, snapshot| survey.add(&view.times, key, &snapshot));
-        let facts = survey.facts(view);
-        let mut problems = problems::find(&facts);
-        let mut blockers = blockers(view.cache, &facts);
+        survey.complete(view);
+        let mut problems = problems::find(&survey);
+        let mut blockers = blockers(view.cache, &survey);
         let (problem_count, blocker_count) = (problems.len(), blockers.len());
         problems.truncate(MAX_LISTED);
         blockers.truncate(MAX_LISTED);
@@ -334,20 +310,20 @@ impl Overview {
             view.cache.read().installations().iter().map(|(_, reason, count)| (reason, count)).collect();
         Self {
             version: VERSION,
-            time: facts.now,
-            verdict: problems::verdict(problem_count, facts.is_leader).text,
-            leader: facts.is_leader,
+            time: survey.now,
+            verdict: problems::verdict(problem_count, survey.is_leader).text,
+            leader: survey.is_leader,
             state: describe(&view.running.state.borrow()),
             is_locked: view.is_locked,
             problems,
             problem_count,
             blockers,
             blocker_count,
-            skipped_targets: facts.skipped_targets,
+            skipped_targets: survey.skipped_targets,
             targets,
             installed,
             totals,
-            parts: facts.parts,
+            parts: survey.parts,
             rates: None,
             comparison: None,
         }

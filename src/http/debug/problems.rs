@@ -1,13 +1,13 @@
 //! Finds the problems in a snapshot of the controller, the worst first.
 
 use std::cmp::Reverse;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::Serialize;
+use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
-
 use solar_explain::advice::{self, Advice};
 
 use super::page::{Mark, Value, advice_lines};
@@ -23,6 +23,8 @@ const WATCH_PATIENCE: Duration = Duration::from_secs(60);
 const WATCH_DELAY: Duration = Duration::from_secs(10);
 /// This many consecutive failures of an actor are a problem. A few are normal, for example after conflicts.
 const FAILURES: u32 = 3;
+/// Maximum number of remarkable actors of each sort.
+pub const MAX_REMARKS: usize = 1_000;
 /// This many consecutive edits of a status are a fight.
 pub const EDITS: u32 = 4;
 
@@ -63,10 +65,10 @@ impl Remark {
     }
 }
 
-/// A snapshot of the controller.
-#[derive(Clone, Debug)]
+/// What one pass over the controller finds.
+#[derive(Clone, Debug, Default)]
 #[allow(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
-pub struct Facts {
+pub struct Survey {
     pub now: Timestamp,
     pub is_leader: bool,
     /// Why the process does not work at all, and since when.
@@ -88,10 +90,10 @@ pub struct Facts {
     pub hanging: Vec<Remark>,
     /// Actors that fail.
     pub failing: Vec<Remark>,
-    /// Whether more actors fail than there are in `failing`.
-    pub has_more_failing: bool,
     /// Actors whose status another client keeps changing.
     pub fights: Vec<Remark>,
+    /// The actors with the most reconciles.
+    pub busiest: BTreeSet<(u64, ActorKey)>,
     /// Actors that reconcile often without any write.
     pub idle_wakes: Vec<Remark>,
 }
@@ -137,25 +139,25 @@ pub struct Problem {
 }
 
 /// Returns the problems, the worst first.
-pub fn find(facts: &Facts) -> Vec<Problem> {
-    let mut problems = interrupted_watches(&facts.parts.watches);
-    problems.extend(late_watches(&facts.parts.watches));
-    if facts.is_leader {
-        problems.extend(facts.hanging.iter().map(hanging));
-        problems.extend(blocked(facts));
-        problems.extend(failing(facts));
-        problems.extend(facts.fights.iter().map(fight));
-        problems.extend(facts.idle_wakes.iter().map(idle_wake));
+pub fn find(survey: &Survey) -> Vec<Problem> {
+    let mut problems = interrupted_watches(&survey.parts.watches);
+    problems.extend(late_watches(&survey.parts.watches));
+    if survey.is_leader {
+        problems.extend(survey.hanging.iter().map(hanging));
+        problems.extend(blocked(survey));
+        problems.extend(failing(survey));
+        problems.extend(survey.fights.iter().map(fight));
+        problems.extend(survey.idle_wakes.iter().map(idle_wake));
     }
     problems.sort_by_key(|problem| {
         (problem.severity, Reverse(problem.affected), problem.since.unwrap_or(Timestamp::MAX))
     });
-    process(facts).into_iter().chain(locked(facts)).chain(problems).collect()
+    process(survey).into_iter().chain(locked(survey)).chain(problems).collect()
 }
 
 /// Returns the problem of a cache reader that hangs. The next watch with a change then blocks all other readers.
-fn locked(facts: &Facts) -> Option<Problem> {
-    let slowest = facts.slowest.as_ref().filter(|_| facts.is_locked);
+fn locked(survey: &Survey) -> Option<Problem> {
+    let slowest = survey.slowest.as_ref().filter(|_| survey.is_locked);
     let cause = match slowest {
         Some(slowest) => format!(
             "An actor does not finish reading it, probably that of {} {}, which has been reconciling for the longest time. \
@@ -164,7 +166,7 @@ fn locked(facts: &Facts) -> Option<Problem> {
         ),
         None => "A reader of the cache hangs. This page cannot show any objects".to_owned(),
     };
-    facts.is_locked.then(|| Problem {
+    survey.is_locked.then(|| Problem {
         severity: Severity::Process,
         title: "The cache is locked, so nothing is reconciled".to_owned(),
         cause,
@@ -175,8 +177,8 @@ fn locked(facts: &Facts) -> Option<Problem> {
     })
 }
 
-fn process(facts: &Facts) -> Option<Problem> {
-    let (cause, since) = facts.fault.clone()?;
+fn process(survey: &Survey) -> Option<Problem> {
+    let (cause, since) = survey.fault.clone()?;
     Some(Problem {
         severity: Severity::Process,
         title: "The controller does not work".to_owned(),
@@ -254,19 +256,19 @@ fn hanging(remark: &Remark) -> Problem {
 }
 
 /// Groups the Targets and other objects that are not ready by cause.
-fn blocked(facts: &Facts) -> Vec<Problem> {
+fn blocked(survey: &Survey) -> Vec<Problem> {
     // With each problem comes whether it affects only Targets.
     let mut groups: BTreeMap<String, (Problem, bool)> = BTreeMap::new();
     let is_late = |chain: &&Chain| {
         let since = chain.links.first().and_then(|first| first.since);
-        !chain.is_broken && since.is_some_and(|since| between(since, facts.now) >= SLOW_AFTER)
+        !chain.is_broken && since.is_some_and(|since| between(since, survey.now) >= SLOW_AFTER)
     };
     // Actors that hang or fail are problems of their own.
     let ends_at_actor = |chain: &Chain| chain.links.last().is_some_and(|last| last.what == ITS_ACTOR);
     // Failures come first, because they explain why others are late.
     let broken =
-        facts.chains.iter().chain(&facts.others).filter(|chain| chain.is_broken && !ends_at_actor(chain));
-    for chain in broken.chain(facts.chains.iter().filter(is_late)) {
+        survey.chains.iter().chain(&survey.others).filter(|chain| chain.is_broken && !ends_at_actor(chain));
+    for chain in broken.chain(survey.chains.iter().filter(is_late)) {
         let (Some(first), Some(last)) = (chain.links.first(), chain.links.last()) else { continue };
         let cause = if chain.cause.is_empty() {
             format!("The {} {}", last.what, last.state)
@@ -295,7 +297,7 @@ fn blocked(facts: &Facts) -> Vec<Problem> {
         problem.affected += 1;
         problem.since = [problem.since, first.since].into_iter().flatten().min();
     }
-    let at_least = if facts.is_partial { "At least " } else { "" };
+    let at_least = if survey.is_partial { "At least " } else { "" };
     let title = |(mut problem, are_targets): (Problem, bool)| {
         let objects = if are_targets { "Targets" } else { "objects" };
         let (first, last) = (&problem.chain[0], &problem.chain[problem.chain.len() - 1]);
@@ -317,9 +319,9 @@ fn blocked(facts: &Facts) -> Vec<Problem> {
 }
 
 /// Groups actors with the same error.
-fn failing(facts: &Facts) -> Vec<Problem> {
+fn failing(survey: &Survey) -> Vec<Problem> {
     let mut groups: BTreeMap<(&str, String), (usize, &Remark)> = BTreeMap::new();
-    for remark in facts.failing.iter().filter(|remark| remark.count >= FAILURES) {
+    for remark in survey.failing.iter().filter(|remark| remark.count >= FAILURES) {
         let error = without_name(&remark.text, &remark.name.name);
         let (affected, oldest) = groups.entry((remark.kind, error)).or_insert((0, remark));
         *affected += 1;
@@ -327,7 +329,7 @@ fn failing(facts: &Facts) -> Vec<Problem> {
             *oldest = remark;
         }
     }
-    let at_least = if facts.has_more_failing { "At least " } else { "" };
+    let at_least = if survey.failing.len() >= MAX_REMARKS { "At least " } else { "" };
     let problem = |(affected, remark): (usize, &Remark)| {
         let title = match affected {
             1 => format!("{} {} fails", remark.kind, remark.name),
@@ -409,24 +411,8 @@ mod tests {
         now() - jiff::SignedDuration::from_secs(seconds)
     }
 
-    fn facts() -> Facts {
-        Facts {
-            now: now(),
-            is_leader: true,
-            fault: None,
-            is_locked: false,
-            slowest: None,
-            parts: Parts::default(),
-            chains: Vec::new(),
-            skipped_targets: 0,
-            others: Vec::new(),
-            is_partial: false,
-            hanging: Vec::new(),
-            failing: Vec::new(),
-            has_more_failing: false,
-            fights: Vec::new(),
-            idle_wakes: Vec::new(),
-        }
+    fn survey() -> Survey {
+        Survey { now: now(), is_leader: true, ..Survey::default() }
     }
 
     fn link(what: &str, since: Option<Timestamp>, is_shared: bool) -> Link {
@@ -468,44 +454,44 @@ mod tests {
         }
     }
 
-    fn titles(facts: &Facts) -> Vec<String> {
-        find(facts).into_iter().map(|problem| problem.title).collect()
+    fn titles(survey: &Survey) -> Vec<String> {
+        find(survey).into_iter().map(|problem| problem.title).collect()
     }
 
     #[test]
     fn a_healthy_controller_has_no_problems() {
-        let mut facts = facts();
+        let mut survey = survey();
         // Work in progress, a conflict, and a watch that has just been interrupted are normal.
-        facts.chains = vec![chain("edge-1", 60, "r.example.com", false)];
-        facts.failing = vec![remark("Target", "edge-2", "conflict", 1, 2)];
-        facts.parts.watches = vec![
+        survey.chains = vec![chain("edge-1", 60, "r.example.com", false)];
+        survey.failing = vec![remark("Target", "edge-2", "conflict", 1, 2)];
+        survey.parts.watches = vec![
             interrupted("Target", true, "connection reset", 5),
             // The API server was away for 20 s. No attempt has failed since then.
             Watch { last_attempt: Some(ago(50)), ..interrupted("Release", true, "connection refused", 70) },
         ];
-        assert_eq!(titles(&facts), [""; 0]);
+        assert_eq!(titles(&survey), [""; 0]);
         assert_eq!(verdict(0, true).text, "Nothing is stuck");
         assert_eq!(verdict(0, false).text, "On standby");
     }
 
     #[test]
     fn targets_are_grouped_by_what_they_wait_for_and_the_worst_comes_first() {
-        let mut facts = facts();
-        facts.chains = vec![
+        let mut survey = survey();
+        survey.chains = vec![
             chain("slow", 900, "slow.example.com", false),
             chain("edge-1", 700, "down.example.com", true),
             chain("edge-2", 20, "down.example.com", true),
             chain("edge-3", 10, "other.example.com", true),
         ];
-        facts.failing = vec![
+        survey.failing = vec![
             remark("Release", "a", "create Release a: 503", 30, 3),
             remark("Release", "b", "create Release b: 503", 40, 9),
         ];
-        facts.hanging = vec![remark("Target", "edge-9", "handling a notification", 8, 0)];
-        facts.fights = vec![remark("Target", "edge-8", "", 8, 5)];
-        facts.idle_wakes = vec![remark("Profile", "all", "timers", 8, 16)];
+        survey.hanging = vec![remark("Target", "edge-9", "handling a notification", 8, 0)];
+        survey.fights = vec![remark("Target", "edge-8", "", 8, 5)];
+        survey.idle_wakes = vec![remark("Profile", "all", "timers", 8, 16)];
         assert_eq!(
-            titles(&facts),
+            titles(&survey),
             [
                 "The actor of Target fleet/edge-9 hangs",
                 "2 Targets wait for registry host down.example.com",
@@ -516,7 +502,7 @@ mod tests {
                 "Profile fleet/all reconciles again and again without effect",
             ]
         );
-        let problems = find(&facts);
+        let problems = find(&survey);
         let objects: Vec<_> = problems.iter().map(|problem| &*problem.chain[0].what).collect();
         let expected = [
             "Target fleet/edge-9",
@@ -531,8 +517,8 @@ mod tests {
         assert_eq!(problems[1].since, Some(ago(700)));
         assert_eq!(problems[1].cause, "push at down.example.com/edge-1: connection refused");
         assert_eq!(problems[3].since, Some(ago(40)));
-        facts.has_more_failing = true;
-        assert_eq!(titles(&facts)[3], "At least 2 Release objects fail with the same error");
+        survey.failing.resize(MAX_REMARKS, remark("Target", "edge-2", "conflict", 1, 1));
+        assert_eq!(titles(&survey)[3], "At least 2 Release objects fail with the same error");
         let lines: Vec<_> =
             problems[1].lines(now()).into_iter().map(|(label, value)| (label, value.text)).collect();
         assert_eq!(lines[1], ("since", "11m (2026-01-01T11:48:20Z)".to_owned()));
@@ -550,9 +536,9 @@ mod tests {
             advice: None,
         };
         let missing = ("Release fleet/web", true);
-        let mut facts = facts();
-        facts.chains = vec![broken(&[("Target fleet/edge-1", false), missing], "missing")];
-        facts.others = vec![
+        let mut survey = survey();
+        survey.chains = vec![broken(&[("Target fleet/edge-1", false), missing], "missing")];
+        survey.others = vec![
             broken(&[("ReleaseBinding fleet/edge-1-web", false), missing], "not found"),
             broken(&[("Profile fleet/all", false), missing], "not found"),
             broken(&[("Registry fleet/a", false)], "401"),
@@ -560,7 +546,7 @@ mod tests {
             broken(&[("Release fleet/old", false)], "in use"),
         ];
         assert_eq!(
-            titles(&facts),
+            titles(&survey),
             [
                 "3 objects wait for Release fleet/web",
                 "2 objects are not ready for the same reason",
@@ -571,15 +557,15 @@ mod tests {
 
     #[test]
     fn numbers_are_lower_limits_if_some_targets_were_skipped() {
-        let mut facts = facts();
-        facts.is_partial = true;
-        facts.chains = vec![
+        let mut survey = survey();
+        survey.is_partial = true;
+        survey.chains = vec![
             chain("edge-1", 700, "down.example.com", true),
             chain("edge-2", 20, "down.example.com", true),
             chain("edge-3", 10, "other.example.com", true),
         ];
         assert_eq!(
-            titles(&facts),
+            titles(&survey),
             [
                 "At least 2 Targets wait for registry host down.example.com",
                 "Target fleet/edge-3 waits for registry host other.example.com",
@@ -589,12 +575,12 @@ mod tests {
 
     #[test]
     fn a_locked_cache_comes_first_with_the_actor_that_reconciles_the_longest() {
-        let mut facts = facts();
-        facts.hanging = vec![remark("Target", "edge-1", "handling a notification", 8, 0)];
-        facts.slowest = Some(remark("Target", "edge-1", "", 9, 0));
-        assert_eq!(titles(&facts), ["The actor of Target fleet/edge-1 hangs"]);
-        facts.is_locked = true;
-        let problem = &find(&facts)[0];
+        let mut survey = survey();
+        survey.hanging = vec![remark("Target", "edge-1", "handling a notification", 8, 0)];
+        survey.slowest = Some(remark("Target", "edge-1", "", 9, 0));
+        assert_eq!(titles(&survey), ["The actor of Target fleet/edge-1 hangs"]);
+        survey.is_locked = true;
+        let problem = &find(&survey)[0];
         assert_eq!(problem.title, "The cache is locked, so nothing is reconciled");
         assert!(problem.cause.contains("probably that of Target fleet/edge-1"), "{}", problem.cause);
         assert_eq!(problem.since, Some(ago(9)));
@@ -614,24 +600,24 @@ mod tests {
 
     #[test]
     fn a_process_on_standby_reports_only_its_own_problems() {
-        let mut facts = facts();
-        facts.is_leader = false;
-        facts.chains = vec![chain("edge-1", 700, "down.example.com", true)];
-        assert_eq!(titles(&facts), [""; 0]);
-        facts.fault = Some(("the lease a/b cannot be taken: 403".to_owned(), ago(90)));
-        facts.parts.watches = vec![interrupted("Target", false, "404 page not found", 90)];
+        let mut survey = survey();
+        survey.is_leader = false;
+        survey.chains = vec![chain("edge-1", 700, "down.example.com", true)];
+        assert_eq!(titles(&survey), [""; 0]);
+        survey.fault = Some(("the lease a/b cannot be taken: 403".to_owned(), ago(90)));
+        survey.parts.watches = vec![interrupted("Target", false, "404 page not found", 90)];
         assert_eq!(
-            titles(&facts),
+            titles(&survey),
             ["The controller does not work", "The watch of Target cannot list any objects"]
         );
-        assert!(find(&facts).iter().all(|problem| problem.since.is_some()));
+        assert!(find(&survey).iter().all(|problem| problem.since.is_some()));
     }
 
     #[test]
     fn watches_with_the_same_cause_are_one_problem() {
         let (refused, missing) = ("connection refused", "404 page not found");
-        let mut facts = facts();
-        facts.parts.watches = vec![
+        let mut survey = survey();
+        survey.parts.watches = vec![
             interrupted("Component", true, refused, 70),
             interrupted("PackageRevision", false, missing, 90),
             interrupted("PackageRevisionResources", false, missing, 90),
@@ -641,14 +627,14 @@ mod tests {
             interrupted("Target", true, refused, 75),
         ];
         assert_eq!(
-            titles(&facts),
+            titles(&survey),
             [
                 "The watches of PackageRevision and PackageRevisionResources cannot list any objects",
                 "The watches of Component, Profile and 2 more show no changes",
                 "The watch of Registry shows no changes",
             ]
         );
-        assert_eq!(find(&facts)[1].since, Some(ago(81)));
+        assert_eq!(find(&survey)[1].since, Some(ago(81)));
     }
 
     #[test]
@@ -659,7 +645,7 @@ mod tests {
             delayed_since: Some(ago(seconds)),
             ..Watch::default()
         };
-        let mut facts = facts();
+        let mut survey = survey();
         for (watches, expected) in [
             (vec![late("Release", 9)], None),
             (vec![late("Release", 9), late("Target", 12)], Some("The watch of Target shows changes late")),
@@ -668,10 +654,10 @@ mod tests {
                 Some("The watches of Release and Target show changes late"),
             ),
         ] {
-            facts.parts.watches = watches;
-            assert_eq!(titles(&facts), Vec::from_iter(expected));
+            survey.parts.watches = watches;
+            assert_eq!(titles(&survey), Vec::from_iter(expected));
         }
-        assert_eq!(find(&facts)[0].cause, "A write of the controller was visible only after 30s");
-        assert_eq!(find(&facts)[0].since, Some(ago(30)));
+        assert_eq!(find(&survey)[0].cause, "A write of the controller was visible only after 30s");
+        assert_eq!(find(&survey)[0].since, Some(ago(30)));
     }
 }

@@ -22,7 +22,6 @@ use super::{Content, VERSION, View, compare};
 use crate::actors::app::App;
 use crate::actors::kinds::{self, ObjectKind};
 use crate::actors::root::Running;
-use crate::adapters::kubernetes::kind_of_plural;
 
 /// The page.
 #[derive(Serialize)]
@@ -119,23 +118,18 @@ impl Subject {
             return Err(format!("{path:?} is not an object: write it like Target/NAMESPACE/NAME"));
         };
         let name = ObjectName::new(namespace, name);
-        let kinds = kinds::kinds();
-        let names = kinds.iter().map(|kind| kind.name).collect::<Vec<_>>().join(", ");
-        let lowercase = wanted.to_lowercase();
-        let singular = kind_of_plural(&lowercase);
-        let is_wanted = |kind: &str| kind.eq_ignore_ascii_case(wanted) || kind == singular;
-        for kind in kinds {
-            if is_wanted(kind.name) || kind.short_names.contains(&&*lowercase) {
-                let own = kind.actors.iter().map(|actors| actors.kind);
-                let own = own.filter(|kind| ![PROFILE_BINDINGS, PACKAGE].contains(kind));
-                let more = (kind.name == "Target").then_some(PROFILE_BINDINGS);
-                return Ok(Self { actors: own.chain(more).collect(), name, kind });
-            }
-            if let Some(actor) = kind.actors.iter().map(|actors| actors.kind).find(|actor| is_wanted(actor.0))
-            {
-                return Ok(Self { actors: vec![actor], name, kind });
+        if let Some(kind) = kinds::named(wanted) {
+            let own = kind.actors.iter().map(|actors| actors.kind);
+            let own = own.filter(|kind| ![PROFILE_BINDINGS, PACKAGE].contains(kind));
+            let more = (kind.name == "Target").then_some(PROFILE_BINDINGS);
+            return Ok(Self { actors: own.chain(more).collect(), name, kind });
+        }
+        for kind in kinds::kinds() {
+            if let Some(actors) = kind.actors.iter().find(|it| it.kind.0.eq_ignore_ascii_case(wanted)) {
+                return Ok(Self { actors: vec![actors.kind], name, kind });
             }
         }
+        let names = kinds::kinds().iter().map(|kind| kind.name).collect::<Vec<_>>().join(", ");
         Err(format!("there is no kind {wanted:?}: use one of {names}"))
     }
 }

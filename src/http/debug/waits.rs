@@ -16,6 +16,7 @@ use super::times::Times;
 use crate::actors::kinds;
 use crate::actors::render_pool::JobState;
 use crate::messages::render_pool::JobStep;
+use crate::terminal::counted;
 
 /// The longest chain of RenderTasks that wait for each other.
 const MAX_TASKS: usize = 3;
@@ -67,9 +68,9 @@ impl Link {
         let used = parts.hosts.get(host).cloned().unwrap_or_default();
         let state = match (used.jobs, used.tasks) {
             (0, 0) => "has no request in progress".to_owned(),
-            (jobs, tasks) => {
-                format!("is used by {}", counted(&[(jobs, "render job"), (tasks, "background task")]))
-            }
+            (jobs, 0) => format!("is used by {}", counted(jobs, "render job")),
+            (0, tasks) => format!("is used by {}", counted(tasks, "background task")),
+            (jobs, tasks) => format!("is used by {} and {}", counted(jobs, "render job"), counted(tasks, "background task")),
         };
         Self::shared(format!("registry host {host}"), state, used.since)
     }
@@ -286,14 +287,6 @@ impl Sources<'_> {
         chain.push(Link::object(kind, &key.object, state, since));
         self.engine(chain, key);
     }
-}
-
-/// Lists the numbers that are not zero, such as "1 render job and 3 background tasks".
-fn counted(numbers: &[(usize, &str)]) -> String {
-    let present = numbers.iter().filter(|(number, _)| *number > 0);
-    let texts =
-        present.map(|(number, what)| format!("{number} {what}{}", if *number == 1 { "" } else { "s" }));
-    texts.collect::<Vec<_>>().join(" and ")
 }
 
 #[cfg(test)]
