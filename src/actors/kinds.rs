@@ -263,7 +263,9 @@ impl ObjectKind {
 pub fn named(name: &str) -> Option<&'static ObjectKind> {
     let name = name.to_lowercase();
     kinds().iter().find(|kind| {
-        kind.name.eq_ignore_ascii_case(&name) || kind.name == kind_of_plural(&name) || kind.short_names.contains(&&*name)
+        kind.name.eq_ignore_ascii_case(&name)
+            || kind.name == kind_of_plural(&name)
+            || kind.short_names.contains(&&*name)
     })
 }
 

@@ -3,6 +3,7 @@
 //! A [`Source`] lists whole kinds, watches them, or fetches only what a question needs. Values, userdata and Secrets are never
 //! stored. The controller shares the parser and the errors of this crate.
 
+mod deliveries;
 mod error;
 mod health;
 mod kinds;
@@ -10,6 +11,7 @@ mod namespaced;
 mod seen;
 mod source;
 
+pub use deliveries::deliveries;
 pub use error::{ApiError, NotLeading, Problem, cause, chain};
 pub use health::{LEASE, outdated_crds};
 pub use kinds::{DELIVERIES, store};

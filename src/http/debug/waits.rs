@@ -70,7 +70,11 @@ impl Link {
             (0, 0) => "has no request in progress".to_owned(),
             (jobs, 0) => format!("is used by {}", counted(jobs, "render job")),
             (0, tasks) => format!("is used by {}", counted(tasks, "background task")),
-            (jobs, tasks) => format!("is used by {} and {}", counted(jobs, "render job"), counted(tasks, "background task")),
+            (jobs, tasks) => format!(
+                "is used by {} and {}",
+                counted(jobs, "render job"),
+                counted(tasks, "background task")
+            ),
         };
         Self::shared(format!("registry host {host}"), state, used.since)
     }

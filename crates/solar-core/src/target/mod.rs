@@ -16,7 +16,7 @@
 //! | `begun` | the version of the charts that is finished before newer input is taken |
 //! | `outdated`, `deletion` | charts and tasks to delete |
 //! | `conditions`, `cause`, `status`, `readiness` | the status, and the number of Targets by readiness |
-//! | `installed` | the deliveries of the Target, and its condition `Installed` |
+//! | `installed`, `partial` | the deliveries of the Target, also for a reader who sees less, and its condition `Installed` |
 //! | `events`, `condition_events`, `acceptance` | events, and the condition `Accepted` of ReleaseBindings |
 //! | `preview` | what the Target would install, for `plan` |
 //! | `state` | what the actor keeps between reconciles |
@@ -42,6 +42,7 @@ mod installation;
 mod installed;
 mod outdated;
 mod owned;
+mod partial;
 mod plan;
 mod predecessors;
 mod preview;
@@ -67,6 +68,7 @@ pub use grace::GracePeriods;
 pub use history::{EarlierCharts, HistoryLookUp};
 pub use installation::{Installation, Known};
 pub(crate) use owned::newest_bootstrap;
+pub use partial::partial_deliveries;
 pub use plan::{
     AssignedVersion, BindAnswer, BindRequest, Missing, NewBootstrapTask, NewReleaseTask, RefusedTask,
     TargetMemory, TargetOptions, TargetPlan, TargetStep,
