@@ -36,6 +36,3 @@ pub mod target;
 pub mod target_report;
 mod unreadable;
 pub mod watch;
-
-/// Another name for [`registry_actor`].
-pub use registry_actor as descriptor_checker;

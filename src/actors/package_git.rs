@@ -9,7 +9,7 @@ use solar_api::names::GIT_CREDENTIALS_LABEL;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::source::Files;
-use solar_core::package_revision::status::Progress;
+use solar_core::package_revision::status::PackageProgress;
 use tokio::sync::Semaphore;
 
 use super::access::{self, AccessError};
@@ -42,7 +42,7 @@ pub struct Fetched {
 /// Why a download has failed.
 #[derive(Clone, Debug)]
 pub struct Failure {
-    pub(super) progress: Progress,
+    pub(super) progress: PackageProgress,
     /// Whether it is tried again. Nothing announces a corrected Secret or a new tag.
     pub(super) may_pass: bool,
 }
@@ -54,11 +54,11 @@ pub(super) enum Download {
     None,
     Done(Fetched),
     /// It is tried again at this moment, if at all.
-    Failed(Progress, Option<Moment>),
+    Failed(PackageProgress, Option<Moment>),
 }
 
 fn refused(cause: String, may_pass: bool) -> Failure {
-    Failure { progress: Progress::SourceFailed { cause, is_missing: false }, may_pass }
+    Failure { progress: PackageProgress::SourceFailed { cause, is_missing: false }, may_pass }
 }
 
 /// Returns the credentials in a Secret that is labelled for git. Any other Secret of the namespace must stay secret.
@@ -93,7 +93,7 @@ pub(super) async fn fetch(app: Arc<App>, revision: ObjectName, git: GitPackage) 
     let Some(Git { client, downloads }) = &app.git else {
         return Err(refused(format!("no git repository is allowed: {ALLOW}"), false));
     };
-    let retrying = |cause| Failure { progress: Progress::Retrying(cause), may_pass: true };
+    let retrying = |cause| Failure { progress: PackageProgress::Retrying(cause), may_pass: true };
     let mut credentials = None;
     if let Some(name) = git.secret_ref.filter(|it| !it.name.is_empty()).map(|it| revision.sibling(it.name)) {
         credentials = Some(match access::read_secret(&app, &name).await {

@@ -41,9 +41,6 @@ const MAX_STEPS: usize = 4;
 /// schedules the availability checks of ComponentVersions.
 pub struct RegistryStatusKind;
 
-/// Another name for [`RegistryStatusKind`].
-pub use RegistryStatusKind as RegistryKind;
-
 /// The result of a check.
 pub enum Found {
     /// The credentials are the same as before, so nothing was checked.

@@ -82,9 +82,6 @@ pub struct RegistryActor {
     stopped: bool,
 }
 
-/// Another name for [`RegistryActor`].
-pub type DescriptorChecker = RegistryActor;
-
 impl RegistryActor {
     /// Creates an actor with a full token bucket and empty queues.
     pub fn new(app: Arc<App>) -> Self {

@@ -16,6 +16,3 @@ pub mod render_task;
 pub mod root;
 pub mod target;
 pub mod watch;
-
-/// Another name for [`registry_actor`].
-pub use registry_actor as descriptor_checker;

@@ -108,7 +108,7 @@ fn condition(type_: &str, reason: &str) -> Value {
 }
 
 fn forbidden() -> FaultRule {
-    FaultRule::new(Fault::status(403, "Forbidden", "user nobody cannot do this"))
+    FaultRule::new(Fault::status(403, "Forbidden", "user reader cannot do this"))
 }
 
 #[test]
@@ -140,7 +140,7 @@ fn trace_shows_what_it_can_without_a_permission_or_definition() {
 
     fleet.forbid(forbidden().verb(Verb::Get).resource("releases"));
     let printed = fleet.prints(&["trace", "target/fleet/edge-1"]);
-    assert!(printed.contains("Unreadable") && printed.contains("user nobody cannot do this"), "{printed}");
+    assert!(printed.contains("Unreadable") && printed.contains("user reader cannot do this"), "{printed}");
 
     // The first list is that of all namespaces.
     fleet.forbid(forbidden().verb(Verb::List).resource("releasebindings").times(1));
@@ -166,7 +166,7 @@ fn bad_input_gives_one_clear_sentence() {
             1,
             "Target fleet/no does not exist: correct the name, --namespace or --context",
         ),
-        (&["trace", "target/fleet/edge-1"], 1, "cannot read Target fleet/edge-1: forbidden: user nobody"),
+        (&["trace", "target/fleet/edge-1"], 1, "cannot read Target fleet/edge-1: forbidden: user reader"),
         (&["trace", "profile/fleet/a"], 1, "the definition of Profile is not installed in this cluster"),
         (&["trace", "target/fleet/a", "--context", "no"], 1, "the kubeconfig cannot be used"),
         (&["status", "-n", "A/b"], 1, "no namespace can have this name"),
@@ -192,7 +192,7 @@ fn bad_input_gives_one_clear_sentence() {
     }
     fleet.forbid(forbidden().verb(Verb::List).resource("targets"));
     let said = text(&fleet.run(&["status"]).stderr);
-    assert!(said.contains("you may not list the Targets of all namespaces: user nobody"), "{said}");
+    assert!(said.contains("you may not list the Targets of all namespaces: user reader"), "{said}");
 }
 
 #[test]
@@ -283,7 +283,7 @@ fn status_lists_the_changes_that_wait_for_a_person_and_what_it_cannot_check() {
         "\nWaiting: Release fleet/web: because of AwaitingApproval\n",
         "\n  solar-controller rollout approve fleet/web\n",
         "\nWaiting: Target fleet/edge-1: because of AwaitingConfirmation\n",
-        "\nNot checked: Profile (forbidden: user nobody",
+        "\nNot checked: Profile (forbidden: user reader",
     ] {
         assert!(printed.contains(said), "{said}: {printed}");
     }

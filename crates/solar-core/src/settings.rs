@@ -21,7 +21,7 @@ pub struct Settings {
     pub fields: WorkloadSettings,
     /// Their hash.
     pub hash: PayloadHash,
-    /// What is wrong with them.
+    /// Why they cannot be used.
     pub fault: Option<String>,
 }
 

@@ -24,7 +24,7 @@ pub struct Finding {
     pub status: String,
     /// Reason of the condition, or another word.
     pub reason: String,
-    /// What is wrong, for people.
+    /// The problem, as text for people.
     pub message: String,
     /// Since when.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -207,7 +207,7 @@ pub struct Summary {
     pub failed: usize,
     /// The most urgent first.
     pub namespaces: Vec<Namespace>,
-    /// The causes of the most urgent groups, of other objects, and those that lie in no object, each only once.
+    /// The notices, and the causes of the most urgent groups and of other objects. Each is listed once.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub causes: Vec<SampledCause>,
     /// The number of objects with a problem whose cause is not among them.

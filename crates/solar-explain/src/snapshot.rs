@@ -82,7 +82,7 @@ impl Gap {
 pub struct Notice {
     /// What has to change.
     pub subject: String,
-    /// What is wrong with it.
+    /// The problem.
     pub message: String,
     /// What to do.
     pub advice: Advice,

@@ -8,7 +8,7 @@ use solar_api::PackageRevisionResources;
 use solar_api::names::RENDERED_CONTENT_ANNOTATION;
 use solar_core::event::NewEvent;
 use solar_core::package_revision::source::{self, SourceError};
-use solar_core::package_revision::status::Progress;
+use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
     CachedPackageRevision, PACKAGE_REVISION, RenderedContent, content_hash, fit_conflicts, new_content,
 };
@@ -50,7 +50,7 @@ pub(super) async fn make(
                     .object
                     .status
                     .is_none()
-                    .then(|| Progress::AwaitingSource("downloading from git".into())),
+                    .then(|| PackageProgress::AwaitingSource("downloading from git".into())),
                 None,
             )
         }
@@ -65,7 +65,7 @@ async fn from_git(
     ctx: &Ctx,
     revision: &Arc<CachedPackageRevision>,
     fetched: Fetched,
-) -> Result<Option<Progress>, ReconcileError> {
+) -> Result<Option<PackageProgress>, ReconcileError> {
     let (Fetched { commit, files, skipped }, wanted) = (fetched, revision.clone());
     let problem =
         store(ctx, revision, move || package_core::files::from_git(&wanted.object, commit, &files)).await?;
@@ -88,7 +88,7 @@ async fn from_git(
 async fn from_cluster(
     ctx: &Ctx,
     revision: &Arc<CachedPackageRevision>,
-) -> Result<Option<Progress>, ReconcileError> {
+) -> Result<Option<PackageProgress>, ReconcileError> {
     let app = &ctx.app;
     let found = {
         let cache = app.cache.read();
@@ -135,7 +135,7 @@ async fn store(
     ctx: &Ctx,
     revision: &CachedPackageRevision,
     make: impl FnOnce() -> Result<Created, SourceError> + Send + 'static,
-) -> Result<Option<Progress>, ReconcileError> {
+) -> Result<Option<PackageProgress>, ReconcileError> {
     let app = &ctx.app;
     let made = app.cpu.run(make).await.unwrap_or_else(|error| Err(SourceError::Refused(error.to_string())));
     let created = match made {
@@ -163,7 +163,7 @@ async fn store(
         Err(error) => {
             return match package_job_failed(error.clone()) {
                 JobOutcome::Failed { fault: Fault::Input, message: cause } => {
-                    Ok(Some(Progress::SourceFailed { cause, is_missing: false }))
+                    Ok(Some(PackageProgress::SourceFailed { cause, is_missing: false }))
                 }
                 _ => Err(error.into()),
             };

@@ -21,7 +21,7 @@ use solar_core::event::NewEvent;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::source;
-use solar_core::package_revision::status::Progress;
+use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, PACKAGE_REVISION, RequestedContent, Step, View,
     adoption, content_size, next, next_beside_porch, restored_annotation, workspace,
@@ -110,8 +110,8 @@ impl Reconciler for PackageRevisionKind {
             && let Some(revision) = current(ctx)
         {
             let progress = match observe_content(ctx).filter(|_| !ctx.app.has_porch()) {
-                Some(_) => Progress::Blocked(cause),
-                None => Progress::Retrying(cause),
+                Some(_) => PackageProgress::Blocked(cause),
+                None => PackageProgress::Retrying(cause),
             };
             // The first error matters more.
             let _ = report(ctx, &revision, &progress, |_| {}).await;
@@ -213,7 +213,7 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
             // The actor of the package assigns the number.
             Step::Publish => {
                 if let Some(cause) = not_published {
-                    report(ctx, &revision, &Progress::Blocked(cause), |_| {}).await?;
+                    report(ctx, &revision, &PackageProgress::Blocked(cause), |_| {}).await?;
                 }
                 return Ok(Action::await_change());
             }
@@ -242,7 +242,7 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
                     ctx.app.events.emit(Regarding::new(PACKAGE_REVISION.0, &revision.meta), event);
                 }
                 let made_by = revision.object.spec.source.as_ref().map(source::creation_source);
-                report(ctx, &revision, &Progress::Created, |status| {
+                report(ctx, &revision, &PackageProgress::Created, |status| {
                     status.creation_source = made_by.map(ToOwned::to_owned);
                 })
                 .await?;
@@ -273,7 +273,7 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
             }
             Step::FindPublished(number) => {
                 if !find_published(ctx, &revision.package().name, number).await? {
-                    report(ctx, &revision, &Progress::LostContent, |_| {}).await?;
+                    report(ctx, &revision, &PackageProgress::LostContent, |_| {}).await?;
                     return Ok(Action::await_change());
                 }
             }
@@ -404,7 +404,7 @@ async fn render(
     let running = ctx.memory().core.job.as_ref().map(|job| (job.request.clone(), job.is_admitted));
     if let Some((request, is_admitted)) = running {
         if is_admitted {
-            report(ctx, revision, &Progress::Rendering { request }, |_| {}).await?;
+            report(ctx, revision, &PackageProgress::Rendering { request }, |_| {}).await?;
         }
         return Ok(Some(Action::await_change()));
     }
@@ -414,20 +414,20 @@ async fn render(
             if let Some(content) = observe_content(ctx).filter(|_| !ctx.app.has_porch()) {
                 ensure_content_status(&ctx.app, &ctx.key.object, &content, Some(&cause)).await?;
             }
-            let progress = Progress::RenderFailed { request: request.to_owned(), cause };
+            let progress = PackageProgress::RenderFailed { request: request.to_owned(), cause };
             report(ctx, revision, &progress, |_| {}).await?;
             ctx.memory().core.failed = None;
             return Ok(None);
         }
         Some(Failed { cause, retry_at: Some(retry_at), .. }) if now < retry_at => {
-            report(ctx, revision, &Progress::Retrying(cause), |_| {}).await?;
+            report(ctx, revision, &PackageProgress::Retrying(cause), |_| {}).await?;
             return Ok(Some(Action::requeue(retry_at.duration_since(now))));
         }
         _ => {}
     }
     let refused_until = ctx.memory().core.refused_until.filter(|until| now < *until);
     if let Some(until) = refused_until {
-        report(ctx, revision, &Progress::Created, |_| {}).await?;
+        report(ctx, revision, &PackageProgress::Created, |_| {}).await?;
         return Ok(Some(Action::requeue(until.duration_since(now))));
     }
     let job = Arc::new(PackageJob::new(ctx.app.clone(), revision.clone(), request));
@@ -499,7 +499,7 @@ async fn record_rendering(
         let written = app.api.merge::<PackageRevision>(name, expect(&revision), change).await?;
         revision = keep(ctx, &written);
     }
-    report(ctx, &revision, &Progress::Rendered { request, warning }, |status| {
+    report(ctx, &revision, &PackageProgress::Rendered { request, warning }, |status| {
         // The definition of Porch does not have this field.
         if !app.has_porch() {
             status.readiness_gates = fields.readiness_gates;
@@ -521,7 +521,7 @@ async fn record_revision(
         ensure_content_status(&ctx.app, &ctx.key.object, content, None).await?;
     }
     let now = ctx.app.clock.wall();
-    report(ctx, revision, &Progress::Settled, |status| {
+    report(ctx, revision, &PackageProgress::Settled, |status| {
         status.revision = Some(number);
         status.published_at.get_or_insert(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(now));
         status.published_by = revision.lifecycle_manager.as_deref().map(Into::into);
@@ -541,7 +541,7 @@ fn expect(revision: &CachedPackageRevision) -> Expect<'_> {
 async fn report(
     ctx: &Ctx,
     revision: &CachedPackageRevision,
-    progress: &Progress,
+    progress: &PackageProgress,
     change: impl FnOnce(&mut PackageRevisionStatus),
 ) -> Result<(), ReconcileError> {
     let stored = revision.object.status.clone().unwrap_or_default();

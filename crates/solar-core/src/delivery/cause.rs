@@ -44,7 +44,7 @@ pub enum Cause {
     Unprocessed,
     /// The controller works on it.
     Progress,
-    /// Its condition says what is wrong.
+    /// Its condition describes the problem.
     Condition,
     /// It is being deleted, but other objects use it.
     InUse,

@@ -6,7 +6,7 @@ use solar_api::{Lifecycle, PackageRevision, PackageRevisionStatus};
 
 use super::cached::package_key;
 use super::content::{ContentMeta, NUMBERED_BEFORE, Owners, RequestedContent};
-use super::status::Progress;
+use super::status::PackageProgress;
 use crate::condition::{self, Status};
 
 /// The observed state of a PackageRevision.
@@ -28,7 +28,7 @@ pub enum Step {
     /// Wait for a change.
     Wait,
     /// Report the progress, and wait.
-    Report(Progress),
+    Report(PackageProgress),
     /// Create the first content from `spec.source`.
     MakeContent,
     /// Become the owner of the content, so that it is deleted together with the revision.
@@ -66,7 +66,7 @@ pub fn next(view: &View<'_>) -> Step {
     match content.map(|content| &content.owners) {
         Some(Owners::None | Owners::Others) => return Step::Adopt,
         Some(Owners::PackageRevision(uid)) if revision.metadata.uid.as_ref() != Some(uid) => {
-            return Step::Report(Progress::Replacing);
+            return Step::Report(PackageProgress::Replacing);
         }
         _ => {}
     }
@@ -80,13 +80,13 @@ pub fn next(view: &View<'_>) -> Step {
         return Step::FindPublished(number);
     }
     if content.is_some_and(|content| content.published_as().is_some()) {
-        return Step::Report(Progress::Refused(NUMBERED_BEFORE.into()));
+        return Step::Report(PackageProgress::Refused(NUMBERED_BEFORE.into()));
     }
     if let Some(conflict) = view.conflict {
-        return Step::Report(Progress::Refused(conflict.into()));
+        return Step::Report(PackageProgress::Refused(conflict.into()));
     }
     if revision.spec.lifecycle == Lifecycle::DeletionProposed {
-        return Step::Report(Progress::Refused(
+        return Step::Report(PackageProgress::Refused(
             "the revision is not published, so it can be deleted without a proposal: delete it, or set \
              `spec.lifecycle` to Draft"
                 .into(),
@@ -97,11 +97,11 @@ pub fn next(view: &View<'_>) -> Step {
         (None, Some(_)) if !is_created => {
             if revision.spec.lifecycle == Lifecycle::Published {
                 let reason = "a new revision cannot be published at once: set `spec.lifecycle` to Draft";
-                return Step::Report(Progress::Refused(reason.into()));
+                return Step::Report(PackageProgress::Refused(reason.into()));
             }
             Step::MakeContent
         }
-        (None, _) => Step::Report(Progress::NoContent),
+        (None, _) => Step::Report(PackageProgress::NoContent),
         (Some(_), Some(_)) if !is_created => Step::RecordSource,
         (Some(content), _) => unpublished_step(view, content),
     }
@@ -140,16 +140,16 @@ fn was_published(revision: &PackageRevision) -> bool {
 /// Returns the next step of a revision with this number.
 fn published_step(lifecycle: Lifecycle, content: Option<&ContentMeta>, number: i64) -> Step {
     if matches!(lifecycle, Lifecycle::Draft | Lifecycle::Proposed) {
-        return Step::Report(Progress::Refused(
+        return Step::Report(PackageProgress::Refused(
             "a published revision does not change any more: set `spec.lifecycle` back to Published, and create \
              another PackageRevision with `spec.source.copyFrom`"
                 .into(),
         ));
     }
     match content {
-        None => Step::Report(Progress::LostContent),
+        None => Step::Report(PackageProgress::LostContent),
         Some(content) if content.published_as().is_none() => Step::FindPublished(number),
-        Some(_) => Step::Report(Progress::Settled),
+        Some(_) => Step::Report(PackageProgress::Settled),
     }
 }
 
@@ -162,9 +162,9 @@ fn unpublished_step(view: &View<'_>, content: &ContentMeta) -> Step {
             return Step::Request(RequestedContent::new(content));
         }
         return match due(revision) {
-            None if is_rendered => Step::Report(Progress::Settled),
+            None if is_rendered => Step::Report(PackageProgress::Settled),
             None => match failure(revision) {
-                Some(cause) => Step::Report(Progress::RenderFailed {
+                Some(cause) => Step::Report(PackageProgress::RenderFailed {
                     request: request_of(revision).into(),
                     cause: cause.into(),
                 }),
@@ -179,15 +179,15 @@ fn unpublished_step(view: &View<'_>, content: &ContentMeta) -> Step {
         return record(view, request);
     }
     if view.is_rendering {
-        return Step::Report(Progress::Busy);
+        return Step::Report(PackageProgress::Busy);
     }
     if !is_rendered {
         let is_answered = due(revision).is_none() && !needs_request(revision, content);
         return Step::Report(match failure(revision).filter(|_| is_answered) {
-            Some(cause) => Progress::Refused(format!(
+            Some(cause) => PackageProgress::Refused(format!(
                 "the files cannot be rendered: set `spec.lifecycle` to Draft and correct them; the error is: {cause}"
             )),
-            None => Progress::TooEarly(
+            None => PackageProgress::TooEarly(
                 "the files are not rendered yet: set `spec.lifecycle` to Draft until Rendered is True".into(),
             ),
         });
@@ -195,12 +195,12 @@ fn unpublished_step(view: &View<'_>, content: &ContentMeta) -> Step {
     let unmet = unmet_gates(revision);
     if !unmet.is_empty() {
         let reason = format!("these readiness gates are not True yet: {}", unmet.join(", "));
-        return Step::Report(Progress::TooEarly(reason));
+        return Step::Report(PackageProgress::TooEarly(reason));
     }
     if revision.spec.lifecycle == Lifecycle::Published {
         Step::Publish
     } else {
-        Step::Report(Progress::Settled)
+        Step::Report(PackageProgress::Settled)
     }
 }
 

@@ -12,7 +12,7 @@ use crate::summary::Summary;
 
 /// The progress of a PackageRevision. The texts are causes, written for users.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Progress {
+pub enum PackageProgress {
     /// The source has provided the first content.
     Created,
     /// The functions are running.
@@ -63,7 +63,7 @@ pub enum Progress {
     Settled,
 }
 
-impl From<SourceError> for Progress {
+impl From<SourceError> for PackageProgress {
     fn from(error: SourceError) -> Self {
         let cause = error.to_string();
         match error {
@@ -84,7 +84,7 @@ fn awaiting(cause: &str) -> Wanted {
     Wanted::unknown(RENDERED, PENDING, cause)
 }
 
-impl Progress {
+impl PackageProgress {
     /// Returns the conditions to change.
     pub fn conditions(&self) -> Vec<Wanted> {
         match self {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use solar_api as api;
 
 use super::begun::Begun;
-use super::chart::{self, Chart, ChartState, Stage};
+use super::chart::{self, Chart, ChartProgress, ChartState};
 use super::events;
 use super::installation::{Installation, Record};
 use super::owned::Owned;
@@ -39,7 +39,7 @@ pub(super) enum BootstrapState {
     Removes {
         /// The releases; empty if no release is left.
         releases: Vec<Missing>,
-        /// The unique names of those whose workloads stay.
+        /// The unique names of the releases whose workloads stay.
         kept: Vec<String>,
         /// When to create the chart.
         after: Duration,
@@ -102,8 +102,8 @@ impl BootstrapState {
             Self::NoVersionLeft { .. } | Self::Oversized(_) => true,
             Self::Wanted(bootstrap) => {
                 matches!(
-                    bootstrap.state.stage,
-                    Stage::Failed { is_final: true, .. } | Stage::Collision { .. }
+                    bootstrap.state.progress,
+                    ChartProgress::Failed { is_final: true, .. } | ChartProgress::Collision { .. }
                 )
             }
             Self::Unknown | Self::Removes { .. } | Self::VersionUnknown { .. } => false,
@@ -112,7 +112,8 @@ impl BootstrapState {
 
     /// Returns whether the chart makes progress, and has no task yet.
     pub(super) fn is_preparing(&self) -> bool {
-        let is_unbound = self.wanted().is_some_and(|bootstrap| bootstrap.state.stage == Stage::Preparing);
+        let is_unbound =
+            self.wanted().is_some_and(|bootstrap| bootstrap.state.progress == ChartProgress::Preparing);
         is_unbound || matches!(self, Self::VersionUnknown { cause: None, .. })
     }
 
@@ -120,7 +121,7 @@ impl BootstrapState {
     pub(super) fn begun(&self, begun: Begun) -> Option<Begun> {
         match self {
             Self::Unknown | Self::VersionUnknown { cause: None, .. } => Some(begun),
-            Self::Wanted(bootstrap) if bootstrap.state.stage.is_in_progress() => {
+            Self::Wanted(bootstrap) if bootstrap.state.progress.is_in_progress() => {
                 Some(Begun { userdata: Some(bootstrap.userdata), ..begun })
             }
             _ => None,
@@ -160,10 +161,15 @@ impl BootstrapState {
 impl Bootstrap {
     /// Returns whether the version is now in use: its task exists, or is created in this reconcile.
     pub(super) fn is_given(&self) -> bool {
-        match self.state.stage {
-            Stage::WithoutTask | Stage::Rendering | Stage::Rendered { .. } | Stage::Failed { .. } => true,
-            Stage::Refused { .. } => self.state.create,
-            Stage::Preparing | Stage::TagBeingDeleted { .. } | Stage::Collision { .. } => false,
+        match self.state.progress {
+            ChartProgress::WithoutTask
+            | ChartProgress::Rendering
+            | ChartProgress::Rendered { .. }
+            | ChartProgress::Failed { .. } => true,
+            ChartProgress::Refused { .. } => self.state.create,
+            ChartProgress::Preparing
+            | ChartProgress::TagBeingDeleted { .. }
+            | ChartProgress::Collision { .. } => false,
         }
     }
 
@@ -171,7 +177,10 @@ impl Bootstrap {
     /// change.
     fn prepare(&self) -> Vec<TargetStep> {
         // Repeated requests cause no further events.
-        let is_first = !matches!(self.state.stage, Stage::TagBeingDeleted { .. } | Stage::Refused { .. });
+        let is_first = !matches!(
+            self.state.progress,
+            ChartProgress::TagBeingDeleted { .. } | ChartProgress::Refused { .. }
+        );
         let skipped = self.skipped.iter().filter(|_| is_first && self.state.bind.is_some());
         let skipped = skipped.map(|sentence| events::collision(sentence));
         let bind = self.state.bind.clone().map(TargetStep::Bind);
@@ -236,7 +245,7 @@ pub(super) fn plan(
     let with = |userdata| with_userdata(view, owned, registry, record, parts, userdata);
     let begun = view.memory.begun.userdata.filter(|begun| *begun != view.target.userdata).map(with);
     let begun =
-        begun.filter(|begun| begun.wanted().is_some_and(|bootstrap| bootstrap.state.stage.is_begun()));
+        begun.filter(|begun| begun.wanted().is_some_and(|bootstrap| bootstrap.state.progress.is_begun()));
     begun.unwrap_or_else(|| with(view.target.userdata))
 }
 
@@ -314,8 +323,8 @@ fn free_version(
         let task: Arc<str> = names::bootstrap_task(&view.name().name, version).into();
         let chart = Chart { coordinates, registry: registry.meta.name.clone(), task, content: input };
         let state = chart::examine(view, owned, chart);
-        match &state.stage {
-            Stage::Collision { message, .. } if version < layout::MAX_BOOTSTRAP_VERSION => {
+        match &state.progress {
+            ChartProgress::Collision { message, .. } if version < layout::MAX_BOOTSTRAP_VERSION => {
                 skipped.push(message.clone());
             }
             _ => return (version, state),
@@ -329,8 +338,8 @@ fn input(
     registry: &CachedRegistry,
     Parts { workloads, release_charts, removals, releases: _ }: Parts<'_>,
 ) -> BTreeMap<String, api::BootstrapRelease> {
-    let rendered = release_charts.charts.iter().filter_map(|chart| match &chart.state.stage {
-        Stage::Rendered { digest } => Some((chart, digest)),
+    let rendered = release_charts.charts.iter().filter_map(|chart| match &chart.state.progress {
+        ChartProgress::Rendered { digest } => Some((chart, digest)),
         _ => None,
     });
     let pull = registry.pull.as_ref();

@@ -5,7 +5,7 @@ use solar_api::ChartState as Reported;
 use solar_api::conditions::{bootstrap_ready, installed, ready, releases_rendered as reason};
 
 use super::bootstrap_chart::BootstrapState;
-use super::chart::{ChartState, Stage};
+use super::chart::{ChartProgress, ChartState};
 use super::release_charts::ReleaseCharts;
 use super::releases::Releases;
 use super::view::View;
@@ -26,7 +26,7 @@ pub(super) fn of(
     charts: &ReleaseCharts,
     bootstrap: &BootstrapState,
 ) -> Option<Cause> {
-    let stages = || charts.charts.iter().map(|chart| (chart, &chart.state.stage));
+    let all = || charts.charts.iter().map(|chart| (chart, &chart.state.progress));
     match &*condition::find(conditions, ready::TYPE)?.reason {
         ready::READY if condition::find(conditions, installed::TYPE)?.reason == installed::FAILED => {
             anonymous_pull(view, releases)
@@ -49,20 +49,23 @@ pub(super) fn of(
             Some(lies_in("ReleaseBinding", releases.invalid.keys().next()?))
         }
         reason::RELEASE_FAILED => {
-            let (chart, stage) =
-                stages().find(|(_, stage)| matches!(stage, Stage::Failed { .. } | Stage::Refused { .. }))?;
+            let (chart, progress) = all().find(|(_, progress)| {
+                matches!(progress, ChartProgress::Failed { .. } | ChartProgress::Refused { .. })
+            })?;
             // Values that cannot be used get no task.
             let has_task =
                 view.cache.render_tasks.get(&view.name().sibling(chart.state.chart.task.clone())).is_some();
-            if matches!(stage, Stage::Failed { .. }) && !has_task {
+            if matches!(progress, ChartProgress::Failed { .. }) && !has_task {
                 return Some(lies_in("Release", &chart.bound.release.meta.name));
             }
             of_chart(view, &chart.state)
         }
         reason::PENDING => {
-            let cleaned = stages().find(|(_, stage)| matches!(stage, Stage::TagBeingDeleted { .. }));
-            let (chart, _) =
-                cleaned.or_else(|| stages().rfind(|(_, stage)| !matches!(stage, Stage::Rendered { .. })))?;
+            let cleaned =
+                all().find(|(_, progress)| matches!(progress, ChartProgress::TagBeingDeleted { .. }));
+            let (chart, _) = cleaned.or_else(|| {
+                all().rfind(|(_, progress)| !matches!(progress, ChartProgress::Rendered { .. }))
+            })?;
             of_chart(view, &chart.state)
         }
         bootstrap_ready::FAILED | bootstrap_ready::RENDERING => match bootstrap {
@@ -78,11 +81,14 @@ fn lies_in(kind: &'static str, name: &ObjectName) -> Cause {
 }
 
 fn of_chart(view: &View<'_>, state: &ChartState) -> Option<Cause> {
-    match &state.stage {
-        Stage::Refused { message, .. } => Cause::of_refusal(&view.name().namespace, message),
-        Stage::TagBeingDeleted { .. } => Some(lies_in("RenderArtifact", &state.artifact)),
-        Stage::Rendered { .. } | Stage::Collision { .. } => None,
-        Stage::Preparing | Stage::WithoutTask | Stage::Rendering | Stage::Failed { .. } => {
+    match &state.progress {
+        ChartProgress::Refused { message, .. } => Cause::of_refusal(&view.name().namespace, message),
+        ChartProgress::TagBeingDeleted { .. } => Some(lies_in("RenderArtifact", &state.artifact)),
+        ChartProgress::Rendered { .. } | ChartProgress::Collision { .. } => None,
+        ChartProgress::Preparing
+        | ChartProgress::WithoutTask
+        | ChartProgress::Rendering
+        | ChartProgress::Failed { .. } => {
             Some(lies_in("RenderTask", &view.name().sibling(state.chart.task.clone())))
         }
     }

@@ -41,7 +41,7 @@ impl Chart {
 
 /// The progress of a chart.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Stage {
+pub(super) enum ChartProgress {
     /// Its artifact is not bound yet, or an old task must be deleted first.
     Preparing,
     /// Its artifact is bound, and there is no task.
@@ -81,7 +81,7 @@ pub(super) enum Stage {
     },
 }
 
-impl Stage {
+impl ChartProgress {
     /// Returns whether the chart will be pushed without waiting for anything that may take long.
     pub(super) fn is_in_progress(&self) -> bool {
         matches!(self, Self::Preparing | Self::WithoutTask | Self::Rendering)
@@ -97,7 +97,7 @@ impl Stage {
 pub(super) struct ChartState {
     pub(super) chart: Chart,
     pub(super) artifact: ObjectName,
-    pub(super) stage: Stage,
+    pub(super) progress: ChartProgress,
     /// The request to bind.
     pub(super) bind: Option<BindRequest>,
     /// Whether to create the task now.
@@ -119,10 +119,9 @@ impl ChartState {
     }
 
     pub(super) fn ask_again(&self) -> Option<Duration> {
-        match &self.stage {
-            Stage::TagBeingDeleted { retry_after, .. } | Stage::Refused { retry_after, .. } => {
-                Some(*retry_after)
-            }
+        match &self.progress {
+            ChartProgress::TagBeingDeleted { retry_after, .. }
+            | ChartProgress::Refused { retry_after, .. } => Some(*retry_after),
             _ => None,
         }
     }
@@ -138,51 +137,53 @@ pub(super) fn examine(view: &View<'_>, owned: &Owned, chart: Chart) -> ChartStat
         registry: chart.registry.clone(),
         render_task: chart.task.clone(),
     });
-    let (stage, discard) = match bind_state {
+    let (progress, discard) = match bind_state {
         BindState::Collision(with) => (artifact_collision(&artifact, &chart, &with), None),
-        BindState::Later { stage, .. } => (stage, None),
+        BindState::Later { progress, .. } => (progress, None),
         BindState::Bound | BindState::Repoint => with_task(view, &chart, &artifact, true),
         BindState::Unbound => with_task(view, &chart, &artifact, false),
     };
-    let (stage, create) = match stage {
-        Stage::WithoutTask => refused(view, &chart).unwrap_or((Stage::WithoutTask, true)),
-        stage => (stage, false),
+    let (progress, create) = match progress {
+        ChartProgress::WithoutTask => refused(view, &chart).unwrap_or((ChartProgress::WithoutTask, true)),
+        progress => (progress, false),
     };
-    ChartState { chart, artifact, stage, bind, create, discard }
+    ChartState { chart, artifact, progress, bind, create, discard }
 }
 
 /// Returns the state of a chart whose values cannot be used. It gets no task.
 pub(super) fn invalid(view: &View<'_>, chart: Chart, message: String) -> ChartState {
-    let stage = Stage::Failed { message, is_final: true };
-    ChartState { artifact: chart.artifact(view), chart, stage, bind: None, create: false, discard: None }
+    let progress = ChartProgress::Failed { message, is_final: true };
+    ChartState { artifact: chart.artifact(view), chart, progress, bind: None, create: false, discard: None }
 }
 
-/// Returns the stage of a chart whose task the API server has refused, and whether to try again now.
-fn refused(view: &View<'_>, chart: &Chart) -> Option<(Stage, bool)> {
+/// Returns the progress of a chart whose task the API server has refused, and whether to try again now.
+fn refused(view: &View<'_>, chart: &Chart) -> Option<(ChartProgress, bool)> {
     let refused = view.memory.refused.get(&chart.task)?;
     let left = left_until(view, refused.until);
     let retry_after = left.unwrap_or(retry::AFTER_REFUSAL);
-    Some((Stage::Refused { retry_after, message: refused.cause.clone() }, left.is_none()))
+    Some((ChartProgress::Refused { retry_after, message: refused.cause.clone() }, left.is_none()))
 }
 
-/// The stage if the artifact with the needed name has other coordinates, `with`.
-fn artifact_collision(artifact: &ObjectName, chart: &Chart, with: &Coordinates) -> Stage {
+/// The progress if the artifact with the needed name has other coordinates, `with`.
+fn artifact_collision(artifact: &ObjectName, chart: &Chart, with: &Coordinates) -> ChartProgress {
     let at = &chart.coordinates;
-    Stage::Collision {
+    ChartProgress::Collision {
         message: format!("RenderArtifact {artifact} is needed for {at} but belongs to {with}"),
     }
 }
 
-/// The stage if the tag of a bootstrap chart already has other content. It may have been pushed after the backup from
+/// The progress if the tag of a bootstrap chart already has other content. It may have been pushed after the backup from
 /// which the API server was restored.
-fn tag_collision(chart: &Chart) -> Stage {
-    Stage::Collision { message: format!("{} already contains another chart", chart.coordinates) }
+fn tag_collision(chart: &Chart) -> ChartProgress {
+    ChartProgress::Collision { message: format!("{} already contains another chart", chart.coordinates) }
 }
 
-/// The stage if another owner has a task with the needed name.
-fn task_collision(task: &ObjectName, chart: &Chart) -> Stage {
+/// The progress if another owner has a task with the needed name.
+fn task_collision(task: &ObjectName, chart: &Chart) -> ChartProgress {
     let at = &chart.coordinates;
-    Stage::Collision { message: format!("RenderTask {task} is needed for {at} but belongs to another owner") }
+    ChartProgress::Collision {
+        message: format!("RenderTask {task} is needed for {at} but belongs to another owner"),
+    }
 }
 
 /// Whether the Target is bound to an artifact.
@@ -194,7 +195,7 @@ enum BindState {
     /// It is not.
     Unbound,
     /// It cannot be bound yet, and asks again later.
-    Later { ask: bool, stage: Stage },
+    Later { ask: bool, progress: ChartProgress },
     /// It cannot be bound, because the artifact has other coordinates.
     Collision(Coordinates),
 }
@@ -220,11 +221,14 @@ fn bind_state(view: &View<'_>, owned: &Owned, chart: &Chart, artifact: &ObjectNa
         (_, Some(BindAnswer::Bound)) => BindState::Bound,
         (_, Some(BindAnswer::Terminating { retry_after, cause })) => {
             let (ask, retry_after) = ask_again(view, artifact, *retry_after);
-            BindState::Later { ask, stage: Stage::TagBeingDeleted { retry_after, cause: cause.clone() } }
+            BindState::Later {
+                ask,
+                progress: ChartProgress::TagBeingDeleted { retry_after, cause: cause.clone() },
+            }
         }
         (_, Some(BindAnswer::Refused { retry_after, cause })) => {
             let (ask, retry_after) = ask_again(view, artifact, *retry_after);
-            BindState::Later { ask, stage: Stage::Refused { retry_after, message: cause.clone() } }
+            BindState::Later { ask, progress: ChartProgress::Refused { retry_after, message: cause.clone() } }
         }
         (Some(_), _) => BindState::Repoint,
         (None, None) => BindState::Unbound,
@@ -243,19 +247,19 @@ fn left_until(view: &View<'_>, at: Timestamp) -> Option<Duration> {
     Duration::try_from(at.duration_since(view.now)).ok().filter(|left| !left.is_zero())
 }
 
-/// Returns the stage of a chart according to its task, and an outdated task that must be deleted first.
+/// Returns the progress of a chart according to its task, and an outdated task that must be deleted first.
 fn with_task(
     view: &View<'_>,
     chart: &Chart,
     artifact: &ObjectName,
     bound: bool,
-) -> (Stage, Option<Arc<CachedRenderTask>>) {
+) -> (ChartProgress, Option<Arc<CachedRenderTask>>) {
     let name = view.name().sibling(chart.task.clone());
     let Some(task) = view.cache.render_tasks.get(&name) else {
-        return (if bound { Stage::WithoutTask } else { Stage::Preparing }, None);
+        return (if bound { ChartProgress::WithoutTask } else { ChartProgress::Preparing }, None);
     };
     if owned::is_orphan(view, task) || (owned::is_own_task(view, task) && task.meta.terminating) {
-        return (Stage::Preparing, None);
+        return (ChartProgress::Preparing, None);
     }
     if !owned::is_own_task(view, task) {
         return (task_collision(&name, chart), None);
@@ -263,13 +267,13 @@ fn with_task(
     let artifact = view.cache.render_artifacts.get(artifact);
     let same = *task.coordinates == chart.coordinates && task.content == chart.content;
     match pushed(task, artifact.map(AsRef::as_ref)) {
-        Some(digest) if same && bound => (Stage::Rendered { digest }, None),
-        Some(_) if same => (Stage::Preparing, None),
+        Some(digest) if same && bound => (ChartProgress::Rendered { digest }, None),
+        Some(_) if same => (ChartProgress::Preparing, None),
         None if same && task.registry.as_ref() == Some(&chart.registry) => {
             (running(task, chart, bound), None)
         }
         // The spec of a task is immutable, so the outdated task is replaced.
-        _ => (Stage::Preparing, Some(task.clone())),
+        _ => (ChartProgress::Preparing, Some(task.clone())),
     }
 }
 
@@ -282,7 +286,7 @@ fn pushed(task: &CachedRenderTask, artifact: Option<&CachedRenderArtifact>) -> O
     (artifact?.status.get().digest.as_ref() == Some(&digest)).then_some(digest)
 }
 
-fn running(task: &CachedRenderTask, chart: &Chart, bound: bool) -> Stage {
+fn running(task: &CachedRenderTask, chart: &Chart, bound: bool) -> ChartProgress {
     let status = task.status.get();
     // The last error counts during retries, so that the Target's conditions do not change with every attempt.
     match render_task::failure(&status.conditions) {
@@ -290,11 +294,11 @@ fn running(task: &CachedRenderTask, chart: &Chart, bound: bool) -> Stage {
         Some(failed) if failed.reason == reason::TAG_TAKEN && task.type_ == RenderTaskType::Bootstrap => {
             tag_collision(chart)
         }
-        Some(failed) => Stage::Failed {
+        Some(failed) => ChartProgress::Failed {
             message: failed.message.clone(),
             is_final: render_task::has_failed_finally(&status),
         },
-        None if bound => Stage::Rendering,
-        None => Stage::Preparing,
+        None if bound => ChartProgress::Rendering,
+        None => ChartProgress::Preparing,
     }
 }

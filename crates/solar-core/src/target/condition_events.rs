@@ -5,7 +5,7 @@ use solar_api as api;
 use solar_api::conditions::{bootstrap_ready, installed, releases_rendered};
 
 use super::bootstrap_chart::BootstrapState;
-use super::chart::Stage;
+use super::chart::ChartProgress;
 use super::events::{normal, warning};
 use super::plan::TargetStep;
 use super::view::View;
@@ -98,7 +98,7 @@ fn bootstrap_address(status: &api::TargetStatus) -> Option<&str> {
 
 fn bootstrap_is_ready(bootstrap_chart: &BootstrapState) -> Option<TargetStep> {
     let bootstrap = bootstrap_chart.wanted()?;
-    let Stage::Rendered { digest } = &bootstrap.state.stage else {
+    let ChartProgress::Rendered { digest } = &bootstrap.state.progress else {
         return None;
     };
     Some(normal(

@@ -6,7 +6,7 @@ use solar_api as api;
 use solar_api::conditions::{bootstrap_ready, registry_resolved, releases_rendered as reason};
 
 use super::bootstrap_chart::BootstrapState;
-use super::chart::Stage;
+use super::chart::ChartProgress;
 use super::plan::Missing;
 use super::registry::RenderRegistry;
 use super::release_charts::{ReleaseChart, ReleaseCharts};
@@ -53,7 +53,8 @@ pub(super) fn releases_rendered(
         Some((reason, message)) => Wanted::no(reason::TYPE, reason, message),
         None => Wanted::yes(reason::TYPE, reason::ALL_RENDERED, "Every accepted release has its chart"),
     };
-    let is_final = |chart: &ReleaseChart| matches!(chart.state.stage, Stage::Failed { is_final: true, .. });
+    let is_final =
+        |chart: &ReleaseChart| matches!(chart.state.progress, ChartProgress::Failed { is_final: true, .. });
     let is_final = !releases.invalid.is_empty() || release_charts.charts.iter().any(is_final);
     ReleasesRendered { condition, is_final }
 }
@@ -106,8 +107,8 @@ fn unmatched(release_charts: &ReleaseCharts) -> Fault {
 }
 
 fn failed(release_charts: &ReleaseCharts) -> Fault {
-    let failures = release_charts.charts.iter().filter_map(|chart| match &chart.state.stage {
-        Stage::Failed { message, .. } | Stage::Refused { message, .. } => {
+    let failures = release_charts.charts.iter().filter_map(|chart| match &chart.state.progress {
+        ChartProgress::Failed { message, .. } | ChartProgress::Refused { message, .. } => {
             Some(format!("Release {}: {message}", release(chart)))
         }
         _ => None,
@@ -117,15 +118,17 @@ fn failed(release_charts: &ReleaseCharts) -> Fault {
 
 /// Names only the last chart that is not ready. A message with all of them would cause a status write for each chart.
 fn pending(release_charts: &ReleaseCharts) -> Fault {
-    let cleaned = release_charts.charts.iter().find_map(|chart| match &chart.state.stage {
-        Stage::TagBeingDeleted { cause, .. } => Some(tag_being_deleted(&chart.state.artifact.name, cause)),
+    let cleaned = release_charts.charts.iter().find_map(|chart| match &chart.state.progress {
+        ChartProgress::TagBeingDeleted { cause, .. } => {
+            Some(tag_being_deleted(&chart.state.artifact.name, cause))
+        }
         _ => None,
     });
     let awaited = || {
         let awaited = release_charts
             .charts
             .iter()
-            .rfind(|chart| !matches!(chart.state.stage, Stage::Rendered { .. }))?;
+            .rfind(|chart| !matches!(chart.state.progress, ChartProgress::Rendered { .. }))?;
         let task = &awaited.state.chart.task;
         Some(format!(
             "Waits for release charts, among them RenderTask {task} of Release {}",
@@ -204,24 +207,24 @@ pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
         BootstrapState::Wanted(bootstrap) => bootstrap,
     };
     let chart = &bootstrap.state.chart;
-    match &bootstrap.state.stage {
-        Stage::Preparing => preparing(),
-        Stage::Rendered { .. } if bootstrap.is_superseded => preparing(),
-        Stage::WithoutTask | Stage::Rendering => {
+    match &bootstrap.state.progress {
+        ChartProgress::Preparing => preparing(),
+        ChartProgress::Rendered { .. } if bootstrap.is_superseded => preparing(),
+        ChartProgress::WithoutTask | ChartProgress::Rendering => {
             Wanted::no(TYPE, RENDERING, format!("Waits for RenderTask {}", chart.task))
         }
-        Stage::TagBeingDeleted { cause, .. } => {
+        ChartProgress::TagBeingDeleted { cause, .. } => {
             Wanted::no(TYPE, RENDERING, tag_being_deleted(&bootstrap.state.artifact.name, cause))
         }
-        Stage::Rendered { digest } => Wanted::yes(
+        ChartProgress::Rendered { digest } => Wanted::yes(
             TYPE,
             READY,
             format!("{} can be pulled, digest {digest}", chart.coordinates.chart_url()),
         ),
-        Stage::Failed { message, .. } => {
+        ChartProgress::Failed { message, .. } => {
             Wanted::no(TYPE, FAILED, format!("RenderTask {} failed: {message}", chart.task))
         }
-        Stage::Refused { message, .. } | Stage::Collision { message } => {
+        ChartProgress::Refused { message, .. } | ChartProgress::Collision { message } => {
             Wanted::no(TYPE, FAILED, message.clone())
         }
     }

@@ -11,7 +11,7 @@ use solar_api::conditions::render_task::JOB_SUCCEEDED;
 use solar_api::{self as api, ChartState};
 
 use super::bootstrap_chart::{BootstrapState, Parts};
-use super::chart::Stage;
+use super::chart::ChartProgress;
 use super::owned::Owned;
 use super::releases::{BoundRelease, Releases, repository};
 use super::status;
@@ -63,7 +63,7 @@ impl<'a> Comparison<'a> {
             now: view.now,
         });
         let current = bootstrap.wanted().filter(
-            |it| matches!(&it.state.stage, Stage::Rendered { digest: own } if Some(own) == digest.as_ref()),
+            |it| matches!(&it.state.progress, ChartProgress::Rendered { digest: own } if Some(own) == digest.as_ref()),
         );
         Self {
             view: *view,
@@ -263,7 +263,7 @@ fn pushed<'a>(view: &View<'_>, owned: &Owned, parts: Parts<'a>) -> BTreeMap<&'a 
     });
     let rendered =
         parts.release_charts.charts.iter().filter(|chart| !chart.is_superseded).filter_map(|chart| {
-            let Stage::Rendered { digest } = &chart.state.stage else { return None };
+            let ChartProgress::Rendered { digest } = &chart.state.progress else { return None };
             Some(((chart.bound.unique_name(), digest), owned.task_at(&chart.state.chart.coordinates)?))
         });
     let rendered: BTreeMap<_, _> = rendered.collect();

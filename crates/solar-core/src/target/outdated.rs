@@ -8,7 +8,7 @@ use std::time::Duration;
 use solar_api::RenderTaskType;
 
 use super::bootstrap_chart::BootstrapState;
-use super::chart::Stage;
+use super::chart::ChartProgress;
 use super::grace;
 use super::installed::Needed;
 use super::owned::{self, Owned};
@@ -49,8 +49,9 @@ pub(super) fn plan(
     needed: &Needed,
 ) -> Outdated {
     let mut wanted = Wanted::default();
-    let current =
-        bootstrap_chart.wanted().filter(|bootstrap| matches!(bootstrap.state.stage, Stage::Rendered { .. }));
+    let current = bootstrap_chart
+        .wanted()
+        .filter(|bootstrap| matches!(bootstrap.state.progress, ChartProgress::Rendered { .. }));
     let never_installed = releases.never_installed(view);
     if current.is_none() && !never_installed {
         let mut steps = withdraw_removals(view, owned, releases);
@@ -112,7 +113,7 @@ fn make_room(view: &View<'_>, owned: &Owned, releases: &Releases, charts: &Relea
     }
     // Only its task says which pull secrets the last chart of a Release has, so each bound Release keeps one.
     let bound = releases.still_bound(view);
-    let begun = charts.charts.iter().map(|chart| &chart.state).filter(|state| state.stage.is_begun());
+    let begun = charts.charts.iter().map(|chart| &chart.state).filter(|state| state.progress.is_begun());
     let begun: BTreeMap<_, _> = begun.map(|it| (it.chart.coordinates.chart_path(), &it.chart.task)).collect();
     let is_replaced = |task: &&Arc<CachedRenderTask>| match begun.get(&task.coordinates.chart_path()) {
         Some(successor) => **successor != task.meta.name.name,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use solar_api as api;
 
 use super::begun::Begun;
-use super::chart::{self, Chart, ChartState, Stage};
+use super::chart::{self, Chart, ChartProgress, ChartState};
 use super::identities::Assigned;
 use super::owned::{self, Owned};
 use super::plan::{Missing, NewReleaseTask, TargetStep};
@@ -71,7 +71,7 @@ impl ReleaseCharts {
 
     /// Returns whether a chart makes progress.
     pub(super) fn is_rendering(&self) -> bool {
-        self.charts.iter().any(|chart| chart.state.stage.is_in_progress())
+        self.charts.iter().any(|chart| chart.state.progress.is_in_progress())
     }
 
     /// Returns whether a chart is finished although its Release has changed again.
@@ -84,10 +84,10 @@ impl ReleaseCharts {
         let mut begun = Begun::default();
         for ReleaseChart { bound, assigned, state, .. } in &self.charts {
             let (release, content) = (&bound.release.meta.name, state.chart.content);
-            let is_begun = match state.stage {
-                Stage::Preparing => false,
-                Stage::WithoutTask | Stage::Rendering => true,
-                Stage::Rendered { .. } => {
+            let is_begun = match state.progress {
+                ChartProgress::Preparing => false,
+                ChartProgress::WithoutTask | ChartProgress::Rendering => true,
+                ChartProgress::Rendered { .. } => {
                     view.memory.begun.content(release, &entry(view, bound, assigned)) == Some(content)
                 }
                 _ => return None,
@@ -185,9 +185,9 @@ pub(super) fn plan(
     releases: &Releases,
     workloads: &Workloads,
 ) -> ReleaseCharts {
-    let mut stage = ReleaseCharts::default();
+    let mut planned = ReleaseCharts::default();
     let Some(registry) = registry.filter(|_| releases.secrets.conflicts.is_empty()) else {
-        return stage;
+        return planned;
     };
     let mut tasks = TasksByRepository::new();
     for task in &owned.tasks {
@@ -212,7 +212,7 @@ pub(super) fn plan(
             let used = used.find(|(it, _)| is_within(address, it));
             drops_secret |= used.is_some();
             let ungranted = used.and_then(|(_, secret)| secrets.ungranted_for(address, secret));
-            let waits = stage.waits_for_binding(view, host, used.is_some(), ungranted.is_some());
+            let waits = planned.waits_for_binding(view, host, used.is_some(), ungranted.is_some());
             let has_other_path = secrets.by_host.keys().any(|hostname| host_of(hostname) == host);
             waits.then(|| Unmatched {
                 release: release.clone(),
@@ -222,13 +222,13 @@ pub(super) fn plan(
             })
         });
         if let Some(unmatched) = awaited.collect::<Vec<_>>().into_iter().next() {
-            stage.unmatched.push(unmatched);
+            planned.unmatched.push(unmatched);
         } else {
             let chart = release_chart(view, owned, &tasks, registry, bound, assigned, releases);
-            stage.charts.push(ReleaseChart { drops_secret, ..chart });
+            planned.charts.push(ReleaseChart { drops_secret, ..chart });
         }
     }
-    stage
+    planned
 }
 
 /// The Target's tasks by their chart paths.
@@ -262,8 +262,8 @@ fn release_chart(
         |content| chart_state(view, owned, tasks, registry, &bound.release, content, fault.as_deref());
     let newest = state_of(content.hash());
     let begun = view.memory.begun.content(release, &entry(view, bound, assigned));
-    let begun = begun.filter(|begun| *begun != newest.chart.content && !newest.stage.is_begun());
-    let begun = begun.map(state_of).filter(|begun| begun.stage.is_begun());
+    let begun = begun.filter(|begun| *begun != newest.chart.content && !newest.progress.is_begun());
+    let begun = begun.map(state_of).filter(|begun| begun.progress.is_begun());
     ReleaseChart {
         bound: bound.clone(),
         assigned: assigned.clone(),
@@ -304,8 +304,9 @@ fn chart_state(
             && view.cache.render_artifacts.get(artifact).is_some_and(|it| it.is_deletion_pending())
     };
     let mut states = (generation..=i64::MAX).map(state_at);
-    let free =
-        states.find(|state| !matches!(state.stage, Stage::Collision { .. }) && !is_leaving(&state.artifact));
+    let free = states.find(|state| {
+        !matches!(state.progress, ChartProgress::Collision { .. }) && !is_leaving(&state.artifact)
+    });
     free.unwrap_or_else(|| state_at(generation))
 }
 

@@ -140,7 +140,7 @@ pub(super) fn plan(
     removals
 }
 
-/// Returns the unbound dependents of each release: those that the charts remember, and those that they still contain.
+/// Returns the unbound dependents of each release, whether the charts still contain them or only remember them.
 /// `taken` are the unique names that are bound.
 fn former_dependents(
     installed: &[InstalledRelease],

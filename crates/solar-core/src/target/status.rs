@@ -6,7 +6,7 @@ use solar_api::conditions::{installed, ready};
 
 use super::bootstrap_chart::BootstrapState;
 use super::cached::CachedTarget;
-use super::chart::Stage;
+use super::chart::ChartProgress;
 use super::conditions::{self, ReleasesRendered};
 use super::owned::Owned;
 use super::plan::TargetStep;
@@ -45,7 +45,7 @@ pub(super) fn of(
     if let Some(newest) = given.max(version::newest_task(owned)) {
         status.bootstrap_version = version::stored(view).max(newest);
     }
-    if let Some(bootstrap) = wanted.filter(|it| matches!(it.state.stage, Stage::Rendered { .. })) {
+    if let Some(bootstrap) = wanted.filter(|it| matches!(it.state.progress, ChartProgress::Rendered { .. })) {
         status.chart_url = Some(bootstrap.state.chart.coordinates.chart_url());
     }
     status

@@ -10,7 +10,7 @@ use proptest::prelude::*;
 use serde_json::Value;
 use solar_api::names::{PACKAGE_RENDER_REQUEST_ANNOTATION, REQUESTED_CONTENT_ANNOTATION};
 use solar_api::{Lifecycle, PackageRevision, PackageRevisionSpec, PackageRevisionStatus, PackageSource};
-use solar_core::package_revision::status::Progress;
+use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
     ContentMeta, Owners, RenderedContent, RequestedContent, Started, Step, View, content_hash, content_patch,
     is_rendered_already, next,
@@ -282,7 +282,7 @@ impl Model {
             }
             Step::MakeContent => self.send(Write::Create([("edit".into(), "first".into())].into()))?,
             Step::RecordSource => {
-                let status = Progress::Created.update(&status, 1, at(1)).unwrap_or(status);
+                let status = PackageProgress::Created.update(&status, 1, at(1)).unwrap_or(status);
                 let status = PackageRevisionStatus { creation_source: Some("init".into()), ..status };
                 self.send(Write::Status { version, status: status.into() })?;
             }
@@ -329,7 +329,7 @@ impl Model {
     }
 
     /// Writes what is true of the rendering, if the revision still has this version.
-    fn say(&mut self, version: String, progress: &Progress) -> Result<(), Failed> {
+    fn say(&mut self, version: String, progress: &PackageProgress) -> Result<(), Failed> {
         let status = self.revision().status.clone().unwrap_or_default();
         match progress.update(&status, 1, at(1)) {
             Some(status) => self.send(Write::Status { version, status: status.into() }),
@@ -342,7 +342,7 @@ impl Model {
         let phase = match phase {
             Phase::Begin => {
                 let version = self.revision().metadata.resource_version.clone().unwrap();
-                self.say(version, &Progress::Rendering { request: started.request.clone() })?;
+                self.say(version, &PackageProgress::Rendering { request: started.request.clone() })?;
                 Phase::Read
             }
             Phase::Read => Phase::Run(self.content().cloned().ok_or(Failed)?),
@@ -483,12 +483,12 @@ fn owner() -> Owners {
     Owners::PackageRevision("uid".into())
 }
 
-fn rendered(request: String) -> Progress {
-    Progress::Rendered { request, warning: String::new() }
+fn rendered(request: String) -> PackageProgress {
+    PackageProgress::Rendered { request, warning: String::new() }
 }
 
-fn failure(request: String) -> Progress {
-    Progress::RenderFailed { request, cause: "no way".into() }
+fn failure(request: String) -> PackageProgress {
+    PackageProgress::RenderFailed { request, cause: "no way".into() }
 }
 
 fn annotate(meta: &mut ObjectMeta, requested: &RequestedContent) {
@@ -535,13 +535,13 @@ proptest! {
         let step = model.settle();
         match (&model.published, model.content()) {
             (Some(_), _) => prop_assert_eq!(model.revision().status.as_ref().unwrap().revision, Some(1)),
-            (None, None) => prop_assert_eq!(step, Step::Report(Progress::NoContent)),
+            (None, None) => prop_assert_eq!(step, Step::Report(PackageProgress::NoContent)),
             (None, Some(content)) if run_functions(&content.files).is_none() => {
-                let failed = matches!(step, Step::Report(Progress::RenderFailed { .. }));
+                let failed = matches!(step, Step::Report(PackageProgress::RenderFailed { .. }));
                 prop_assert!(failed, "{:?}", step);
             }
             (None, Some(content)) => {
-                prop_assert_eq!(step, Step::Report(Progress::Settled));
+                prop_assert_eq!(step, Step::Report(PackageProgress::Settled));
                 prop_assert!(content.files.contains_key("result"), "{:?}", content);
                 // And it can be published.
                 model.happen(Action::SetLifecycle(Lifecycle::Published));
@@ -560,10 +560,10 @@ fn saving_rendered_files_again_runs_no_function() {
     let (runs, content) = (model.runs, model.content().cloned().unwrap());
     let saved = ContentMeta { generation: content.meta.generation + 2, ..content.meta };
     assert!(model.store_files(Some(saved), content.files).is_ok());
-    assert_eq!(model.settle(), Step::Report(Progress::Settled));
+    assert_eq!(model.settle(), Step::Report(PackageProgress::Settled));
     assert_eq!(model.runs, runs);
     model.happen(Action::Ask);
-    assert_eq!(model.settle(), Step::Report(Progress::Settled));
+    assert_eq!(model.settle(), Step::Report(PackageProgress::Settled));
     assert_eq!(model.runs, runs + 1, "a person asked");
 }
 
@@ -576,7 +576,7 @@ fn files_that_are_saved_without_annotations_are_rendered_again() {
     for _ in 0..2 {
         let Content { meta, files } = model.content().cloned().unwrap();
         assert!(model.store_files(Some(ContentMeta { rendered: None, ..meta }), files).is_ok());
-        assert_eq!(model.settle(), Step::Report(Progress::Settled));
+        assert_eq!(model.settle(), Step::Report(PackageProgress::Settled));
     }
 }
 
@@ -603,7 +603,7 @@ fn all_edits_during_a_rendering_cost_one_more() {
         while model.newest.parse::<u64>().unwrap() % 7 == 0 {
             model.edit();
         }
-        assert_eq!(model.settle(), Step::Report(Progress::Settled));
+        assert_eq!(model.settle(), Step::Report(PackageProgress::Settled));
         assert_eq!(model.runs - before, 2, "{edits} edits");
     }
 }
