@@ -126,12 +126,13 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     let mut summary = Summary { warning: snapshot.warning.clone(), ..fleet::summary(&states.collect()) };
     let examples = summary.examples(now);
     let current = explained.iter().filter(|it| examples.contains(&it.path[0].object.name));
-    current.chain(&snapshot.obstacles()).for_each(|explanation| summary.add(explanation));
+    // These come first, because a wrong clock or an outdated CRD may be behind the other causes.
     for notice in &snapshot.notices {
         let (subject, message) = (notice.subject.clone(), notice.message.clone());
         summary.advice.insert(subject.clone(), notice.advice.clone());
         summary.causes.push(SampledCause { subject, message, example: String::new(), reported_at: None });
     }
+    current.chain(&snapshot.obstacles()).for_each(|explanation| summary.add(explanation));
     let gap = |kind| Some((kind, snapshot.listing(kind)?.as_ref().err()?.describe(kind)));
     Summary { unchecked: OBSTACLES.into_iter().filter_map(gap).collect(), ..summary }
 }
