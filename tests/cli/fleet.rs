@@ -273,6 +273,15 @@ fn status_lists_the_changes_that_wait_for_a_person_and_what_it_cannot_check() {
     let waits = ["RolledOut", "Ready"].map(|type_| condition(type_, "AwaitingApproval"));
     let release = json!({ "componentVersionRef": { "name": "web-1" }, "rollout": {} });
     fleet.install("Release", "web", release, json!({ "conditions": waits }));
+    for (name, reason) in [("night", "OutsideWindow"), ("lost", "TooFewTargets"), ("undone", "Withdrawn")] {
+        let release = json!({ "componentVersionRef": { "name": "web-1" }, "rollout": {} });
+        let conditions = ["RolledOut", "Ready"].map(|type_| condition(type_, reason));
+        fleet.install("Release", name, release, json!({ "conditions": conditions }));
+    }
+    let resources = json!({ "chart": { "repository": "r.example/web", "tag": "1.0.0" } });
+    let entrypoint = json!({ "type": "helm", "resourceName": "chart" });
+    let version = json!({ "componentRef": { "name": "web" }, "tag": "1", "resources": resources, "entrypoint": entrypoint });
+    fleet.install("ComponentVersion", "web-1", version, json!({}));
     let mut removing = condition("Removing", "AwaitingConfirmation");
     removing["status"] = "True".into();
     let status = json!({ "observedGeneration": 1, "conditions": [condition("Ready", "Ready"), removing] });
@@ -282,6 +291,9 @@ fn status_lists_the_changes_that_wait_for_a_person_and_what_it_cannot_check() {
     for said in [
         "\nWaiting: Release fleet/web: because of AwaitingApproval\n",
         "\n  solar-controller rollout approve fleet/web\n",
+        "\nWaiting: Release fleet/night: because of OutsideWindow\n  Wait for the window",
+        "\nCause: Release fleet/lost: because of TooFewTargets\n  Add a Target",
+        "\nCause: Release fleet/undone: because of Withdrawn\n  Correct or revert",
         "\nWaiting: Target fleet/edge-1: because of AwaitingConfirmation\n",
         "\nNot checked: Profile (forbidden: user reader",
     ] {

@@ -307,6 +307,50 @@ fn a_release_fails_on_a_cluster() {
 }
 
 #[test]
+fn a_workload_is_unhealthy_or_its_health_is_not_reported() {
+    all_name("TargetReport fleet/lab", "target/fleet/lab", async |sim| {
+        let clusters = simulate(sim).await;
+        sim.patch(
+            "targets",
+            "fleet",
+            "lab",
+            json!({ "metadata": { "labels": { SIMULATE_LABEL: "crashing" } } }),
+        )
+        .await;
+        tokio::time::sleep(Duration::from_secs(40)).await;
+        drop(clusters);
+        let mut report = sim.server.get_object("TargetReport", "fleet", "edge-1").unwrap();
+        report["spec"]["releases"][0].as_object_mut().unwrap().remove("health");
+        sim.patch("targetreports", "fleet", "edge-1", json!({ "spec": report["spec"] })).await;
+
+        let status = run(sim, &["status"]).await;
+        assert_eq!(
+            [&status["installed"], &status["withoutHealth"], &status["failed"]],
+            [3, 1, 1],
+            "{status:#}"
+        );
+        assert_eq!(status["namespaces"][0]["notReady"][0]["reason"], "Unhealthy");
+        let advice = &status["advice"]["TargetReport fleet/lab"];
+        assert_eq!(advice["docs"], "solar-controller docs troubleshoot#a-workload-is-unhealthy");
+        let source = Source::new(sim.client.clone(), None);
+        source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
+        let page = async |path: &str| {
+            ui::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await.1
+        };
+        let (grid, crash) = (page("/").await, "simulated: every workload crashes");
+        assert!(
+            grid.contains("</b> <span class=\"\">Unhealthy<") && grid.contains("health is not reported"),
+            "{grid}"
+        );
+        assert!(page("/releases/fleet/web-next").await.contains(crash));
+        let tree = run(sim, &["trace", "target/fleet/lab"]).await.to_string();
+        assert!(tree.contains(": Unhealthy, chart 6.8.0") && tree.matches(crash).count() > 2, "{tree}");
+        let tree = run(sim, &["trace", "target/fleet/edge-1"]).await.to_string();
+        assert_eq!(tree.matches("; health is not reported").count(), 1, "{tree}");
+    });
+}
+
+#[test]
 fn a_rollout_has_stalled() {
     all_name("Release fleet/web-next", "release/fleet/web-next", async |sim| {
         // Its Targets have no reports.

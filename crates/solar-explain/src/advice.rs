@@ -2,8 +2,8 @@
 
 use serde::Serialize;
 use solar_api::conditions::{
-    accepted, available, bootstrap_ready, component_version_resolved, discovered, oci_cleanup, ready,
-    registry_resolved, release_resolved, releases_rendered, releases_resolved, removing, render_task,
+    accepted, available, bootstrap_ready, component_version_resolved, discovered, installed, oci_cleanup,
+    ready, registry_resolved, release_resolved, releases_rendered, releases_resolved, removing, render_task,
     report_problem, rolled_out, target_resolved, values_valid,
 };
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
@@ -41,7 +41,6 @@ pub fn of(explanation: &Explanation) -> Advice {
     let Object { kind, name } = explanation.object();
     let (type_, reason) = explanation.condition.as_ref().map_or(("", ""), |it| (&*it.type_, &*it.reason));
     let page = page(kind, type_);
-    let rollout = |verb| format!("solar-controller rollout {verb} {}", word(&name.to_string()));
     let list =
         |kind: &str, namespace: &str| format!("kubectl get {} -n {}", kind.to_lowercase(), word(namespace));
     let report = || get("targetreport", name, "-o yaml");
@@ -116,6 +115,11 @@ pub fn of(explanation: &Explanation) -> Advice {
             describe(kind, name),
             "troubleshoot#a-status-cannot-be-written",
         ),
+        (Cause::ClusterFails, installed::UNHEALTHY) => (
+            "Look at the Pods of the object that the message names, on that cluster. If a change is at fault, correct or undo it.",
+            report(),
+            "troubleshoot#a-workload-is-unhealthy",
+        ),
         (Cause::ClusterFails, _) => (
             "Correct the Release, or what the message names on the cluster. Flux tries again by itself.",
             report(),
@@ -160,17 +164,10 @@ pub fn of(explanation: &Explanation) -> Advice {
             describe(kind, name),
             "clusters#changes-that-are-held-back",
         ),
-        (_, rolled_out::BUDGET_EXCEEDED) => (
-            "Correct the Release or the named Targets, or undo the change.",
-            rollout("status"),
-            "troubleshoot#a-rollout-has-stalled",
-        ),
-        (_, rolled_out::AWAITING_APPROVAL) => ("Approve the next stage.", rollout("approve"), page),
         (_, removing::AWAITING_CONFIRMATION) => {
             ("Check the cluster, and confirm the removal as the message says.", describe(kind, name), page)
         }
-        (_, rolled_out::PAUSED) => ("Resume the rollout.", rollout("resume"), page),
-        _ if type_ == rolled_out::TYPE => ("Follow the rollout.", rollout("status"), page),
+        _ if type_ == rolled_out::TYPE => return rollout(name, reason),
         _ if type_ == render_task::JOB_FAILED => (
             "Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.",
             annotate(kind, name, &format!("--overwrite {RENDER_REQUEST_ANNOTATION}=\"$(date)\"")),
@@ -185,6 +182,33 @@ pub fn of(explanation: &Explanation) -> Advice {
     Advice::new(fix, command, page)
 }
 
+/// For the rollout of `release`, whose condition `RolledOut` has this reason.
+pub fn rollout(release: &ObjectName, reason: &str) -> Advice {
+    let (stalled, waits) = ("troubleshoot#a-rollout-has-stalled", "release#rolledout");
+    let (fix, verb, page) = match reason {
+        rolled_out::BUDGET_EXCEEDED => (
+            "Correct the Release or the named Targets, run `rollout undo`, or go on without them: `rollout skip RELEASE TARGET`.",
+            "status",
+            stalled,
+        ),
+        rolled_out::TOO_FEW_TARGETS => (
+            "Add a Target to the stage, or go on without the lost ones: `rollout skip RELEASE TARGET`.",
+            "status",
+            stalled,
+        ),
+        rolled_out::WITHDRAWN => (
+            "Correct or revert the change in the Release. `rollout resume` tries the same revision again.",
+            "status",
+            stalled,
+        ),
+        rolled_out::OUTSIDE_WINDOW => ("Wait for the window of the stage, or edit it.", "status", waits),
+        rolled_out::AWAITING_APPROVAL => ("Approve the next stage.", "approve", waits),
+        rolled_out::PAUSED => ("Resume the rollout.", "resume", waits),
+        _ => ("Follow the rollout.", "status", waits),
+    };
+    Advice::new(fix, format!("solar-controller rollout {verb} {}", word(&release.to_string())), page)
+}
+
 /// Returns the page and the section about a condition.
 fn page(kind: &str, type_: &str) -> &'static str {
     match (kind, type_) {
@@ -196,7 +220,6 @@ fn page(kind: &str, type_: &str) -> &'static str {
         (_, target_resolved::TYPE) => "bindings#targetresolved-of-both-kinds",
         (_, release_resolved::TYPE) => "bindings#releaseresolved-of-a-releasebinding",
         (_, accepted::TYPE) => "bindings#accepted-of-a-releasebinding",
-        (_, rolled_out::TYPE) => "release#rolledout",
         (_, values_valid::TYPE) => "release#valuesvalid",
         (_, component_version_resolved::TYPE) | ("Release", _) => "release#conditions",
         (_, available::TYPE) | ("ComponentVersion", _) => "componentversion#conditions",

@@ -5,7 +5,7 @@ use solar_api::{ChartState, RenderTaskType};
 use solar_core::object::ObjectName;
 use solar_core::render_task::{self, CachedRenderTask};
 use solar_core::table::IndexKey;
-use solar_core::target_report::Chart;
+use solar_core::target_report::{Chart, Health};
 use solar_core::{condition, layout, target};
 
 use crate::finding::{detail, findings};
@@ -243,10 +243,13 @@ impl Branches<'_> {
             return Some(node);
         };
         let unique_name = release.map(|name| cache.releases.get(name)?.status.get().effective_unique_name);
-        let releases = report
+        let mut releases: Vec<_> = report
             .releases
             .iter()
-            .filter(|it| unique_name.as_ref().is_none_or(|name| name.as_deref() == Some(&it.name)));
+            .filter(|it| unique_name.as_ref().is_none_or(|name| name.as_deref() == Some(&it.name)))
+            .collect();
+        // Only the first ones may be shown.
+        releases.sort_by_key(|it| !it.state.is_problem() && !it.is_unhealthy());
         let bootstrap = Some(&report.bootstrap).filter(|it| it.state != ChartState::Installed);
         let mut lines: Vec<_> =
             bootstrap.into_iter().chain(releases).map(|chart| line("ready", describe(chart))).collect();
@@ -343,5 +346,11 @@ fn describe(chart: &Chart) -> String {
     let app = chart.app_version.iter().map(|version| format!(", app {version}"));
     let rest: String =
         version.chain(app).chain(chart.message.iter().map(|message| format!(": {message}"))).collect();
-    format!("{}: {}{rest}", chart.name, chart.state.as_str())
+    match chart.health {
+        Health::Unhealthy(_) => format!("{}: {}{rest}", chart.name, installed::UNHEALTHY),
+        Health::Unreported if chart.state == ChartState::Installed => {
+            format!("{}: Installed{rest}; health is not reported", chart.name)
+        }
+        _ => format!("{}: {}{rest}", chart.name, chart.state.as_str()),
+    }
 }

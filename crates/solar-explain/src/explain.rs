@@ -269,6 +269,7 @@ impl<'a> Facts<'a> {
         let installed = condition::find(conditions, installed::TYPE).filter(|it| it.status != "True")?;
         let cause = match &*installed.reason {
             installed::FAILED => self.stored(target).unwrap_or(Cause::ClusterFails),
+            installed::UNHEALTHY => Cause::ClusterFails,
             installed::SILENT => Cause::ClusterSilent,
             _ => Cause::ClusterBehind,
         };

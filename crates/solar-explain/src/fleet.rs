@@ -39,7 +39,7 @@ pub enum Phase {
     Silent,
     /// Charts are being rendered or installed.
     Updating,
-    /// It waits for a person: it is suspended, has no Releases, or needs an approval.
+    /// It waits on purpose: it is suspended, has no Releases, needs an approval, or is outside its window.
     Idle,
     /// Nothing.
     #[default]
@@ -142,8 +142,11 @@ impl State {
         let installed = condition::find(conditions, installed::TYPE).filter(|_| ready.status == "True");
         let shown = installed.unwrap_or(ready);
         let phase = Phase::of("Target", shown);
-        let reason =
-            if installed.is_some() && phase == Phase::Failed { INSTALL_FAILED } else { &shown.reason };
+        let reason = if installed.is_some_and(|it| it.reason == installed::FAILED) {
+            INSTALL_FAILED
+        } else {
+            &shown.reason
+        };
         Self {
             phase,
             reason: reason.to_owned(),
@@ -199,6 +202,9 @@ pub struct Summary {
     pub ready: usize,
     /// How many of those report that they run their charts. The others have no report.
     pub installed: usize,
+    /// How many of the installed ones do not report the health of a workload.
+    #[serde(rename = "withoutHealth")]
+    pub without_health: usize,
     /// How many have a cluster that has stopped reporting.
     pub silent: usize,
     /// How many are being rendered, installed or deleted.
@@ -213,7 +219,7 @@ pub struct Summary {
     /// The number of objects with a problem whose cause is not among them.
     #[serde(rename = "moreProblems")]
     pub more_problems: usize,
-    /// The changes that wait for a person.
+    /// The changes that wait for a person, or for a window.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<SampledCause>,
     /// What to do, by the subjects of `causes` and `waiting`.

@@ -25,7 +25,9 @@ impl Phase {
             (installed::TYPE, ..) if kind == "Release" => Self::Ready,
             (.., installed::SILENT) => Self::Silent,
             (.., ready::SUSPENDED | releases_resolved::NO_RELEASE_BINDINGS)
-            | (.., rolled_out::AWAITING_APPROVAL | rolled_out::PAUSED) => Self::Idle,
+            | (.., rolled_out::AWAITING_APPROVAL | rolled_out::PAUSED | rolled_out::OUTSIDE_WINDOW) => {
+                Self::Idle
+            }
             (_, "Unknown", _)
             | (.., installed::INSTALLING | rolled_out::PROGRESSING | rolled_out::SOAKING)
             | (.., accepted::TARGET_NOT_RESOLVED) => Self::Updating,

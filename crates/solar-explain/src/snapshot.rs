@@ -11,6 +11,7 @@ use solar_core::cache::Cache;
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
+use solar_core::target_report::Health;
 
 use crate::advice::Advice;
 use crate::fleet::{Fleet, Phase, State};
@@ -181,6 +182,12 @@ impl Snapshot {
         );
         let explained = objects.iter().filter_map(|object| self.explain(object));
         explained.filter(|it| it.is_broken() || it.phase() == Phase::Idle).collect()
+    }
+
+    /// Returns whether the report of `target` has a release without its health.
+    pub fn lacks_health(&self, target: &ObjectName) -> bool {
+        let report = self.cache.reports.get(target).and_then(|report| report.observation.as_ref());
+        report.is_some_and(|report| report.releases.iter().any(|chart| chart.health == Health::Unreported))
     }
 
     /// Returns the state of a Target. A status that cannot be written does not count.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use clap::Args;
 use jiff::Timestamp;
 use kube::Client;
-use solar_explain::fleet::{self, SampledCause, Summary};
+use solar_explain::fleet::{self, Phase, SampledCause, Summary};
 use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, escape};
 use solar_fleet::Source;
 
@@ -60,8 +60,8 @@ pub async fn show(args: &StatusArgs, client: &Client, url: &str, clock: &Clock) 
     let namespace = args.namespace.as_deref().filter(|name| !name.is_empty());
     namespace.map(connect::namespace_name).transpose().map_err(|why| format!("--namespace: {why}"))?;
     let source = Source::new(client.clone(), namespace);
-    // The tasks, artifacts and reports are many, so they are only read for the Targets that are explained.
-    let kinds = [&["Target", "ComponentVersion"][..], &OBSTACLES].concat();
+    // The tasks and artifacts are many, so they are only read for the Targets that are explained.
+    let kinds = [&["Target", "TargetReport", "ComponentVersion"][..], &OBSTACLES].concat();
     let show = |summary: &Summary, terminal| match args.output {
         Output::Text => print::text(summary, terminal, clock.wall(), args.all),
         // All values are text and numbers.
@@ -124,6 +124,9 @@ async fn explain_examples(source: &Source, now: Timestamp) -> Vec<Explanation> {
 fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Summary {
     let states = snapshot.targets().map(|(name, state)| (name.clone(), state.into_owned()));
     let mut summary = Summary { warning: snapshot.warning.clone(), ..fleet::summary(&states.collect()) };
+    let installed =
+        snapshot.targets().filter(|(_, state)| state.phase == Phase::Ready && !state.is_unconfirmed());
+    summary.without_health = installed.filter(|(name, _)| snapshot.lacks_health(name)).count();
     let examples = summary.examples(now);
     let current = explained.iter().filter(|it| examples.contains(&it.path[0].object.name));
     // These come first, because a wrong clock or an outdated CRD may be behind the other causes.

@@ -75,6 +75,12 @@ fn targets(summary: &Summary, terminal: Terminal, now: Timestamp, shows_all: boo
         };
         text.extend([format!("Of the ready ones: {} installed{others}\n", grouped(summary.installed))]);
     }
+    if summary.without_health > 0 {
+        text.extend([format!(
+            "Health is not reported for {}\n",
+            counted(summary.without_health, "installed Target")
+        )]);
+    }
     if summary.updating > 0 {
         text.push_str(&progress(summary));
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use solar_api::ChartState;
+use solar_api::conditions::installed::UNHEALTHY;
 use solar_core::delivery::{Contact, Delivery, State};
 use solar_core::object::ObjectName;
 use solar_core::release::CachedRelease;
@@ -12,6 +12,9 @@ use solar_core::target::CachedTarget;
 use solar_core::target_report::Chart;
 use solar_explain::fleet::Phase;
 use solar_explain::{Object, Query, Snapshot};
+
+/// The word for a workload that is installed and healthy.
+pub(super) const INSTALLED: &str = "Installed";
 
 /// The cells of a fleet at one time.
 pub(super) struct Grid<'s> {
@@ -81,10 +84,10 @@ impl<'s> Grid<'s> {
         let is_refused = matches!(delivery.state, State::Refused(_));
         let chart = report.filter(|_| !is_refused).and_then(|report| report.releases.iter().find(is_own));
         let wanted = column.and_then(|column| column.content.as_deref());
-        let (phase, word) = describe(delivery, wanted, chart.map(|it| it.state));
+        let (phase, word) = describe(delivery, wanted, chart.and_then(problem));
         let message = match &delivery.state {
             State::Refused(why) | State::Blocked(why) => Some(&**why),
-            State::Failed(why) if chart.is_none_or(|it| !it.state.is_problem()) => Some(&**why),
+            State::Failed(why) if chart.and_then(problem).is_none() => Some(&**why),
             _ => chart.and_then(|chart| chart.message.as_deref()),
         };
         Cell {
@@ -96,19 +99,29 @@ impl<'s> Grid<'s> {
     }
 }
 
-/// Returns how far the content with the id `wanted` has come. `reported` only chooses the word for a failure.
+/// Returns the word for the problem of a chart in a report.
+fn problem(chart: &Chart) -> Option<&'static str> {
+    if chart.is_unhealthy() {
+        Some(UNHEALTHY)
+    } else {
+        chart.state.is_problem().then(|| chart.state.as_str())
+    }
+}
+
+/// Returns how far the content with the id `wanted` has come. `problem` only chooses the word for a failure.
 fn describe(
     delivery: &Delivery,
     wanted: Option<&str>,
-    reported: Option<ChartState>,
+    problem: Option<&'static str>,
 ) -> (Phase, &'static str) {
-    match (delivery.towards(wanted), reported.filter(|state| state.is_problem())) {
+    match (delivery.towards(wanted), problem) {
         (State::Refused(_), _) => (Phase::Idle, "Not accepted"),
         (State::Suspended, _) => (Phase::Idle, "Suspended"),
-        (State::Failed(_), Some(problem)) => (Phase::Failed, problem.as_str()),
+        (State::Failed(_), Some(problem)) => (Phase::Failed, problem),
         (State::Failed(_) | State::Blocked(_), _) => (Phase::Failed, "Blocked"),
-        (State::Installed, _) => (Phase::Ready, "Installed"),
-        (State::Unhealthy(_), _) => (Phase::Updating, "Unhealthy"),
+        (State::Installed, _) if !delivery.has_health => (Phase::Ready, "Installed; health is not reported"),
+        (State::Installed, _) => (Phase::Ready, INSTALLED),
+        (State::Unhealthy(_), _) => (Phase::Updating, UNHEALTHY),
         (State::Installing, _) => (Phase::Updating, "Installing"),
         (State::Rendered, _) => (Phase::Idle, "Rendered, no report"),
         (State::Rendering, _) if !matches!(delivery.contact, Contact::Lost(_)) => match wanted {
@@ -132,14 +145,10 @@ mod tests {
             (State::Installed, true, Some("newer"), None, (Phase::Updating, "Behind")),
             (State::Installed, true, None, None, (Phase::Idle, "Wanted version unknown")),
             (State::Rendering, false, Some("new"), None, (Phase::Updating, "Pending")),
-            (State::Failed(why()), true, Some("new"), Some(ChartState::Edited), (Phase::Failed, "Edited")),
-            (
-                State::Failed(why()),
-                true,
-                Some("new"),
-                Some(ChartState::Installed),
-                (Phase::Failed, "Blocked"),
-            ),
+            (State::Failed(why()), true, Some("new"), Some("Edited"), (Phase::Failed, "Edited")),
+            (State::Failed(why()), true, Some("new"), None, (Phase::Failed, "Blocked")),
+            (State::Unhealthy(why()), true, Some("new"), Some(UNHEALTHY), (Phase::Updating, "Unhealthy")),
+            (State::Failed(why()), true, Some("new"), Some(UNHEALTHY), (Phase::Failed, "Unhealthy")),
             (State::Refused(why()), false, Some("newer"), None, (Phase::Idle, "Not accepted")),
         ] {
             let (release, content) = (ObjectName::new("fleet", "web"), Some("new".into()));

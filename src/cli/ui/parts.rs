@@ -11,7 +11,7 @@ use solar_explain::fleet::{Counts, Phase, State};
 use solar_explain::{Explanation, Gap, Snapshot, escape};
 
 use super::filter::Filter;
-use super::grid::Cell;
+use super::grid::{Cell, INSTALLED};
 use crate::cli::{as_typed, connect};
 use crate::terminal::grouped;
 
@@ -176,7 +176,7 @@ pub(super) fn cell(cell: &Cell<'_>) -> Markup {
     html! {
         span class={ "state " (slug(cell.phase)) } {
             @if let Some(version) = cell.version { b { (text(&fit_text(version, 40))) } " " }
-            span.unseen[cell.phase == Phase::Ready && cell.version.is_some()] { (cell.word) }
+            span.unseen[cell.word == INSTALLED && cell.version.is_some()] { (cell.word) }
         }
     }
 }

@@ -12,13 +12,14 @@ use solar_core::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_core::rollout::id_in;
 use solar_core::table::IndexKey;
+use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::{Counts, Phase};
-use solar_explain::{Explanation, Object, Snapshot, escape};
+use solar_explain::{Explanation, Object, Snapshot};
 
 use super::filter::Filter;
 use super::grid::Grid;
 use super::parts::{self, Page, badge, field, link, text};
-use crate::cli::program_name;
+use crate::cli::as_typed;
 use crate::terminal::{age, counted, grouped};
 
 const ROWS: usize = 50;
@@ -41,16 +42,12 @@ fn phase_of(rollout: &Condition) -> Phase {
 /// What a rollout waits for, and a bar for each stage.
 pub(super) fn progress(release: &CachedRelease) -> Markup {
     let stages = release.status.get().rollout.map(|it| it.stages).unwrap_or_default();
-    let action = |reason: &str| match reason {
-        rolled_out::AWAITING_APPROVAL => Some("approve"),
-        rolled_out::PAUSED => Some("resume"),
-        _ => None,
-    };
     html! {
         @if let Some(rollout) = rollout(release) {
             p { b { (badge(phase_of(&rollout), &rollout.reason)) } br; (text(&rollout.message)) }
-            @if let Some(action) = action(&rollout.reason) {
-                p { code { (program_name()) " rollout " (action) " " (escape::word(&release.meta.name.to_string())) } }
+            @if phase_of(&rollout).is_broken() || phase_of(&rollout) == Phase::Idle {
+                @let Advice { fix, command, .. } = advice::rollout(&release.meta.name, &rollout.reason);
+                p { (fix) " " code { (as_typed(&command)) } }
             }
         }
         div.stages { @for stage in &stages { (self::stage(stage)) } }

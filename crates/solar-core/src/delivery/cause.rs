@@ -86,7 +86,7 @@ pub enum Cause {
     StatusNotWritten(&'static str),
     /// Its cluster has not installed the current charts yet.
     ClusterBehind,
-    /// A chart fails on the cluster.
+    /// A chart fails on the cluster, or its workload is unhealthy.
     ClusterFails,
     /// The cluster does not report.
     ClusterSilent,
