@@ -1,5 +1,6 @@
-//! The time, the size and the memory of `ui` for a large fleet. The controller renders one Target with three Releases, whose
-//! objects are then copied; every tenth copy fails. An argument sets the number of Targets. Asserts nothing.
+//! The time, the size and the memory of `ui` for a large fleet. The controller renders all Targets first, so that `ui` reads
+//! their finished RenderTasks, RenderArtifacts and RenderBindings. Each Target has three Releases and a report, and every
+//! tenth one fails. An argument sets the number of Targets. Asserts nothing.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement")]
 
 #[path = "../tests/support/program.rs"]
@@ -18,37 +19,14 @@ use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use crate::program::Program;
 use crate::test_cluster::{ServerKind, TestCluster};
 
-const MODEL: &str = "model-target";
-const COPIED: [&str; 5] = ["Target", "TargetReport", "ReleaseBinding", "RenderTask", "RenderArtifact"];
+const RELEASES: [&str; 3] = ["one", "two", "three"];
 
 fn main() {
     let targets: usize = std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(10_000);
     let cluster = TestCluster::new(ServerKind::Embedded, "ui").unwrap();
-    let server = cluster.embedded_server().unwrap();
-    let objects = model(&cluster);
-    for number in 1..targets {
-        for (at, object) in objects.iter().enumerate() {
-            let mut copy: Value =
-                serde_json::from_str(&object.replace(MODEL, &format!("target-{number}"))).unwrap();
-            let Value::Object(metadata) = &mut copy["metadata"] else { continue };
-            metadata.retain(|key, _| !["uid", "resourceVersion", "ownerReferences"].contains(&&**key));
-            if copy["kind"].as_str().unwrap().starts_with("Render") {
-                copy["metadata"]["name"] = format!("render-{at}-{number:016}").into();
-            } else if copy["kind"] == "TargetReport" {
-                copy["spec"]["observedAt"] = json!(Time(server.now()));
-            } else if copy["kind"] == "Target" && number % 10 == 0 {
-                let installed = copy["status"]["conditions"]
-                    .as_array_mut()
-                    .unwrap()
-                    .iter_mut()
-                    .find(|it| it["type"] == "Installed");
-                json_patch::merge(
-                    installed.unwrap(),
-                    &json!({ "status": "False", "reason": "Failed", "message": format!("cause {}", number % 7) }),
-                );
-            }
-            server.install(copy).unwrap();
-        }
+    deliver(&cluster, targets);
+    for kind in solar_fleet::DELIVERIES {
+        println!("{kind}: {}", cluster.embedded_server().unwrap().objects(kind).count());
     }
     let address = format!("127.0.0.1:{}", test_bed::free_port());
     let mut command = program::program();
@@ -57,18 +35,14 @@ fn main() {
     while !matches!(program::get(&address, "/catalog"), (200, page) if !page.contains("Still loading")) {
         cluster.pause(Duration::from_millis(200));
     }
-    println!(
-        "{targets} Targets with {} objects each are listed after {:.1?}",
-        objects.len(),
-        began.elapsed()
-    );
+    println!("{targets} Targets are listed after {:.1?}", began.elapsed());
     let fleet = cluster.namespace("fleet");
     for path in [
         "/",
         "/?group=release",
         "/releases",
         &format!("/releases/{fleet}/one"),
-        &format!("/targets/{fleet}/{MODEL}"),
+        &format!("/targets/{fleet}/target-0"),
     ] {
         let began = Instant::now();
         let (status, page) = program::get(&address, path);
@@ -86,8 +60,8 @@ fn main() {
     );
 }
 
-/// Returns the objects of a Target that runs its Releases, as JSON. The controller ends afterwards.
-fn model(cluster: &TestCluster) -> Vec<String> {
+/// Lets the controller deliver the Releases to this number of Targets, and judge their reports. It ends afterwards.
+fn deliver(cluster: &TestCluster, targets: usize) {
     let server = cluster.embedded_server().unwrap();
     cluster.install_examples_of(|kind| !matches!(kind, "Target" | "Release" | "ReleaseBinding" | "Profile"));
     let install = |kind: &str, name: &str, spec: Value| {
@@ -95,34 +69,43 @@ fn model(cluster: &TestCluster) -> Vec<String> {
             json!({ "name": name, "namespace": cluster.namespace("fleet"), "labels": { "region": "eu" } });
         server.install(json!({ "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec })).unwrap();
     };
-    for name in ["one", "two", "three"] {
+    for name in RELEASES {
         install(
             "Release",
             name,
             json!({ "componentVersionRef": { "name": "podinfo-6.7.0" }, "uniqueName": name }),
         );
-        install(
-            "ReleaseBinding",
-            &format!("{MODEL}-{name}"),
-            json!({ "targetRef": { "name": MODEL }, "releaseRef": { "name": name } }),
-        );
     }
-    install(
-        "Target",
-        MODEL,
-        json!({ "renderRegistryRef": { "name": "charts", "namespace": cluster.namespace("platform") } }),
-    );
-    let controller = cluster.run("run", &["--leader-elect=false"]);
-    let status = || server.objects("Target").next().unwrap()["status"].clone();
-    cluster.until("it has a chart", Some(&controller.log), || status()["chartURL"].is_string());
-    let mut edge = SimulatedCluster::default();
-    edge.install(status()["chartURL"].as_str().unwrap(), &StoredCharts(vec![&cluster.store]));
-    install(
-        "TargetReport",
-        MODEL,
-        json!(TargetReportSpec { observed_at: Some(Time(server.now())), ..edge.report(false) }),
-    );
-    cluster.until("it is installed", Some(&controller.log), || status().to_string().contains("UpToDate"));
-    let objects = COPIED.into_iter().flat_map(|kind| server.objects(kind));
-    objects.map(|it| it.to_string()).filter(|it| it.contains(MODEL)).collect()
+    let registry = json!({ "name": "charts", "namespace": cluster.namespace("platform") });
+    for target in (0..targets).map(|number| format!("target-{number}")) {
+        for release in RELEASES {
+            let spec = json!({ "targetRef": { "name": target }, "releaseRef": { "name": release } });
+            install("ReleaseBinding", &format!("{target}-{release}"), spec);
+        }
+        // No cluster falls silent during the measurement.
+        install("Target", &target, json!({ "renderRegistryRef": registry, "reportInterval": "1h" }));
+    }
+    let _controller = cluster.run("run", &["--leader-elect=false"]);
+    until_all(cluster, "have a chart", |status| status["chartURL"].is_string());
+    for (number, target) in server.objects("Target").collect::<Vec<_>>().iter().enumerate() {
+        let mut edge = SimulatedCluster::default();
+        edge.install(target["status"]["chartURL"].as_str().unwrap(), &StoredCharts(vec![&cluster.store]));
+        let report =
+            TargetReportSpec { observed_at: Some(Time(server.now())), ..edge.report(number % 10 == 9) };
+        install("TargetReport", target["metadata"]["name"].as_str().unwrap(), json!(report));
+    }
+    until_all(cluster, "have a judged report", |status| status["reportTime"].is_string());
+}
+
+/// Waits until the status of each Target `is_done`. That takes longer than a test may wait.
+fn until_all(cluster: &TestCluster, what: &str, is_done: impl Fn(&Value) -> bool) {
+    loop {
+        let targets = cluster.embedded_server().unwrap().objects("Target");
+        let open = targets.filter(|target| !is_done(&target["status"])).count();
+        if open == 0 {
+            return;
+        }
+        println!("waiting until {open} more Targets {what}");
+        cluster.pause(Duration::from_secs(5));
+    }
 }
