@@ -32,6 +32,8 @@ macro_rules! tables {
             pub unreadable: UnreadableObjects,
             /// The namespaces whose TargetReports the controller may not list; `None` stands for all.
             pub forbidden_reports: BTreeSet<Option<Arc<str>>>,
+            /// The Targets that may take the new revision of each Release.
+            pub(crate) handed: BTreeMap<ObjectName, Arc<crate::rollout::Handed>>,
             pub(crate) journal: Journal,
             orphaned_bindings: OrphanedBindings,
             installations: InstallationCounts,

@@ -13,6 +13,7 @@ use solar_core::cache::Cache;
 use solar_core::delivery::Roster;
 use solar_core::object::ObjectName;
 use solar_core::release::{self, CachedRelease, RELEASE, Resolved};
+use solar_core::rollout::Failures;
 use solar_core::target::TARGET;
 
 use super::app::App;
@@ -27,24 +28,34 @@ use crate::messages::release::ReleaseMessage;
 /// The actors of Releases.
 pub struct ReleaseKind;
 
+/// What the actor of a Release knows about its Targets.
+#[derive(Debug, Default)]
+pub struct ReleaseMemory {
+    roster: Roster,
+    failures: Failures,
+}
+
 impl Reconciler for ReleaseKind {
     const KIND: &'static str = RELEASE.0;
     type App = App;
     type Message = ReleaseMessage;
-    type Memory = ObjectMemory<CachedRelease, Roster>;
+    type Memory = ObjectMemory<CachedRelease, ReleaseMemory>;
     type BackgroundResult = ();
     type Error = ReconcileError;
 
     async fn reconcile(ctx: &mut Context<Self>) -> Result<Action, ReconcileError> {
         while let Some(received) = ctx.next_message() {
             let ReleaseMessage::Delivery(delivery) = received.message;
-            ctx.memory().core.insert(received.from.object.clone(), delivery);
+            ctx.memory().core.roster.insert(received.from.object.clone(), delivery);
         }
         catch_up::<_, _, _, Release>(ctx).await?;
         if unreadable::report::<_, Release>(ctx).await? {
             return Ok(Action::await_change());
         }
-        let Some(mut release) = observe(ctx) else { return Ok(Action::await_change()) };
+        let Some(mut release) = observe(ctx) else {
+            rollout::hand_out(ctx, None);
+            return Ok(Action::await_change());
+        };
         let app = ctx.app.clone();
         // The status is written even if a finalizer cannot be added now. The error causes a retry.
         let mut failed = Ok(());
@@ -69,16 +80,16 @@ impl Reconciler for ReleaseKind {
             or_keep(held, &mut failed)?;
         }
         let (is_counted, count_again) = count_targets(ctx, &release);
-        let mut roster = std::mem::take(&mut ctx.memory().core);
+        let mut memory = std::mem::take(&mut ctx.memory().core);
         let (decision, decide_again) =
-            rollout::decide(&app, &release, &resolved, &mut roster, &mut failed).await;
-        ctx.memory().core = roster;
+            rollout::decide(&app, &release, &resolved, &mut memory, &mut failed).await;
+        ctx.memory().core = memory;
         let release = rollout::copy_cursor(ctx, release, decision.as_ref()).await?;
         let status = release::status(
             &app.cache.read(),
             &release,
             &resolved,
-            is_counted.then_some(&ctx.memory().core),
+            is_counted.then_some(&ctx.memory().core.roster),
             decision.as_ref(),
             app.clock.wall(),
         );
@@ -92,10 +103,12 @@ impl Reconciler for ReleaseKind {
             if let Some(written) = write_status::<_, Release, _>(ctx, expect, &stored, &status).await? {
                 keep(ctx, &written);
             }
-            for event in solar_core::rollout::events(&stored, &status) {
+            let empty_stages = decision.as_ref().map_or(&[][..], |decision| &decision.empty_stages);
+            for event in solar_core::rollout::events(&stored, &status, empty_stages) {
                 app.events.emit(Regarding::new(Self::KIND, &release.meta), event);
             }
         }
+        rollout::hand_out(ctx, decision.as_ref());
         rollout::delete_unused(&app, &release).await?;
         failed.map(|()| count_again.into_iter().chain(decide_again).min().into())
     }
@@ -106,7 +119,7 @@ impl Reconciler for ReleaseKind {
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         let is_gone = app.cache.read().releases.get(&key.object).is_none();
-        is_gone || has_caught_up(app, &key.object, &mut memory.pending) && memory.core.is_empty()
+        is_gone || has_caught_up(app, &key.object, &mut memory.pending) && memory.core.roster.is_empty()
     }
 }
 
@@ -116,7 +129,7 @@ fn count_targets(ctx: &Context<ReleaseKind>, release: &CachedRelease) -> (bool, 
     if !ctx.app.options.runs(TARGET) {
         return (false, None);
     }
-    let roster = &mut ctx.memory().core;
+    let roster = &mut ctx.memory().core.roster;
     roster.update(&ctx.app.cache.read(), release);
     let warm_in = (ctx.app.began() + release::WARM_UP).duration_since(ctx.app.now());
     let is_counted = roster.is_complete() || warm_in.is_zero() || release.status.get().targets.is_none();

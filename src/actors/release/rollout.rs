@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use object_actors::Context;
+use object_actors::{Context, ReconcileReason};
 use serde_json::json;
 use solar_api::conditions::rolled_out::{INVALID, PROGRESSING, REVISION_NOT_STORED, TYPE};
 use solar_api::names::ROLLOUT_ANNOTATION;
@@ -13,12 +13,11 @@ use solar_api::{
 };
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::condition::{self, Wanted};
-use solar_core::delivery::Roster;
 use solar_core::release::{CachedRelease, Resolved};
-use solar_core::rollout::{self, CachedRollout, Decision, Running};
+use solar_core::rollout::{self, CachedRollout, Decision, Failures, Handout, Running};
 use solar_core::target::TARGET;
 
-use super::ReleaseKind;
+use super::{ReleaseKind, ReleaseMemory};
 use crate::actors::app::{App, UNTIL_LISTED};
 use crate::actors::error::ReconcileError;
 use crate::actors::pending_writes::keep;
@@ -42,21 +41,31 @@ pub(super) async fn decide(
     app: &App,
     release: &CachedRelease,
     resolved: &Resolved,
-    roster: &mut Roster,
+    memory: &mut ReleaseMemory,
     failed: &mut Result<(), ReconcileError>,
 ) -> (Option<Decision>, Option<Duration>) {
     let Some(rollout) = release.rollout.as_deref().filter(|_| !release.meta.terminating) else {
+        memory.failures = Failures::default();
         return (None, None);
     };
     let now = app.clock.wall();
     let mut state = rollout.state.clone();
-    if let Some(state) = state.as_mut().filter(|_| rollout.is_restored) {
-        state.restore_time = Some(Time(now));
+    if let Some(state) = &mut state {
+        if rollout.is_restored {
+            state.restore_time = Some(Time(now));
+        }
+        name_owner(state, release);
+        // An undo also works while the spec is invalid.
+        if let Some(request) = &rollout.request {
+            request.apply(state, now);
+        }
     }
     let stays = |reason, message| Decision {
         state: state.clone(),
         condition: Wanted::no(TYPE, reason, message),
         wake_after: None,
+        handout: Handout::Add(Vec::new()),
+        empty_stages: Vec::new(),
     };
     // The gates need all Targets with their tasks and reports.
     if !app.actors.is_open(TARGET.0) {
@@ -69,7 +78,7 @@ pub(super) async fn decide(
             app.options.runs(TARGET).then_some(UNTIL_LISTED),
         );
     }
-    let decision = match advance(app, release, rollout, resolved, roster, state.clone()).await {
+    let decision = match advance(app, release, rollout, resolved, memory, state.clone()).await {
         Ok(decision) => decision,
         Err(Halt::Waits(reason, message)) => stays(reason, message),
         Err(Halt::Failed(error)) => {
@@ -82,18 +91,41 @@ pub(super) async fn decide(
         }
     };
     let mut decision = decision;
-    if let Some(state) = &mut decision.state {
-        state.release_uid = Some(release.meta.uid.to_string());
-        if state.phase == RolloutPhase::Staged && !is_stored(app, release, &state.stable) {
-            let lost = format!(
-                ". The stable revision {} is missing, so its Targets get no chart until their stage",
-                state.stable
-            );
-            decision.condition.message.push_str(&lost);
-        }
+    if let Some(state) = &decision.state
+        && state.phase == RolloutPhase::Staged
+        && !is_stored(app, release, &state.stable)
+    {
+        let lost = format!(
+            ". The stable revision {} is missing, so its Targets get no chart until their stage",
+            state.stable
+        );
+        decision.condition.message.push_str(&lost);
     }
     let wake_after = decision.wake_after;
     (Some(decision), wake_after)
+}
+
+fn name_owner(state: &mut RolloutStatus, release: &CachedRelease) {
+    (state.release, state.release_uid) =
+        (Some(release.meta.name.to_string()), Some(release.meta.uid.to_string()));
+}
+
+/// Lets Targets take the revision as `decision` says. Its status must be stored, so that a restart finds the batch.
+pub(super) fn hand_out(ctx: &Context<ReleaseKind>, decision: Option<&Decision>) {
+    let (app, name) = (&ctx.app, &ctx.key.object);
+    let handed = {
+        let (cache, roster) = (app.cache.read(), &mut ctx.memory().core.roster);
+        match decision.and_then(|decision| Some((decision.state.as_ref()?, &decision.handout))) {
+            Some((state, handout)) => roster.hand_out(&cache, &state.revision, handout),
+            None => roster.hand_out(&cache, "", &Handout::Only(Vec::new())),
+        }
+        roster.handed().clone()
+    };
+    let affected = app.cache.hand_out(name, &handed);
+    let cause = solar_core::triggers::cause_of_work("Release", name, affected.len());
+    for key in &affected {
+        app.actors.wake_for(key, ReconcileReason::RelatedChange, cause.clone());
+    }
 }
 
 async fn advance(
@@ -101,7 +133,7 @@ async fn advance(
     release: &CachedRelease,
     rollout: &CachedRollout,
     resolved: &Resolved,
-    roster: &mut Roster,
+    ReleaseMemory { roster, failures }: &mut ReleaseMemory,
     state: Option<RolloutStatus>,
 ) -> Result<Decision, Halt> {
     let stages = rollout.stages.as_ref().map_err(|why| Halt::Waits(INVALID, why.clone()))?;
@@ -123,12 +155,16 @@ async fn advance(
         state
     } else {
         let stable = first_stable(app, release, &version, &wanted).await?;
-        RolloutStatus {
+        let mut state = RolloutStatus {
             phase: RolloutPhase::AtOnce,
             revision: stable.clone(),
             stable,
+            // It was meant for another rollout.
+            last_request: rollout.request.as_ref().map(|request| request.id.clone()),
             ..RolloutStatus::default()
-        }
+        };
+        name_owner(&mut state, release);
+        state
     };
     // The watch wakes this actor. No Target may be sent to a revision that it cannot see.
     if !is_stored(app, release, &wanted) {
@@ -136,12 +172,13 @@ async fn advance(
     }
     let now = app.clock.wall();
     let state = rollout::begin(state, &wanted, stages, now);
+    roster.set_phase(state.phase);
     roster.update(&app.cache.read(), release);
     // The ComponentVersion may have changed meanwhile, which wakes this actor.
     if !roster.is_for(&wanted) {
         return Err(awaited(&wanted));
     }
-    Ok(rollout::advance(stages, state, roster, now))
+    Ok(rollout::advance(stages, state, roster, failures, now))
 }
 
 fn awaited(id: &str) -> Halt {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
+use solar_core::rollout::{self, Handed};
 use solar_core::triggers::{Affected, Triggers, status_owner};
 use solar_core::unreadable::{self, Unreadable};
 use tokio::time::Instant;
@@ -118,6 +119,14 @@ impl SharedCache {
     /// Notes whether the controller lacks the permission to list a kind in a namespace, or in all.
     pub fn set_forbidden<R: Triggers>(&self, namespace: Option<&Arc<str>>, is_forbidden: bool) {
         R::set_forbidden(&mut self.write(), namespace, is_forbidden);
+    }
+
+    /// Stores the Targets that may take the new revision of `release`. Returns the affected actors.
+    pub fn hand_out(&self, release: &ObjectName, handed: &Arc<Handed>) -> Affected {
+        if rollout::is_published(&self.read(), release, handed) {
+            return Affected::new();
+        }
+        rollout::publish(&mut self.write(), release, handed)
     }
 
     /// Removes the object `name`. Returns the affected actors.

@@ -188,7 +188,9 @@ impl Comparison<'_> {
         let running =
             CachedRollout::of(old.filter(|old| old.spec.rollout != self.after.releases[name].spec.rollout)?)?;
         let state = running.state.as_ref()?;
-        let waits = running.pick(name, target, None)? != rollout::name(name, &state.revision);
+        let has = &self.before.targets.get(&target.meta.name)?.revisions;
+        let waits = state.phase == solar_api::RolloutPhase::Staged
+            && !has.iter().any(|it| **it == rollout::name(name, &state.revision));
         let [before, after] = [&state.stable, &state.revision].map(|id| Some(Value::from(&**id).to_string()));
         waits.then(|| Difference { path: "revision".to_owned(), before, after })
     }

@@ -16,7 +16,7 @@ use solar_core::packed::Packed;
 use solar_core::profile::{self, BindingStep, CachedProfile, Refusals};
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
-use solar_core::rollout::Stages;
+use solar_core::rollout::{self, Stages};
 use solar_core::table::IndexKey;
 use solar_core::target::{self, CachedTarget, TargetOptions};
 use solar_core::triggers::Triggers as _;
@@ -54,6 +54,8 @@ pub(super) struct TargetOutcome {
     pub target: Arc<CachedTarget>,
     /// The Releases that its bindings name.
     pub bound: BTreeSet<ObjectName>,
+    /// The revisions in its newest bootstrap chart.
+    pub revisions: Vec<Arc<ObjectName>>,
     /// The workloads of the Releases that it accepts.
     pub wanted: Vec<Workload>,
     /// Why it keeps its last chart instead.
@@ -169,7 +171,7 @@ impl World {
                 .map(|it| workloads.wanted(it, &objects.releases[&it.release.meta.name].spec, own))
                 .collect();
             let obstacle = preview.obstacle.or_else(|| wanted.iter().find_map(|it| it.fault.clone()));
-            let bound = cache
+            let bound: BTreeSet<_> = cache
                 .release_bindings
                 .by(&IndexKey::Target(name.clone()))
                 .map(|it| it.release.clone())
@@ -177,7 +179,14 @@ impl World {
             let delivered =
                 obstacle.as_ref().and_then(|_| workloads.delivered(&target, &bound, &objects.charts));
             let is_replaced = preview.is_replaced;
-            targets.insert(name, TargetOutcome { target, bound, wanted, obstacle, is_replaced, delivered });
+            let revisions = bound
+                .iter()
+                .filter_map(|it| rollout::installed(cache, it, &name)?.revision.clone())
+                .collect();
+            targets.insert(
+                name,
+                TargetOutcome { target, bound, revisions, wanted, obstacle, is_replaced, delivered },
+            );
         }
         Outcome { targets, releases: objects.releases.clone() }
     }

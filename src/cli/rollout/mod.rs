@@ -1,20 +1,24 @@
 //! `solar-controller rollout`: follows and steers the staged rollout of a Release.
 
+mod skip;
 mod status;
+mod undo;
 
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{ArgAction, Args, Subcommand};
-use kube::api::{Api, ListParams, Patch, PatchParams};
+use kube::api::{Api, Patch, PatchParams};
 use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
 use solar_api::conditions::rolled_out;
+use solar_api::names::ROLLOUT_REQUEST_ANNOTATION;
 use solar_api::{
     ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RolloutStatus, StageApproval,
 };
+use solar_core::condition;
 use solar_core::object::ObjectName;
-use solar_core::{condition, rollout};
+use solar_core::rollout::{self, Action, CachedRollout, Request};
 
 use super::connect::{self, ConnectArgs};
 use super::say;
@@ -53,9 +57,21 @@ pub enum RolloutCommand {
     },
     /// Keep the change from further Targets
     Pause(ReleaseArgs),
-    /// Continue a paused rollout
+    /// Continue a paused rollout, or try a withdrawn revision again
     Resume(ReleaseArgs),
-    /// Set the Release back to the stable revision or, after a complete rollout, to the one before
+    /// Let the revision go on without Targets that have failed, are silent or were lost
+    Skip {
+        /// Which Release.
+        #[command(flatten)]
+        release: ReleaseArgs,
+        /// The Targets as NAMESPACE/NAME, or as NAME in the namespace of the Release
+        #[arg(value_name = "TARGET", required = true)]
+        targets: Vec<String>,
+        /// Fail unless this revision is being rolled out
+        #[arg(long, value_name = "REVISION")]
+        revision: Option<String>,
+    },
+    /// Withdraw the revision, and set the Release back to the stable one or, after a complete rollout, to the one before
     Undo {
         /// Which Release.
         #[command(flatten)]
@@ -63,6 +79,9 @@ pub enum RolloutCommand {
         /// Set it to this revision instead
         #[arg(long, value_name = "REVISION")]
         to_revision: Option<String>,
+        /// Return to an earlier stable revision on all Targets at once, without stages
+        #[arg(long)]
+        now: bool,
     },
 }
 
@@ -85,6 +104,7 @@ impl RolloutCommand {
         match self {
             Self::Status { release, .. }
             | Self::Approve { release, .. }
+            | Self::Skip { release, .. }
             | Self::Undo { release, .. }
             | Self::History(release)
             | Self::Pause(release)
@@ -124,9 +144,10 @@ pub async fn execute(command: &RolloutCommand, client: &Client, clock: &Clock) -
         RolloutCommand::Approve { revision, stage, .. } => {
             subject.approve(revision.as_deref(), stage.as_deref()).await?
         }
-        RolloutCommand::Pause(_) => subject.pause(true).await?,
-        RolloutCommand::Resume(_) => subject.pause(false).await?,
-        RolloutCommand::Undo { to_revision, .. } => subject.undo(to_revision.as_deref()).await?,
+        RolloutCommand::Pause(_) => subject.pause().await?,
+        RolloutCommand::Resume(_) => subject.resume().await?,
+        RolloutCommand::Skip { targets, revision, .. } => subject.skip(targets, revision.as_deref()).await?,
+        RolloutCommand::Undo { to_revision, now, .. } => subject.undo(to_revision.as_deref(), *now).await?,
     };
     say(text.trim_end());
     Ok(0)
@@ -179,12 +200,18 @@ impl Subject<'_> {
             != state.revision
     }
 
-    /// Sets a field, unless the spec has changed since it was read.
-    async fn set(&self, path: &str, value: Value) -> Result<(), String> {
-        let patch: Patch<Value> = json_patch(json!([
-            { "op": "test", "path": "/metadata/generation", "value": self.release.metadata.generation },
-            { "op": "add", "path": path, "value": value },
-        ]));
+    /// Returns whether the controller has yet to handle an undo or a resume. These need not change the generation either.
+    fn has_unseen_request(&self) -> bool {
+        let request = CachedRollout::of(&self.release).and_then(|it| it.request);
+        request.is_some_and(|it| self.state().is_ok_and(|state| state.last_request != Some(it.id)))
+    }
+
+    /// Sets fields, unless the spec has changed since it was read.
+    async fn set(&self, fields: impl IntoIterator<Item = (&str, Value)>) -> Result<(), String> {
+        let test = json!({ "op": "test", "path": "/metadata/generation", "value": self.release.metadata.generation });
+        let edits =
+            fields.into_iter().map(|(path, value)| json!({ "op": "add", "path": path, "value": value }));
+        let patch: Patch<Value> = json_patch([test].into_iter().chain(edits).collect());
         let api = Api::<Release>::namespaced(self.client.clone(), &self.name.namespace);
         let params =
             PatchParams { field_manager: Some("solar-rollout".to_owned()), ..PatchParams::default() };
@@ -194,20 +221,44 @@ impl Subject<'_> {
             .map_err(|error| format!("cannot change Release {}: {}", self.name, Problem::from(error)))
     }
 
-    async fn pause(&self, is_paused: bool) -> Result<String, String> {
-        self.set("/spec/rollout/paused", is_paused.into()).await?;
-        Ok(format!(
-            "The rollout of Release {} is {}.",
-            self.name,
-            if is_paused { "paused" } else { "resumed" }
-        ))
+    /// Returns the field that asks the controller for `action`. It is an annotation, so no manager of the spec removes it.
+    fn request(&self, action: Action, revision: &str, to: Option<&str>) -> (&'static str, Value) {
+        let id = self.release.resource_version().unwrap_or_default();
+        let request =
+            json!(Request { id, revision: revision.to_owned(), action, to: to.map(Into::into) }).to_string();
+        match self.release.metadata.annotations {
+            Some(_) => ("/metadata/annotations/solar.opendefense.cloud~1rollout-request", request.into()),
+            None => ("/metadata/annotations", json!({ ROLLOUT_REQUEST_ANNOTATION: request })),
+        }
+    }
+
+    /// Returns the status, unless it has another revision than `expected`.
+    fn expected(&self, expected: Option<&str>) -> Result<&RolloutStatus, String> {
+        let state = self.state()?;
+        match expected.filter(|expected| *expected != state.revision) {
+            Some(expected) => {
+                Err(format!("Release {} rolls out revision {}, not {expected}", self.name, state.revision))
+            }
+            None => Ok(state),
+        }
+    }
+
+    async fn pause(&self) -> Result<String, String> {
+        self.set([("/spec/rollout/paused", true.into())]).await?;
+        Ok(format!("The rollout of Release {} is paused.", self.name))
+    }
+
+    async fn resume(&self) -> Result<String, String> {
+        let withdrawn = self.state().ok().and_then(|state| rollout::withdrawal(state, &state.revision));
+        let request = withdrawn.map(|it| self.request(Action::Resume, &it.revision, None));
+        self.set([("/spec/rollout/paused", false.into())].into_iter().chain(request)).await?;
+        let again = withdrawn
+            .map(|it| format!(" The withdrawn revision {} starts again at the first stage.", it.revision));
+        Ok(format!("The rollout of Release {} is resumed.{}", self.name, again.unwrap_or_default()))
     }
 
     async fn approve(&self, expected: Option<&str>, stage: Option<&str>) -> Result<String, String> {
-        let RolloutStatus { revision, awaits_approval, .. } = self.state()?;
-        if let Some(expected) = expected.filter(|expected| expected != revision) {
-            return Err(format!("Release {} rolls out revision {revision}, not {expected}", self.name));
-        }
+        let RolloutStatus { revision, awaits_approval, .. } = self.expected(expected)?;
         let stage = stage.or(awaits_approval.as_deref());
         let stage =
             stage.ok_or("no stage waits for an approval: name one with --stage to approve it in advance")?;
@@ -217,64 +268,33 @@ impl Subject<'_> {
         }
         spec.approvals.retain(|approval| approval.revision == *revision && approval.stage != stage);
         spec.approvals.push(StageApproval { revision: revision.clone(), stage: stage.to_owned() });
-        self.set("/spec/rollout/approvals", json!(spec.approvals)).await?;
+        self.set([("/spec/rollout/approvals", json!(spec.approvals))]).await?;
         Ok(format!(
             "Revision {revision} may enter stage {stage}{}.",
             if spec.paused { " once the rollout is resumed" } else { "" }
         ))
     }
 
-    async fn undo(&self, to: Option<&str>) -> Result<String, String> {
-        let (state, name) = (self.state()?, &self.name);
-        let is_complete = self.condition().is_some_and(|it| it.status == "True");
-        let earlier = if is_complete { state.previous.as_deref() } else { Some(&*state.stable) };
-        let id = to.or(earlier).ok_or_else(|| format!("Release {name} has no earlier revision"))?;
-        let stored = rollout::name(name, id);
-        if !stored.is_possible() {
-            return Err(format!("no revision can be named `{id}`"));
-        }
-        let revision = get::<ReleaseRevision>(self.client, &stored).await;
-        let revision = revision.map_err(|why| format!("{why}; `rollout history` lists the revisions"))?.spec;
-        let spec = revision.release(self.release.spec.clone());
-        let version = ObjectName::referred(&spec.component_version_ref, &name.namespace);
-        let current = get::<ComponentVersion>(self.client, &version).await?;
-        if rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, &spec, &current.spec))
-            != id
-        {
-            return Err(format!(
-                "ComponentVersion {version} was edited since revision {id}: set it back to what ReleaseRevision {stored} contains"
-            ));
-        }
-        if spec == self.release.spec {
-            return Ok(format!("Release {name} already has revision {id}."));
-        }
-        self.set("/spec", json!(spec)).await?;
-        let how =
-            if id == state.stable { "All Targets return at once" } else { "It goes through the stages" };
-        Ok(format!("Release {name} is set to revision {id}. {how}."))
-    }
-
     async fn history(&self, clock: &Clock) -> Result<String, String> {
-        let api = Api::<ReleaseRevision>::namespaced(self.client.clone(), &self.name.namespace);
-        let listed = api
-            .list(&ListParams::default().fields(&format!("spec.releaseRef.name={}", self.name.name)))
-            .await;
-        let mut revisions =
-            listed.map_err(|error| format!("cannot list ReleaseRevisions: {}", Problem::from(error)))?.items;
+        let selector = format!("spec.releaseRef.name={}", self.name.name);
+        let mut revisions = self.list::<ReleaseRevision>(&self.name.namespace, &selector).await?;
         revisions.sort_by_key(kube::ResourceExt::creation_timestamp);
         let state = self.state()?;
-        let mut rows = vec![["REVISION", "ROLE", "COMPONENTVERSION", "AGE"].map(Cell::from)];
+        let mut rows = vec![["REVISION", "ROLE", "COMPONENTVERSION", "AGE", "TARGETS"].map(Cell::from)];
         for revision in &revisions {
             let id = rollout::id_in(revision.metadata.name.as_deref().unwrap_or_default());
             let roles = [
                 (Some(&state.stable), "stable"),
+                (rollout::withdrawal(state, id).map(|it| &it.revision), "withdrawn"),
                 (Some(&state.revision), "rolling out"),
                 (state.previous.as_ref(), "previous"),
             ];
             let role =
                 roles.into_iter().find(|(of, _)| of.is_some_and(|of| of == id)).map_or("", |(_, role)| role);
             let age = revision.creation_timestamp().map(|time| age(time.0, clock.wall())).unwrap_or_default();
-            rows.push([id, role, &revision.spec.component_version_ref.name, &age].map(Cell::from));
+            let targets =
+                state.revisions.iter().find(|it| it.revision == id).map_or(0, |it| it.targets).to_string();
+            rows.push([id, role, &revision.spec.component_version_ref.name, &age, &targets].map(Cell::from));
         }
         Ok(table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() }))
     }

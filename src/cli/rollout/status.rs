@@ -1,5 +1,6 @@
 //! `rollout status`: progress bars on a terminal, and a line for each change elsewhere.
 
+use std::fmt::Write as _;
 use std::time::Duration;
 
 use solar_api::StageStatus;
@@ -27,8 +28,11 @@ pub(super) async fn follow(mut subject: Subject<'_>, timeout: Option<Duration>) 
         let terminal = Terminal::of_stdout();
         let is_over = timeout.is_some_and(|timeout| began.elapsed() >= timeout);
         let reason = subject.condition().map(|condition| &*condition.reason);
-        let is_outdated = matches!(reason, Some(rolled_out::COMPLETE | rolled_out::BUDGET_EXCEEDED))
-            && subject.has_unseen_edit().await;
+        let is_outdated = subject.has_unseen_request()
+            || matches!(
+                reason,
+                Some(rolled_out::COMPLETE | rolled_out::BUDGET_EXCEEDED | rolled_out::WITHDRAWN)
+            ) && subject.has_unseen_edit().await;
         if is_outdated {
             subject.release.status = None;
         }
@@ -63,7 +67,13 @@ fn text(subject: &Subject<'_>, terminal: Terminal, has_bars: bool) -> String {
     let Some(condition) = subject.condition() else {
         return "The controller has not processed the last change yet".to_owned();
     };
-    let line = escape::line(&format!("{}: {}", condition.reason, condition.message));
+    let mut line = escape::line(&format!("{}: {}", condition.reason, condition.message));
+    if let Some(count) = subject.state().ok().and_then(|state| state.without_health) {
+        let _ = write!(
+            line,
+            "\nHealth is not reported by {count} of the Targets: upgrade their agents, and apply their new roles"
+        );
+    }
     let stages = subject.state().map_or(&[][..], |state| &state.stages);
     if stages.is_empty() || !has_bars {
         return line;

@@ -92,9 +92,10 @@ pub fn message(sim: &Simulation) -> String {
     sim.condition("Release", "fleet", "web", "RolledOut").unwrap_or_default().2
 }
 
-/// Runs `rollout ACTION fleet/web`, and returns its exit code.
+/// Runs `rollout ACTION fleet/web ARGUMENTS`, and returns its exit code.
 pub async fn command(sim: &Simulation, arguments: &[&str]) -> Result<u8, String> {
-    let arguments = [&["solar-controller", "rollout"], arguments, &["fleet/web"]].concat();
+    let (action, rest) = arguments.split_at(1);
+    let arguments = [&["solar-controller", "rollout"], action, &["fleet/web"], rest].concat();
     let Command::Rollout(command) = Cli::parse_from(arguments).command else { unreachable!() };
     let done = rollout::execute(&command, &sim.client, &sim.running.app.clock).await;
     pass(MOMENT).await;

@@ -16,19 +16,19 @@ use super::fleet::{
 use crate::scene::{HERE, kill_and_start, pass};
 use crate::support::{Simulation, on_paused_time, options};
 
-async fn staged(canary: Value, rest: Value) -> Simulation {
+pub(super) async fn staged(canary: Value, rest: Value) -> Simulation {
     let sim = fleet(&["c-1", "r-1", "r-2"]).await;
     edit(&sim, stages(canary, rest)).await;
     expect(&sim, "Complete", &[1, 1, 1]);
     sim
 }
 
-async fn manual() -> Simulation {
+pub(super) async fn manual() -> Simulation {
     staged(json!({}), json!({ "approval": "Manual" })).await
 }
 
 #[track_caller]
-fn expect(sim: &Simulation, expected: &str, replicas: &[u64]) {
+pub(super) fn expect(sim: &Simulation, expected: &str, replicas: &[u64]) {
     assert_eq!((&*reason(sim, "RolledOut"), &*counts(sim)), (expected, replicas), "{}", message(sim));
     assert_eq!(reason(sim, "Ready"), if expected == "Complete" { "Ready" } else { expected });
 }
@@ -44,7 +44,7 @@ fn a_good_change_soaks_and_goes_on_and_a_bad_one_stops_at_the_canary_until_it_is
         let before = wakes();
         edit(&sim, replicas(2)).await;
         expect(&sim, "Soaking", &[2, 1, 1]);
-        assert_eq!(wakes(), before, "the cursor has not passed it");
+        assert_eq!(wakes(), before, "its batch has not started");
         assert_eq!(command(&sim, &["status", "--timeout=1m"]).await, Ok(3));
         assert_eq!(command(&sim, &["status"]).await, Ok(0));
         expect(&sim, "Complete", &[2, 2, 2]);
@@ -53,8 +53,8 @@ fn a_good_change_soaks_and_goes_on_and_a_bad_one_stops_at_the_canary_until_it_is
         edit(&sim, broken(3)).await;
         pass(Duration::from_hours(1)).await;
         expect(&sim, "BudgetExceeded", &[3, 2, 2]);
-        let cause =
-            "fails on fleet/c-1 (maxFailed: 0). fleet/c-1: It fails on the cluster: simulated: out of memory";
+        let cause = "fails on fleet/c-1 (maxFailed: 0): correct the Release, or run `rollout undo` or `rollout skip`. \
+                     fleet/c-1: It fails on the cluster: simulated: out of memory";
         assert!(message(&sim).ends_with(cause), "{}", message(&sim));
         assert_eq!(
             (reason(&sim, "Stalled"), command(&sim, &["status"]).await),
@@ -75,7 +75,7 @@ fn the_health_of_the_old_revision_does_not_open_a_gate() {
         label(&sim, "c-1", SIMULATE_LABEL, "silent").await;
         edit(&sim, replicas(2)).await;
         expect(&sim, "Progressing", &[2, 1, 1]);
-        assert!(message(&sim).ends_with("waits in stage canary for fleet/c-1"), "{}", message(&sim));
+        assert!(message(&sim).contains("waits in stage canary for fleet/c-1;"), "{}", message(&sim));
         pass(Duration::from_mins(16)).await;
         expect(&sim, "BudgetExceeded", &[2, 1, 1]);
         edit(&sim, json!({ "rollout": { "gate": "Rendered" } })).await;

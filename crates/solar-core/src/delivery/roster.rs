@@ -1,11 +1,11 @@
 //! The deliveries of one Release, for its counts and its gates.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use jiff::Timestamp;
-use solar_api::TargetCounts;
 use solar_api::conditions::{accepted, target_resolved};
+use solar_api::{Gate, RevisionCount, RolloutPhase, TargetCounts};
 
 use super::state::{Contact, Count, Delivery, State};
 use crate::cache::Cache;
@@ -14,9 +14,13 @@ use crate::journal::Bookmark;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
-use crate::rollout::Stages;
+use crate::rollout::members::{Members, Position};
+use crate::rollout::{self, Handed, Handout, Stages};
 use crate::table::IndexKey;
 use crate::target::CachedTarget;
+
+/// The most revisions that the status counts.
+const MAX_REVISIONS: usize = 10;
 
 /// The Targets of a Release with their last deliveries. The Release's actor keeps it between reconciles.
 ///
@@ -29,6 +33,15 @@ pub struct Roster {
     counts: TargetCounts,
     /// The number of counted Targets with a report, and of those with a delivery, too.
     reports: (i32, i32),
+    /// The number of Targets for each content; `None` stands for those without a delivery.
+    contents: BTreeMap<Option<Box<str>>, i32>,
+    /// The number of Targets that run the current content, and do not report its health.
+    without_health: i32,
+    handed: Arc<Handed>,
+    /// Whether all Targets get the current content at once.
+    is_for_all: bool,
+    /// The Targets whose part in a batch has changed since the last update.
+    moved: BTreeSet<ObjectName>,
     /// The Targets by stage, if the Release has valid stages.
     pub(crate) stages: Vec<Members>,
     basis: Basis,
@@ -40,46 +53,18 @@ pub struct Roster {
 struct Basis {
     /// The id of the Release's current content.
     content: Option<String>,
-    stages: Option<(String, solar_api::Gate)>,
+    /// The hash of the stages, and their gates.
+    stages: Option<(String, Vec<Gate>)>,
     /// Whether the controller may not read some reports.
     is_hidden: bool,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Entry {
     delivery: Option<Delivery>,
-    /// `None` if the Target refuses the Release.
+    /// `None` if the Target refuses the Release, or has lost its binding.
     count: Option<Count>,
     has_report: bool,
-}
-
-/// The Targets of one stage.
-#[derive(Debug, Default)]
-pub(crate) struct Members {
-    /// All of them, sorted.
-    pub(crate) names: Vec<ObjectName>,
-    /// The Targets that have not passed the gate: their states, and since when they have been behind.
-    pub(crate) open: BTreeMap<ObjectName, (State, Option<Timestamp>)>,
-}
-
-impl Members {
-    /// Adds or changes a Target. Without `open`, it has passed the gate.
-    pub(crate) fn insert(&mut self, name: &ObjectName, open: Option<(State, Option<Timestamp>)>) {
-        if let Err(at) = self.names.binary_search(name) {
-            self.names.insert(at, name.clone());
-        }
-        match open {
-            Some(open) => self.open.insert(name.clone(), open),
-            None => self.open.remove(name),
-        };
-    }
-
-    fn remove(&mut self, name: &ObjectName) {
-        if let Ok(at) = self.names.binary_search(name) {
-            self.names.remove(at);
-            self.open.remove(name);
-        }
-    }
 }
 
 impl Roster {
@@ -90,7 +75,8 @@ impl Roster {
 
     /// Returns whether it has nothing that the cache lacks.
     pub fn is_empty(&self) -> bool {
-        self.received.is_empty() && self.entries.values().all(|entry| entry.delivery.is_none())
+        let has_deliveries = self.entries.values().any(|entry| entry.delivery.is_some());
+        self.received.is_empty() && self.handed.targets.is_empty() && !has_deliveries
     }
 
     /// Returns the numbers for `status.targets`; `None` if no Target has a report.
@@ -108,6 +94,49 @@ impl Roster {
         self.basis.content.as_deref() == Some(wanted) && self.basis.stages.is_some()
     }
 
+    /// Returns the most common revisions and the number of Targets without health, once all Targets have sent a delivery.
+    pub(crate) fn summary(&self) -> Option<(Vec<RevisionCount>, Option<i32>)> {
+        let count = |(id, targets): (&Option<Box<str>>, &i32)| {
+            Some(RevisionCount { revision: id.as_deref()?.to_owned(), targets: *targets })
+        };
+        let mut revisions: Vec<_> = self.contents.iter().map(count).collect::<Option<_>>()?;
+        revisions.sort_by_key(|it| Reverse(it.targets));
+        revisions.truncate(MAX_REVISIONS);
+        Some((revisions, Some(self.without_health).filter(|count| *count > 0)))
+    }
+
+    /// Notes how the Targets get the current content, for the next update.
+    pub fn set_phase(&mut self, phase: RolloutPhase) {
+        let is_for_all = phase != RolloutPhase::Staged;
+        if std::mem::replace(&mut self.is_for_all, is_for_all) != is_for_all {
+            self.bookmark = Bookmark::default();
+        }
+    }
+
+    /// Returns the Targets that may take the new revision. It is the same allocation until they change.
+    pub fn handed(&self) -> &Arc<Handed> {
+        &self.handed
+    }
+
+    /// Changes the Targets that may take `revision`. Those that are done have it in their charts, and are dropped.
+    pub fn hand_out(&mut self, cache: &Cache, revision: &str, handout: &Handout) {
+        let (Handout::Add(names) | Handout::Only(names)) = handout;
+        let old = &self.handed;
+        let keeps = matches!(handout, Handout::Add(_)) && old.revision == revision;
+        if keeps && names.iter().all(|name| old.targets.contains_key(name)) {
+            return;
+        }
+        let is_done = |name: &ObjectName| self.stages.iter().any(|members| members.is_done(name));
+        let kept = old.targets.iter().filter(|(name, _)| keeps && !is_done(name));
+        let added = names.iter().filter_map(|name| Some((name, &cache.targets.get(name)?.meta.uid)));
+        let targets = kept.chain(added).map(|(name, uid)| (name.clone(), uid.clone())).collect();
+        let new = Handed { revision: revision.to_owned(), targets };
+        if new != **old {
+            self.moved.extend(old.targets.keys().chain(new.targets.keys()).cloned());
+            self.handed = Arc::new(new);
+        }
+    }
+
     /// Brings the counts and the stages up to date. Visits only the changed Targets, unless the content or the stages have
     /// changed.
     pub fn update(&mut self, cache: &Cache, release: &CachedRelease) {
@@ -122,7 +151,8 @@ impl Roster {
                 .component_versions
                 .get(&release.content.component_version)
                 .map(|it| release.content.id(it)),
-            stages: stages.map(|stages| (stages.hash.clone(), stages.gate)),
+            stages: stages
+                .map(|stages| (stages.hash.clone(), stages.list.iter().map(|stage| stage.gate).collect())),
             is_hidden,
         };
         if self.basis != basis {
@@ -132,8 +162,16 @@ impl Roster {
         let key = IndexKey::Release(name.clone());
         let bound = cache.release_bindings.by(&key).map(|binding| &binding.target);
         let changed = cache.journal.read(&mut self.bookmark, cache.release_bindings.count(&key));
-        let mut changed = changed.unwrap_or_else(|| bound.chain(self.entries.keys()).cloned().collect());
-        changed.extend(self.received.keys().cloned());
+        let mut changed = changed.unwrap_or_else(|| {
+            // After a restart, only their tasks show the Targets that have lost their bindings.
+            for revision in cache.revisions.by(&key) {
+                for task in cache.render_tasks.by(&IndexKey::Revision(revision.meta.name.clone())) {
+                    self.entries.entry(task.owner.clone()).or_default();
+                }
+            }
+            bound.chain(self.entries.keys()).cloned().collect()
+        });
+        changed.extend(self.received.keys().cloned().chain(std::mem::take(&mut self.moved)));
         for target in changed {
             self.update_target(cache, name, stages, target);
         }
@@ -147,10 +185,15 @@ impl Roster {
         name: ObjectName,
     ) {
         let earlier = self.entries.remove(&name).inspect(|earlier| self.add(earlier, -1));
+        let was_known = earlier.is_some();
         let delivery = self.received.remove(&name).or(earlier.and_then(|earlier| earlier.delivery));
-        let target = cache.targets.get(&name).filter(|_| bindings(cache, release, &name).next().is_some());
-        let Some(target) = target else {
-            return self.stages.iter_mut().for_each(|members| members.remove(&name));
+        let Some(target) = cache.targets.get(&name) else { return self.place(&name, None) };
+        let Some(bound) = bindings(cache, release, &name).map(|binding| binding.created).min() else {
+            // It counts for its stage until the delay of the removal is over.
+            let has_it = || rollout::installed(cache, release, &name).is_some_and(|it| !it.is_unbound);
+            let stages = stages.filter(|_| was_known && !target.meta.terminating && has_it());
+            self.place(&name, stages.map(|stages| (stages.of(&target.labels), Position::Unbound)));
+            return self.entries.extend(stages.map(|_| (name, Entry::default())));
         };
         let report = cache.reports.get(&name);
         let had_report = |delivery: &Delivery| delivery.contact != Contact::None;
@@ -161,26 +204,64 @@ impl Roster {
             Some(delivery) => !matches!(delivery.state, State::Refused(_)) && !target.meta.terminating,
             None => is_member(cache, release, target),
         };
+        let place = stages.filter(|_| is_member).map(|stages| {
+            let at = stages.of(&target.labels);
+            let position = delivery
+                .as_ref()
+                .and_then(|it| self.position(cache, target, bound, it, stages.list[at].gate));
+            (at, position.unwrap_or(Position::Unheard))
+        });
+        self.place(&name, place);
         let wanted = self.basis.content.as_deref();
-        let stage = stages.filter(|_| is_member).map(|stages| (stages.of(&target.labels), stages.gate));
-        for (at, members) in self.stages.iter_mut().enumerate() {
-            let Some((_, gate)) = stage.filter(|(own, _)| *own == at) else {
-                members.remove(&name);
-                continue;
-            };
-            let open = delivery.as_ref().zip(wanted).map_or(Some(State::Rendering), |(delivery, wanted)| {
-                // The Target has not seen its newest report yet, which may show a failure.
-                let is_stale =
-                    gate == solar_api::Gate::Installed && delivery.report != report.map(|it| it.version);
-                delivery.before(gate, wanted).or(is_stale.then_some(State::Installing))
-            });
-            members.insert(&name, open.map(|state| (state, delivery.as_ref().and_then(|it| it.since))));
-        }
         let unheard = if has_report { Count::Installing } else { Count::Unknown };
         let count = is_member.then(|| delivery.as_ref().map_or(unheard, |it| it.count(wanted)));
         let entry = Entry { delivery, count, has_report };
         self.add(&entry, 1);
         self.entries.insert(name, entry);
+    }
+
+    /// Returns where a Target is on its way through `gate`. It has had a binding since `bound`.
+    fn position(
+        &self,
+        cache: &Cache,
+        target: &CachedTarget,
+        bound: i64,
+        delivery: &Delivery,
+        gate: Gate,
+    ) -> Option<Position> {
+        let (wanted, name) = (self.basis.content.as_deref()?, &target.meta.name);
+        let in_chart = || {
+            Some(rollout::id_in(&rollout::installed(cache, &delivery.release, name)?.revision.as_ref()?.name))
+        };
+        let has_it = delivery.content.as_deref().or_else(in_chart) == Some(wanted);
+        if !(has_it || self.is_for_all || self.handed.allows(wanted, &target.meta)) {
+            return Some(if target.suspended {
+                Position::Suspended
+            } else {
+                Position::Waiting(bound.max(target.created))
+            });
+        }
+        let report = cache.reports.get(name);
+        // The Target has not seen its newest report yet, which may show a failure.
+        let is_stale = delivery.report != report.map(|it| it.version);
+        Some(match delivery.before(gate, wanted) {
+            Some(state) => Position::Open(state, delivery.since),
+            None if is_stale && gate == Gate::Installed => Position::Open(State::Installing, None),
+            None => {
+                let evidence = report.filter(|_| !is_stale && delivery.state == State::Installed);
+                Position::Done(evidence.and_then(|it| Some(it.observation.as_ref()?.covers())))
+            }
+        })
+    }
+
+    /// Puts a Target into one stage, or into none. One that returns later waits for a batch again.
+    fn place(&mut self, name: &ObjectName, mut place: Option<(usize, Position)>) {
+        if place.is_none() && self.handed.targets.contains_key(name) {
+            Arc::make_mut(&mut self.handed).targets.remove(name);
+        }
+        for (at, members) in self.stages.iter_mut().enumerate() {
+            members.set(name, place.take_if(|(own, _)| *own == at).map(|(_, position)| position));
+        }
     }
 
     fn add(&mut self, entry: &Entry, sign: i32) {
@@ -191,6 +272,13 @@ impl Roster {
             Some(Count::Failed) => &mut self.counts.failed,
             Some(Count::Unknown) => &mut self.counts.unknown,
         } += sign;
+        if let Some(content) = entry.delivery.as_ref().map_or(Some(None), |it| it.content.clone().map(Some)) {
+            let count = self.contents.remove(&content).unwrap_or_default() + sign;
+            self.contents.extend((count > 0).then_some((content, count)));
+        }
+        let lacks_health =
+            entry.count == Some(Count::Installed) && entry.delivery.as_ref().is_some_and(|it| !it.has_health);
+        self.without_health += sign * i32::from(lacks_health);
         self.reports.0 += sign * i32::from(entry.has_report);
         self.reports.1 += sign * i32::from(entry.has_report && entry.delivery.is_some());
     }
@@ -217,11 +305,7 @@ fn is_member(cache: &Cache, release: &ObjectName, target: &CachedTarget) -> bool
             .filter_map(|it| condition::find(&conditions, it));
         found.any(|it| it.status == Status::False.as_str())
     };
-    let has_it = || {
-        let path = crate::layout::release_repository(&name.namespace, release);
-        crate::target::newest_bootstrap(cache, name)
-            .is_some_and(|task| task.installs.iter().any(|it| *it.repository == path))
-    };
+    let has_it = || rollout::installed(cache, release, name).is_some();
     !target.meta.terminating && bindings(cache, release, name).any(|binding| !is_refused(binding) || has_it())
 }
 

@@ -43,7 +43,9 @@ impl Triggers for CachedRelease {
         if let Some(new) = new {
             wake_passed(cache, old.and_then(|old| old.rollout.as_deref()), new, to);
         }
-        if old.map(|r| &r.cursor_copy) != new.map(|r| &r.cursor_copy) {
+        let annotations =
+            |it: &Self| (it.cursor_copy.clone(), it.rollout.as_ref().map(|it| it.request.clone()));
+        if old.map(annotations) != new.map(annotations) {
             add(to, RELEASE, &name);
         }
         if !has_changed(metas.0, metas.1) && old.map(|r| &r.labels) == new.map(|r| &r.labels) {

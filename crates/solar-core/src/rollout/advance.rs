@@ -1,27 +1,35 @@
-//! Decides how a rollout goes on. Nothing is latched: a rollout that has stalled continues when its Targets recover.
+//! Decides how a rollout goes on. No news, an empty stage or an old report is never a reason to go on.
 
+use std::collections::BTreeSet;
+use std::fmt::Write as _;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use solar_api::conditions::STALLED;
 use solar_api::conditions::rolled_out::{
-    AWAITING_APPROVAL, BUDGET_EXCEEDED, COMPLETE, PAUSED, PROGRESSING, SOAKING, TYPE,
+    AWAITING_APPROVAL, COMPLETE, OUTSIDE_WINDOW, PAUSED, PROGRESSING, SOAKING, TYPE, WITHDRAWN,
 };
-use solar_api::{RolloutPhase, RolloutStatus, StageStatus};
+use solar_api::{Gate, RolloutPhase, RolloutStatus, StagePhase, StageRecord};
 
-use super::cursor::{has_passed, is_up_to, position};
+use super::begin::{complete, withdrawal};
+use super::members::{Members, Position};
+use super::pick::{is_up_to, position};
+use super::records::{self, Failures};
 use super::stages::{OTHERS, Stages};
+use super::tally::{Tally, listed};
 use crate::condition::Wanted;
-use crate::delivery::roster::Members;
 use crate::delivery::{Roster, State};
 use crate::object::ObjectName;
 
-/// How long a restored rollout waits for the rest of the backup. Without their Targets, stages would be skipped.
+/// How long a restored rollout waits for the rest of the backup. A stage could pass with only some of its Targets.
 const AFTER_RESTORE: SignedDuration = SignedDuration::from_mins(5);
-/// How long a Target may need to replace a failure of the earlier revision in its conditions.
-const STALE_FAILURE: SignedDuration = SignedDuration::from_secs(10);
-/// The most Targets that a message names.
-const MAX_NAMED: usize = 5;
+/// How long connected agents have to answer at the end of a soak, before `maxSilent` excuses them.
+const FOR_ANSWERS: SignedDuration = SignedDuration::from_secs(10);
+/// How often to look for the end of a removal. A Target without a binding does not tell the Release.
+const DURING_REMOVAL: SignedDuration = SignedDuration::from_secs(10);
+/// How to end the wait for a Target.
+const SKIP: &str = "`rollout skip` goes on without a Target";
 
 /// The next status of a rollout.
 #[derive(Clone, Debug, PartialEq)]
@@ -32,429 +40,361 @@ pub struct Decision {
     pub condition: Wanted,
     /// When to decide again, even if nothing changes.
     pub wake_after: Option<Duration>,
+    /// Who may take the revision, once the status is stored.
+    pub handout: Handout,
+    /// The stages that this step skips, because they never had a Target.
+    pub empty_stages: Vec<String>,
 }
 
-/// Returns `state` for the revision `wanted`. Another revision, or other stages, start again at the first stage.
-pub fn begin(state: RolloutStatus, wanted: &str, stages: &Stages, now: Timestamp) -> RolloutStatus {
-    let has_stages = state.phase != RolloutPhase::Staged || state.stages_hash.as_ref() == Some(&stages.hash);
-    if state.revision == wanted && has_stages {
-        return state;
-    }
-    let RolloutStatus { stable, previous, restore_time, .. } = state;
-    RolloutStatus {
-        phase: if wanted == stable { RolloutPhase::AtOnce } else { RolloutPhase::Staged },
-        revision: wanted.to_owned(),
-        stages_hash: Some(stages.hash.clone()),
-        batch_time: Some(Time(now)),
-        stable,
-        previous,
-        restore_time,
-        ..RolloutStatus::default()
-    }
+/// A change of the Targets that may take the revision.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Handout {
+    /// These may, too.
+    Add(Vec<ObjectName>),
+    /// Only these may. Targets that have the revision keep it.
+    Only(Vec<ObjectName>),
 }
 
-/// Moves the cursor as far as the gates allow.
-pub fn advance(stages: &Stages, state: RolloutStatus, roster: &Roster, now: Timestamp) -> Decision {
-    let mut run = Run { stages, members: &roster.stages, now, state, due: None };
-    run.state.awaits_approval = None;
-    let waits = match run.state.phase {
-        RolloutPhase::Staged => run.staged(),
-        RolloutPhase::AtOnce => run.at_once(),
-        RolloutPhase::Complete => Ok(()),
-    };
-    let condition = match waits {
-        Ok(()) => run.complete(),
-        Err(condition) => {
-            run.count();
-            condition
-        }
-    };
-    let due = run.due.filter(|_| run.state.phase != RolloutPhase::Complete);
-    let wake_after = due.map(|due| due.duration_since(now).unsigned_abs());
-    Decision { state: Some(run.state), condition, wake_after }
-}
-
-/// The Targets of a stage that the cursor has passed. Counting them visits only the unfinished ones.
-#[derive(Default)]
-struct Tally<'a> {
-    /// All Targets of the stage.
-    total: usize,
-    done: usize,
-    pending: Vec<&'a ObjectName>,
-    failed: Vec<(&'a ObjectName, &'a str)>,
-    silent: Vec<(&'a ObjectName, &'a str)>,
-}
-
-/// `Err` is the condition that says what the rollout waits for.
-type Flow = Result<(), Wanted>;
-
-struct Run<'a> {
-    stages: &'a Stages,
-    /// By stage.
-    members: &'a [Members],
-    now: Timestamp,
+/// Goes on as far as the gates allow.
+pub fn advance(
+    stages: &Stages,
     state: RolloutStatus,
-    due: Option<Timestamp>,
+    roster: &Roster,
+    failures: &mut Failures,
+    now: Timestamp,
+) -> Decision {
+    failures.load(&state);
+    let (members, skipped) = (&roster.stages[..], stages.skipped(&state));
+    let before = (state.phase, state.stage.clone());
+    let mut run = Run {
+        records: records::current(&state, stages, members, &skipped),
+        stages,
+        members,
+        failures,
+        skipped,
+        now,
+        state,
+        batch: BTreeSet::new(),
+        empty_stages: Vec::new(),
+        due: None,
+    };
+    let condition = run.decide();
+    let handout = run.handout(&condition);
+    let Run { mut state, mut empty_stages, due, .. } = run;
+    if let Some(summary) = roster.summary() {
+        (state.revisions, state.without_health) = summary;
+    }
+    if (state.phase, &state.stage) == (before.0, &before.1) {
+        empty_stages.clear();
+    }
+    let due = due.filter(|_| state.phase != RolloutPhase::Complete);
+    let wake_after = due.map(|due| due.duration_since(now).unsigned_abs());
+    Decision { state: Some(state), condition, wake_after, handout, empty_stages }
 }
 
-fn listed<'a>(names: impl ExactSizeIterator<Item = &'a ObjectName>) -> String {
-    let more = names.len().checked_sub(MAX_NAMED).filter(|more| *more > 0);
-    let named: Vec<_> = names.take(MAX_NAMED).map(ToString::to_string).collect();
-    named.join(", ") + &more.map(|more| format!(" and {more} more")).unwrap_or_default()
+/// `Err` is the condition that says what the rollout waits for, and how a person can end the wait.
+pub(super) type Flow<T = ()> = Result<T, Wanted>;
+
+/// One decision.
+pub(super) struct Run<'a> {
+    pub stages: &'a Stages,
+    /// By stage.
+    pub members: &'a [Members],
+    /// By stage.
+    pub records: Vec<StageRecord>,
+    pub failures: &'a mut Failures,
+    pub skipped: BTreeSet<ObjectName>,
+    pub state: RolloutStatus,
+    /// The Targets of the batches that this decision starts.
+    pub batch: BTreeSet<&'a ObjectName>,
+    pub now: Timestamp,
+    empty_stages: Vec<String>,
+    due: Option<Timestamp>,
 }
 
 impl<'a> Run<'a> {
     /// Returns when `duration` after `start` is over, unless it is already.
-    fn until(&mut self, start: Timestamp, duration: SignedDuration) -> Option<Timestamp> {
+    pub(super) fn until(&mut self, start: Timestamp, duration: SignedDuration) -> Option<Timestamp> {
         let end =
             Some(start.saturating_add(duration).unwrap_or(Timestamp::MAX)).filter(|end| *end > self.now)?;
         self.due = Some(self.due.map_or(end, |due| due.min(end)));
         Some(end)
     }
 
-    fn total(&self) -> usize {
-        self.members.iter().map(|members| members.names.len()).sum()
+    pub(super) fn batch_time(&mut self) -> Timestamp {
+        self.state.batch_time.get_or_insert(Time(self.now)).0
     }
 
-    fn tally(&mut self, stage: usize) -> Tally<'a> {
-        let Members { names, open } = &self.members[stage];
-        let passed = names.partition_point(|name| has_passed(self.stages, &self.state, stage, name));
-        let mut tally = Tally { total: names.len(), done: passed, ..Tally::default() };
-        let is_current =
-            self.state.phase != RolloutPhase::Staged || position(self.stages, &self.state) == Some(stage);
-        let batch_time = self.state.batch_time.get_or_insert(Time(self.now)).0;
-        for (name, (state, own)) in open.iter().take_while(|(name, _)| names[..passed].last() >= Some(name)) {
-            tally.done -= 1;
-            let is_in_batch = is_current && !is_up_to(name, self.state.previous_cursor.as_ref());
-            match state {
-                State::Suspended => tally.silent.push((name, "is suspended")),
-                State::Rendered => tally.silent.push((name, "has no TargetReport")),
-                State::Silent(_) => tally.silent.push((name, "is silent")),
-                State::Blocked(_) if is_in_batch && self.until(batch_time, STALE_FAILURE).is_some() => {
-                    tally.pending.push(name);
-                }
-                State::Blocked(why) | State::Failed(why) => tally.failed.push((name, why)),
-                State::Refused(_)
-                | State::Rendering
-                | State::Installing
-                | State::Installed
-                | State::Unhealthy(_) => {
-                    let since = (*own).max(is_in_batch.then_some(batch_time)).unwrap_or(self.now);
-                    match self.stages.list[stage].deadline {
-                        Some(deadline) if self.until(since, deadline).is_none() => {
-                            tally.failed.push((name, "It has missed the deadline of the stage"));
-                        }
-                        _ => tally.pending.push(name),
-                    }
-                }
-            }
+    pub(super) fn waits<T>(&self, reason: &'static str, what: &str) -> Flow<T> {
+        Err(Wanted::no(TYPE, reason, format!("Revision {} {what}", self.state.revision)))
+    }
+
+    fn decide(&mut self) -> Wanted {
+        self.state.awaits_approval = None;
+        let flow = self.unless_withdrawn().and_then(|()| match self.state.phase {
+            RolloutPhase::Staged => self.staged(),
+            RolloutPhase::AtOnce => self.at_once(),
+            RolloutPhase::Complete => Ok(()),
+        });
+        if let Err(withdrawn) = self.unless_withdrawn() {
+            *self.failures = Failures::default();
+            return withdrawn;
         }
-        tally
-    }
-
-    fn waits(&self, reason: &'static str, what: &str) -> Wanted {
-        Wanted::no(TYPE, reason, format!("Revision {} {what}", self.state.revision))
-    }
-
-    /// Returns the tally of a stage whose failures are within its budget.
-    fn healthy(&mut self, at: usize) -> Result<Tally<'a>, Wanted> {
-        let (tally, stage) = (self.tally(at), &self.stages.list[at]);
-        let most = stage.max_failed.of(tally.total);
-        let Some((first, why)) = tally.failed.first().filter(|_| tally.failed.len() > most) else {
-            return Ok(tally);
+        let Err(mut condition) = flow else {
+            complete(&mut self.state, self.now);
+            return Wanted::yes(
+                TYPE,
+                COMPLETE,
+                format!("Revision {} is the stable one", self.state.revision),
+            );
         };
-        self.state.soak_time = None;
-        let (name, names) = (&stage.name, listed(tally.failed.iter().map(|it| it.0)));
+        self.count();
+        let is_known = |name: &ObjectName| {
+            let had_it = |record: &StageRecord| record.targets.contains(&name.to_string());
+            self.find(name).is_some()
+                || self.failures.stages.contains_key(name)
+                || self.records.iter().any(had_it)
+        };
+        let unknown = listed(self.skipped.iter().filter(|name| !is_known(name)));
+        if !unknown.is_empty() {
+            let _ = write!(
+                condition.message,
+                ". spec.rollout.skips has no effect for {unknown}: not in this rollout"
+            );
+        }
+        if self.state.phase == RolloutPhase::Staged {
+            let mut records = std::mem::take(&mut self.records);
+            self.failures.store(&mut records, self.stages, |name| {
+                self.skipped.contains(name)
+                    || matches!(self.find(name), Some(Position::Open(State::Failed(_), _)))
+            });
+            self.state.records = records.into_iter().filter(records::is_used).collect();
+        }
+        condition
+    }
+
+    /// A pause or a failure also stops the rest of a batch. Failed Targets keep trying, so that they can recover.
+    fn handout(&self, condition: &Wanted) -> Handout {
+        if self.state.phase != RolloutPhase::Staged {
+            return Handout::Only(Vec::new());
+        }
+        let began = self.state.batch_time.as_ref().map(|time| time.0.as_second());
+        let failed = self.failures.stages.iter().filter(|(name, stage)| {
+            match self.members[self.stages.named(stage)].all.get(*name) {
+                // It has lost the revision in a restart, unless it was created or bound again.
+                Some(Position::Waiting(bound)) => Some(*bound) <= began,
+                found => matches!(found, Some(Position::Open(..))),
+            }
+        });
+        let names = failed.map(|(name, _)| name).chain(self.batch.iter().copied()).cloned().collect();
+        if [PAUSED, WITHDRAWN].contains(&condition.reason) || self.state.stall_time.is_some() {
+            Handout::Only(names)
+        } else {
+            Handout::Add(names)
+        }
+    }
+
+    fn unless_withdrawn(&self) -> Flow {
+        let Some(withdrawal) = withdrawal(&self.state, &self.state.revision) else { return Ok(()) };
+        let Some(cause) = &withdrawal.cause else {
+            return self.waits(
+                PAUSED,
+                "was withdrawn earlier, and is applied again: run `rollout resume` to try it again",
+            );
+        };
+        let to = withdrawal.to.as_ref().unwrap_or(&self.state.stable);
         let what = format!(
-            "has stopped in stage {name}, because it fails on {names} (maxFailed: {most}). {first}: {why}"
+            "is withdrawn, and its Targets return to revision {to}: change the Release, or run `rollout resume` to try it \
+             again. {cause}"
         );
-        Err(self.waits(BUDGET_EXCEEDED, &what))
+        self.waits(WITHDRAWN, &what)
     }
 
     fn unless_paused(&self) -> Flow {
         if self.stages.is_paused {
-            Err(self.waits(PAUSED, "is paused: run `rollout resume`, or unset spec.rollout.paused"))
-        } else {
-            Ok(())
+            return self.waits(PAUSED, "is paused: run `rollout resume`, or unset spec.rollout.paused");
         }
+        Ok(())
+    }
+
+    pub(super) fn reopen(&mut self, at: usize) {
+        self.records[at].phase = StagePhase::Started;
+        (self.state.soak_time, self.state.report_request_time) = (None, None);
+    }
+
+    /// Silent Targets do not matter here, because no later stage depends on them.
+    fn at_once(&mut self) -> Flow {
+        self.check_failures()?;
+        let pending = (0..self.stages.list.len()).flat_map(|at| self.tally(at).pending);
+        let names = listed(pending.filter(|name| self.find(name) != Some(&Position::Unbound)));
+        if names.is_empty() {
+            return Ok(());
+        }
+        self.waits(PROGRESSING, &format!("goes to all Targets at once, and waits for {names}; {SKIP}"))
     }
 
     fn staged(&mut self) -> Flow {
         let restored = self.state.restore_time.clone();
         if let Some(end) = restored.and_then(|time| self.until(time.0, AFTER_RESTORE)) {
-            return Err(
-                self.waits(PROGRESSING, &format!("was restored, and waits until {end} for its Targets"))
-            );
+            return self.waits(PROGRESSING, &format!("was restored, and waits until {end} for its Targets"));
         }
         self.state.restore_time = None;
-        // Bindings that are created again must not find the rest of the stages skipped.
-        if self.total() == 0 && self.state.stage.is_some() {
-            return Err(self.waits(PROGRESSING, "has lost all its Targets, and waits for a ReleaseBinding"));
-        }
+        self.check_failures()?;
+        self.unless_paused()?;
+        // The last stage that has passed is watched until the next one starts.
         let current = position(self.stages, &self.state);
-        for earlier in 0..current.unwrap_or_default() {
-            self.healthy(earlier)?;
+        let (over, open): (Vec<_>, Vec<_>) = (0..self.stages.list.len()).partition(|at| {
+            let is_watched = Some(*at) == current && !self.members[*at].all.is_empty();
+            self.records[*at].phase == StagePhase::Passed && !is_watched
+        });
+        let mut flow = open.into_iter().try_for_each(|at| self.pass(at));
+        if flow.as_ref().is_err_and(|it| STALLED.contains(&it.reason)) {
+            return flow;
         }
-        for at in current.unwrap_or_default()..self.stages.list.len() {
-            if self.members[at].names.is_empty() {
-                continue;
-            }
-            if Some(at) != current {
-                self.start(at)?;
-            }
-            self.finish(at)?;
+        // Targets that have joined a stage after it had passed only delay the end.
+        for at in over {
+            flow = flow.and(self.batches(at));
         }
-        self.unless_paused()
+        flow
+    }
+
+    /// Takes the stage at `at` as far as possible.
+    fn pass(&mut self, at: usize) -> Flow {
+        if self.records[at].phase != StagePhase::Passed {
+            self.check_size(at)?;
+        }
+        if self.members[at].all.is_empty() {
+            let record = &mut self.records[at];
+            if record.phase == StagePhase::Started {
+                record.phase = StagePhase::Passed;
+            } else if !records::is_used(record)
+                && record.name != OTHERS
+                && position(self.stages, &self.state) < Some(at)
+            {
+                self.empty_stages.push(record.name.clone());
+            }
+            return Ok(());
+        }
+        if position(self.stages, &self.state) != Some(at) {
+            self.start(at)?;
+        }
+        self.batches(at)?;
+        let tally = self.tally(at);
+        if self.members[at].all.keys().any(|name| !self.skipped.contains(name)) {
+            if tally.done == 0 && !self.is_proven_before(at) {
+                let why =
+                    "no Target has shown that it works: reconnect one, or run `rollout skip` for all of them";
+                return self.stall(at, why);
+            }
+            self.soak(at, &tally)?;
+        }
+        self.records[at].phase = StagePhase::Passed;
+        Ok(())
     }
 
     fn start(&mut self, at: usize) -> Flow {
-        self.unless_paused()?;
         let stage = &self.stages.list[at];
         let mut approvals = self.stages.approvals.iter();
-        if stage.is_manual
-            && !approvals.any(|it| it.revision == self.state.revision && it.stage == stage.name)
-        {
+        let is_approved = self.records[at].phase != StagePhase::Waiting
+            || approvals.any(|it| it.revision == self.state.revision && it.stage == stage.name);
+        if stage.is_manual && !is_approved {
             self.state.awaits_approval = Some(stage.name.clone());
             let what = format!(
                 "waits for the approval of stage {}: run `rollout approve`, or add it to spec.rollout.approvals",
                 stage.name
             );
-            return Err(self.waits(AWAITING_APPROVAL, &what));
+            return self.waits(AWAITING_APPROVAL, &what);
         }
         self.state.stage = Some(stage.name.clone());
-        (self.state.cursor, self.state.previous_cursor, self.state.soak_time) = (None, None, None);
+        (self.state.cursor, self.state.previous_cursor) = (None, None);
+        self.reopen(at);
         Ok(())
     }
 
-    fn finish(&mut self, at: usize) -> Flow {
+    /// Returns the Targets of the next batch, by name. A suspended Target takes a place once.
+    pub(super) fn next_batch(&self, at: usize) -> Vec<&'a ObjectName> {
+        let members = &self.members[at];
+        let had_turn = |name: &ObjectName| {
+            let is_suspended = members.open.contains(name);
+            self.batch.contains(name) || is_suspended && self.is_behind_cursor(at, name)
+        };
+        let size = self.stages.list[at].batch.of(members.all.len()).max(1);
+        members.waiting.iter().filter(|name| !had_turn(name)).take(size).collect()
+    }
+
+    /// Starts batches until one is on its way, or the stage has no waiting Target. Only this hands out the revision.
+    fn batches(&mut self, at: usize) -> Flow {
         let stage = &self.stages.list[at];
+        let is_current = position(self.stages, &self.state) == Some(at);
         loop {
-            let tally = self.healthy(at)?;
-            let most = stage.max_silent.of(tally.total);
-            if let Some((first, why)) = tally.silent.first().filter(|_| tally.silent.len() > most) {
-                self.state.soak_time = None;
-                let names = listed(tally.silent.iter().map(|it| it.0));
+            let pending = if is_current { self.check_silence(at)? } else { self.tally(at) }.pending;
+            if !pending.is_empty() {
+                let mut what =
+                    format!("waits in stage {} for {}; {SKIP}", stage.name, listed(pending.iter().copied()));
+                if let Some(name) = pending.iter().find(|name| self.find(name) == Some(&Position::Unbound)) {
+                    self.until(self.now, DURING_REMOVAL);
+                    let _ = write!(what, ". {name} has lost its ReleaseBinding, and still has the Release");
+                }
+                return self.waits(PROGRESSING, &what);
+            }
+            let batch = self.next_batch(at);
+            let Some(last) = batch.last() else { return Ok(()) };
+            let (began, is_first) = (self.batch_time(), is_current && self.state.cursor.is_none());
+            if let Some(end) = stage.batch_interval.filter(|_| !is_first).and_then(|it| self.until(began, it))
+            {
                 let what = format!(
-                    "has stopped in stage {}, because nothing is known about {names} (maxSilent: {most}). {first} {why}",
+                    "starts the next batch of stage {} at {end}, unless you shorten batchInterval",
                     stage.name
                 );
-                return Err(self.waits(BUDGET_EXCEEDED, &what));
+                return self.waits(PROGRESSING, &what);
             }
-            self.unless_paused()?;
-            if !tally.pending.is_empty() {
-                let names = listed(tally.pending.into_iter());
-                return Err(self.waits(PROGRESSING, &format!("waits in stage {} for {names}", stage.name)));
+            if let Some(opens) = stage.window.as_ref().and_then(|window| window.opens(self.now)) {
+                self.until(opens, SignedDuration::ZERO);
+                let what = format!(
+                    "waits for the window of stage {} until {opens}, unless you change it",
+                    stage.name
+                );
+                return self.waits(OUTSIDE_WINDOW, &what);
             }
-            if !self.start_batch(at, stage.batch.of(tally.total).max(1)) {
-                break;
+            if is_current {
+                if !is_up_to(last, self.state.cursor.as_ref()) {
+                    self.state.previous_cursor = self.state.cursor.replace(last.to_string());
+                }
+                self.reopen(at);
             }
+            self.state.batch_time = Some(Time(self.now));
+            self.batch.extend(batch.into_iter().filter(|name| !self.members[at].open.contains(name)));
         }
+    }
+
+    /// Waits for the time of the soak, and then for reports from its end.
+    fn soak(&mut self, at: usize, tally: &Tally<'_>) -> Flow {
+        let stage = &self.stages.list[at];
         let Some(soak) = stage.soak else { return Ok(()) };
         let since = self.state.soak_time.get_or_insert(Time(self.now)).0;
-        match self.until(since, soak) {
-            Some(end) => Err(self.waits(SOAKING, &format!("soaks in stage {} until {end}", stage.name))),
-            None => Ok(()),
+        if let Some(end) = self.until(since, soak) {
+            self.state.report_request_time = None;
+            self.records[at].phase = StagePhase::Started;
+            let what = format!("soaks in stage {} until {end}, unless you shorten its soak", stage.name);
+            return self.waits(SOAKING, &what);
         }
-    }
-
-    /// Passes the next `size` Targets that are not done yet. Returns false if the cursor has passed the whole stage.
-    fn start_batch(&mut self, at: usize, size: usize) -> bool {
-        let (mut last, mut taken) = (None, 0);
-        let Members { names, open } = &self.members[at];
-        for name in &names[names.partition_point(|name| is_up_to(name, self.state.cursor.as_ref()))..] {
-            taken += usize::from(open.contains_key(name));
-            if taken > size {
-                break;
-            }
-            last = Some(name);
-        }
-        let Some(last) = last else { return false };
-        self.state.previous_cursor = self.state.cursor.replace(last.to_string());
-        (self.state.batch_time, self.state.soak_time) = (Some(Time(self.now)), None);
-        true
-    }
-
-    /// Silent Targets do not matter here, because no later stage depends on them.
-    fn at_once(&mut self) -> Flow {
-        let mut pending = Vec::new();
-        for at in 0..self.stages.list.len() {
-            pending.extend(self.healthy(at)?.pending);
-        }
-        if pending.is_empty() {
+        if stage.gate == Gate::Rendered {
             return Ok(());
         }
-        Err(self.waits(
-            PROGRESSING,
-            &format!("goes to all Targets at once, and waits for {}", listed(pending.into_iter())),
-        ))
-    }
-
-    fn complete(&mut self) -> Wanted {
-        let RolloutStatus { revision, stable, previous, restore_time, .. } = std::mem::take(&mut self.state);
-        let message = format!("Revision {revision} is the stable one");
-        self.state = RolloutStatus {
-            phase: RolloutPhase::Complete,
-            previous: if stable == revision { previous } else { Some(stable) },
-            stable: revision.clone(),
-            revision,
-            restore_time,
-            ..RolloutStatus::default()
-        };
-        Wanted::yes(TYPE, COMPLETE, message)
-    }
-
-    fn count(&mut self) {
-        let number = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
-        let stages = (0..self.stages.list.len()).map(|at| {
-            let Tally { total, done, pending, failed, silent } = self.tally(at);
-            let [total, done, pending, failed, silent] =
-                [total, done, pending.len(), failed.len(), silent.len()].map(number);
-            StageStatus { name: self.stages.name(at).to_owned(), total, done, pending, failed, silent }
-        });
-        let stages: Vec<_> = stages.filter(|stage| stage.total > 0 || stage.name != OTHERS).collect();
-        let done: i32 = stages.iter().map(|stage| stage.done).sum();
-        (self.state.progress, self.state.stages) = (Some(format!("{done}/{}", self.total())), stages);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::{Value, json};
-
-    use super::*;
-
-    /// The stages `canary` and `rest`, with these further fields.
-    fn stages(mut canary: Value, mut rest: Value, mut rollout: Value) -> Stages {
-        canary["name"] = "canary".into();
-        canary["targetSelector"] = json!({ "matchLabels": { "ring": "canary" } });
-        rest["name"] = "rest".into();
-        rollout["stages"] = json!([canary, rest]);
-        Stages::parse(&serde_json::from_value(rollout).unwrap()).unwrap()
-    }
-
-    /// Decides for each step in turn. A step is a time, and the Targets `a`, `b`, … of both stages as letters: done,
-    /// pending, blocked, failed, silent, or `-` for none. The result is the reason, the stage and the cursor.
-    #[track_caller]
-    fn check(stages: &Stages, steps: &[(i64, &str, &str)]) {
-        let stable =
-            RolloutStatus { revision: "old".into(), stable: "old".into(), ..RolloutStatus::default() };
-        let mut state = begin(stable, "new", stages, Timestamp::UNIX_EPOCH);
-        for (second, fleet, expected) in steps {
-            let letters =
-                fleet.split(' ').enumerate().flat_map(|(stage, it)| it.chars().map(move |it| (stage, it)));
-            let mut members = Roster::default();
-            members.stages.resize_with(2, Members::default);
-            for ((stage, letter), name) in letters.zip('a'..) {
-                let state = match letter {
-                    'd' => None,
-                    'p' => Some(State::Installing),
-                    'b' => Some(State::Blocked("why".into())),
-                    'f' => Some(State::Failed("why".into())),
-                    's' => Some(State::Rendered),
-                    _ => continue,
-                };
-                let open = state.map(|state| (state, Some(Timestamp::UNIX_EPOCH)));
-                members.stages[stage].insert(&ObjectName::new("n", name.to_string()), open);
-            }
-            let now = Timestamp::from_second(*second).unwrap();
-            let decision = advance(stages, state, &members, now);
-            state = decision.state.clone().unwrap();
-            let parts = [Some(decision.condition.reason), state.stage.as_deref(), state.cursor.as_deref()];
-            assert_eq!(
-                parts.into_iter().flatten().collect::<Vec<_>>().join(" "),
-                *expected,
-                "{second} {fleet}"
-            );
-            assert_eq!(advance(stages, state.clone(), &members, now).state, decision.state, "a second write");
+        let asked = self.state.report_request_time.get_or_insert(Time(self.now)).0;
+        let earlier = self.members[at].done.iter().take_while(|(time, _)| *time < Some(asked));
+        let missing: BTreeSet<_> =
+            earlier.map(|it| &it.1).filter(|name| !self.skipped.contains(name)).collect();
+        let is_excused = missing.len() + tally.silent.len() <= stage.max_silent.of(tally.total)
+            && (missing.len() < tally.done || self.is_proven_before(at));
+        if missing.is_empty() || is_excused && self.until(asked, FOR_ANSWERS).is_none() {
+            return Ok(());
         }
-    }
-
-    #[test]
-    fn batches_follow_each_other_and_targets_that_are_done_take_no_place() {
-        check(
-            &stages(json!({}), json!({ "batchSize": "40%" }), json!({})),
-            &[
-                (0, "pp ppdpp", "Progressing canary n/b"),
-                (1, "dp ppdpp", "Progressing canary n/b"),
-                (2, "dd ppdpp", "Progressing rest n/e"),
-                (3, "dd dddpp", "Progressing rest n/g"),
-                (4, "dd ddddd", "Complete"),
-            ],
+        let what = format!(
+            "has soaked in stage {}, and waits for a report from {} that is not older than {asked}; {SKIP}",
+            stage.name,
+            listed(missing)
         );
-    }
-
-    #[test]
-    fn the_soak_starts_when_the_stage_is_done_and_again_after_a_failure_but_not_after_a_flap() {
-        check(
-            &stages(json!({ "soak": "100s" }), json!({}), json!({})),
-            &[
-                (0, "p p", "Progressing canary n/a"),
-                (500, "d p", "Soaking canary n/a"),
-                (550, "f p", "BudgetExceeded canary n/a"),
-                (600, "d p", "Soaking canary n/a"),
-                (650, "p p", "Progressing canary n/a"),
-                (699, "d p", "Soaking canary n/a"),
-                (700, "d p", "Progressing rest n/b"),
-                (701, "f d", "BudgetExceeded rest n/b"),
-            ],
-        );
-    }
-
-    #[test]
-    fn silent_and_failed_targets_have_budgets_of_their_own() {
-        check(
-            &stages(json!({}), json!({ "batchSize": 1, "maxSilent": 1, "maxFailed": "25%" }), json!({})),
-            &[
-                (0, "s pppp", "BudgetExceeded canary n/a"),
-                (1, "d sppp", "Progressing rest n/c"),
-                (2, "s sfpp", "Progressing rest n/d"),
-                (3, "d sffp", "BudgetExceeded rest n/d"),
-                (4, "d sfsp", "BudgetExceeded rest n/d"),
-                (5, "d sfdd", "Complete"),
-            ],
-        );
-    }
-
-    #[test]
-    fn a_deadline_counts_for_each_batch_and_an_old_failure_not_at_once() {
-        check(
-            &stages(json!({}), json!({ "batchSize": 1, "deadline": "1m", "maxFailed": 1 }), json!({})),
-            &[
-                (0, "b ppp", "Progressing canary n/a"),
-                (10, "b ppp", "BudgetExceeded canary n/a"),
-                (100, "d ppp", "Progressing rest n/b"),
-                (159, "d ppp", "Progressing rest n/b"),
-                (160, "d ppp", "Progressing rest n/c"),
-                (161, "d pdp", "Progressing rest n/d"),
-                (221, "d pdp", "BudgetExceeded rest n/d"),
-            ],
-        );
-    }
-
-    #[test]
-    fn targets_join_and_leave_and_an_empty_stage_waits_for_nothing() {
-        let stages =
-            stages(json!({ "approval": "Manual", "soak": "1h" }), json!({ "batchSize": 1 }), json!({}));
-        check(
-            &stages,
-            &[
-                (0, "- -pp", "Progressing rest n/c"),
-                (1, "- p-p", "Progressing rest n/c"),
-                (2, "- d-pp", "Progressing rest n/d"),
-                (3, "- -", "Progressing rest n/d"),
-                (4, "- d-d", "Complete"),
-            ],
-        );
-    }
-
-    #[test]
-    fn an_approval_counts_for_its_revision_and_stage_and_a_pause_passes_nobody() {
-        let manual = |rollout| stages(json!({}), json!({ "approval": "Manual" }), rollout);
-        let approved =
-            |revision, stage| manual(json!({ "approvals": [{ "revision": revision, "stage": stage }] }));
-        check(&approved("old", "rest"), &[(0, "d p", "AwaitingApproval canary n/a")]);
-        check(&approved("new", "canary"), &[(0, "d p", "AwaitingApproval canary n/a")]);
-        check(&approved("new", "rest"), &[(0, "d p", "Progressing rest n/b")]);
-        check(&manual(json!({ "paused": true })), &[(0, "p p", "Paused")]);
+        self.waits(SOAKING, &what)
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use solar_api::{self as api, ReleaseRevisionSpec, RenderTaskSpec};
 
-use super::revision;
+use super::{installed, revision};
 use crate::cache::Cache;
 use crate::delivery::roster::members;
 use crate::hash::PayloadHash;
@@ -45,7 +45,7 @@ pub fn running(cache: &Cache, release: &CachedRelease, wanted: &str) -> Running 
         let name = &target.meta.name;
         let repository = layout::release_repository(&name.namespace, &release.meta.name);
         let Some(bootstrap) = newest_bootstrap(cache, name) else { continue };
-        let Some(entry) = bootstrap.installs.iter().find(|it| *it.repository == repository) else { continue };
+        let Some(entry) = installed(cache, &release.meta.name, name) else { continue };
         if let Some(installed) = entry.revision.as_ref().filter(|it| revision::find(cache, it).is_some()) {
             *revisions.entry(revision::id_in(&installed.name)).or_default() += 1;
             continue;

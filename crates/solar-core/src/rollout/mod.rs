@@ -1,25 +1,38 @@
-//! Staged rollouts. The actor of a Release stores revisions and moves a cursor; the actor of a Target picks its revision.
+//! Staged rollouts. The actor of a Release stores revisions and hands them out; the actor of a Target picks its revision.
 //!
 //! | file | contains |
 //! | --- | --- |
 //! | `revision` | the cached ReleaseRevisions, their names, and which ones to delete |
-//! | `stages` | `spec.rollout`, checked and parsed |
-//! | `cursor` | the Targets that a stored status allows a revision |
-//! | `advance` | the next status |
+//! | `stages`, `window` | `spec.rollout`, checked and parsed |
 //! | `first` | the first stable revision, from the charts that already run |
+//! | `begin` | what an edit or a request does to the status: new, withdrawn and stable revisions |
+//! | `advance`, `stalls` | the gates, and the next status |
+//! | `members`, `tally` | the Targets of a stage, and how they count |
+//! | `records` | the Targets and failures that a rollout remembers |
+//! | `pick` | the revision of a Target |
 //! | `events` | events about a changed status |
 
 mod advance;
-mod cursor;
+mod begin;
 mod events;
 mod first;
+pub(crate) mod members;
+mod pick;
+mod records;
 mod revision;
 mod stages;
+mod stalls;
+mod tally;
+#[cfg(test)]
+mod tests;
+mod window;
 
-pub use advance::{Decision, advance, begin};
-pub use cursor::{CachedRollout, durable};
-pub(crate) use cursor::{wake_passed, wake_rollouts_of};
+pub use advance::{Decision, Handout, advance};
+pub use begin::{Action, Request, begin, withdrawal};
 pub use events::events;
 pub use first::{Running, Sample, recover, running};
+pub use pick::{CachedRollout, Handed, durable, installed, is_published, publish};
+pub(crate) use pick::{report_request, wake_for_report, wake_passed, wake_rollouts_of};
+pub use records::Failures;
 pub use revision::{CachedRevision, find, id_in, id_of_spec, name, objects, unused};
-pub use stages::Stages;
+pub use stages::{Stages, target_name};

@@ -85,8 +85,10 @@ pub fn unused(cache: &Cache, release: &CachedRelease) -> Vec<Meta> {
 
 fn is_needed(cache: &Cache, release: &CachedRelease, revision: &CachedRevision) -> bool {
     let state = release.rollout.as_ref().and_then(|rollout| rollout.state.as_ref());
-    let mut named =
-        state.into_iter().flat_map(|it| [&it.revision, &it.stable].into_iter().chain(&it.previous));
+    let mut named = state.into_iter().flat_map(|it| {
+        let replacements = it.withdrawn.iter().filter_map(|withdrawal| withdrawal.to.as_ref());
+        [&it.revision, &it.stable].into_iter().chain(&it.previous).chain(replacements)
+    });
     named.any(|id| *id == revision.id)
         || cache.render_tasks.count(&IndexKey::Revision(revision.meta.name.clone())) > 0
 }

@@ -1,13 +1,15 @@
 //! `spec.rollout`, checked and parsed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use solar_api as api;
 
+use super::window::Window;
 use crate::hash::PayloadHash;
+use crate::object::ObjectName;
 use crate::{duration, selector};
 
 /// The stage of the Targets that no other stage selects. No other stage can have this name.
@@ -44,23 +46,34 @@ impl Share {
 pub(crate) struct Stage {
     pub name: String,
     selector: LabelSelector,
+    pub gate: api::Gate,
     pub is_manual: bool,
+    pub min_targets: usize,
     pub batch: Share,
+    pub batch_interval: Option<SignedDuration>,
+    pub window: Option<Window>,
     pub max_failed: Share,
     pub max_silent: Share,
     pub deadline: Option<SignedDuration>,
     pub soak: Option<SignedDuration>,
 }
 
+fn duration(field: &str, text: Option<&str>) -> Result<Option<SignedDuration>, String> {
+    let wrong = || format!("{field} is not a duration: write it like 90s, 1h30m or 2d");
+    text.map(|text| duration::parse(text).ok_or_else(wrong)).transpose()
+}
+
+/// Parses `NAMESPACE/NAME`, or a `NAME` in `namespace`.
+pub fn target_name(text: &str, namespace: &str) -> ObjectName {
+    let (namespace, name) = text.split_once('/').unwrap_or((namespace, text));
+    ObjectName::new(namespace, name)
+}
+
 impl Stage {
-    fn parse(stage: &api::Stage) -> Result<Self, String> {
+    fn parse(stage: &api::Stage, gate: api::Gate) -> Result<Self, String> {
         let share = |field: &str, value: &Option<IntOrString>, default| match value {
             None => Ok(default),
             Some(value) => Share::parse(value).ok_or(format!("{field} is neither a count nor 0% to 100%")),
-        };
-        let duration = |field: &str, text: &Option<String>| {
-            let wrong = || format!("{field} is not a duration: write it like 90s, 1h30m or 2d");
-            text.as_deref().map(|text| duration::parse(text).ok_or_else(wrong)).transpose()
         };
         if let Some(selector) = &stage.target_selector {
             selector::validate(selector).map_err(|error| format!("targetSelector.{error}"))?;
@@ -79,11 +92,20 @@ impl Stage {
             name: stage.name.clone(),
             selector: stage.target_selector.clone().unwrap_or_default(),
             is_manual: stage.approval == api::Approval::Manual,
+            gate: stage.gate.unwrap_or(gate),
+            min_targets: usize::try_from(stage.min_targets.unwrap_or_default()).unwrap_or_default(),
             batch,
+            batch_interval: duration("batchInterval", stage.batch_interval.as_deref())?,
+            window: stage
+                .window
+                .as_ref()
+                .map(Window::parse)
+                .transpose()
+                .map_err(|why| format!("window.{why}"))?,
             max_failed: share("maxFailed", &stage.max_failed, Share::Count(0))?,
             max_silent: share("maxSilent", &stage.max_silent, Share::Count(0))?,
-            deadline: duration("deadline", &stage.deadline)?,
-            soak: duration("soak", &stage.soak)?,
+            deadline: duration("deadline", stage.deadline.as_deref())?,
+            soak: duration("soak", stage.soak.as_deref())?,
         })
     }
 }
@@ -91,9 +113,10 @@ impl Stage {
 /// A valid `spec.rollout`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Stages {
-    pub(crate) gate: api::Gate,
     pub(super) is_paused: bool,
     pub(super) approvals: Vec<api::StageApproval>,
+    skips: Vec<api::TargetSkip>,
+    pub(super) undo_after: Option<SignedDuration>,
     /// The last one selects all Targets.
     pub(crate) list: Vec<Stage>,
     /// Identifies the names and selectors.
@@ -124,14 +147,15 @@ impl Stages {
                     "targetSelector is missing, so no Target is left for later stages: add it",
                 ));
             }
-            list.push(Stage::parse(stage).map_err(|why| wrong(&why))?);
+            list.push(Stage::parse(stage, rollout.gate).map_err(|why| wrong(&why))?);
         }
         let order: Vec<_> = list.iter().map(|stage| (&stage.name, &stage.selector)).collect();
         let hash = format!("s{}", &PayloadHash::of(&order).to_hex()[..9]);
         Ok(Self {
-            gate: rollout.gate,
             is_paused: rollout.paused,
             approvals: rollout.approvals.clone(),
+            skips: rollout.skips.clone(),
+            undo_after: duration("spec.rollout.undoAfter", rollout.undo_after.as_deref())?,
             list,
             hash,
         })
@@ -145,9 +169,21 @@ impl Stages {
 
     /// Returns the stages of the spec that select none of these Targets, and are skipped.
     pub fn empty<'a>(&self, targets: impl Iterator<Item = &'a BTreeMap<String, String>>) -> Vec<&str> {
-        let used: std::collections::BTreeSet<_> = targets.map(|labels| self.of(labels)).collect();
+        let used: BTreeSet<_> = targets.map(|labels| self.of(labels)).collect();
         let empty = (0..self.list.len()).filter(|at| !used.contains(at));
         empty.map(|at| self.name(at)).filter(|name| *name != OTHERS).collect()
+    }
+
+    /// Returns the Targets that the revision of `state` does not wait for.
+    pub(super) fn skipped(&self, state: &api::RolloutStatus) -> BTreeSet<ObjectName> {
+        let release = target_name(state.release.as_deref().unwrap_or_default(), "");
+        let skips = self.skips.iter().filter(|skip| skip.revision == state.revision);
+        skips.map(|skip| target_name(&skip.target, &release.namespace)).collect()
+    }
+
+    /// Returns the position of the stage with this name. The first stage inherits the failures of one that was removed.
+    pub(super) fn named(&self, name: &str) -> usize {
+        self.list.iter().position(|stage| stage.name == name).unwrap_or_default()
     }
 
     /// Returns the name of the stage at `position`.
@@ -172,6 +208,18 @@ mod tests {
             (json!([{ "name": "a", "maxSilent": "101%" }]), "[0].maxSilent is neither"),
             (json!([{ "name": "a", "soak": "1s1h" }]), "[0].soak is not a duration"),
             (json!([{ "name": "a", "targetSelector": {} }]), "[0].targetSelector is empty"),
+            (json!([{ "name": "a", "window": {} }]), "[0].window.days, from and to are missing"),
+            (json!([{ "name": "a", "window": { "days": [] } }]), "[0].window.days is empty"),
+            (json!([{ "name": "a", "window": { "days": ["Mo"] } }]), "[0].window.days has \"Mo\""),
+            (
+                json!([{ "name": "a", "window": { "from": "4:00", "to": "04:00" } }]),
+                "[0].window.from and to leave",
+            ),
+            (json!([{ "name": "a", "window": { "from": "25:00" } }]), "[0].window.from is not a time"),
+            (
+                json!([{ "name": "a", "window": { "to": "4:00", "timeZone": "Berlin" } }]),
+                "\"Berlin\" is unknown",
+            ),
             (json!([{ "name": "b" }, canary]), "[0].targetSelector is missing"),
             (json!([canary, { "name": "a" }]), "[1].name is taken by an earlier stage"),
             (json!(vec![canary.clone(); 21]), "more than 20 stages"),

@@ -21,6 +21,7 @@ use super::{cause, condition_events, deletion, outdated, status};
 use crate::cache::Cache;
 use crate::delivery::Delivery;
 use crate::object::ObjectName;
+use crate::rollout;
 use crate::table::IndexKey;
 
 /// Decides the next steps for `target`.
@@ -114,6 +115,8 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         status::of(view, owned, registry, releases, rendered, &bootstrap_chart)
     };
     removals.set(view, &mut status);
+    status.report_request_time =
+        rollout::report_request(view.cache, view.target).or(status.report_request_time);
     installed::set(&mut status, installed.as_ref());
     let cause = cause::of(view, &status.conditions, releases, workloads, release_charts, &bootstrap_chart);
     status.cause = cause.and_then(|cause| cause.to_status());

@@ -370,7 +370,7 @@ fn pick(
     let path = repository(view, release);
     let mut installed = record.installation.iter().flat_map(|installation| &installation.releases);
     let has = installed.find(|it| *it.repository == path).and_then(|it| it.revision.as_deref());
-    let name = of.pick(release, view.target, has);
+    let name = of.pick(view.cache, release, &view.target.meta, has);
     let name = name.ok_or_else(|| format!("Release {release} has no revision yet"))?;
     let found = rollout::find(view.cache, &name).cloned();
     found.ok_or_else(|| format!("ReleaseRevision {name} of Release {release} does not exist"))

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use super::cached::{CachedReport, Observation, TARGET_REPORT};
 use crate::cache::Cache;
 use crate::release::RELEASE;
+use crate::rollout::wake_for_report;
 use crate::table::IndexKey;
 use crate::target::TARGET;
 use crate::triggers::{Affected, Triggers, add};
@@ -22,6 +23,7 @@ impl Triggers for CachedReport {
         if !is_heartbeat {
             add(to, TARGET, name);
         }
+        wake_for_report(cache, name, to);
         if new.is_none() {
             for binding in cache.release_bindings.by(&IndexKey::Target(name.clone())) {
                 add(to, RELEASE, &binding.release);

@@ -1,0 +1,151 @@
+//! What an edit or a person's request does to the status: which revisions are new, withdrawn and stable.
+
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use serde::{Deserialize, Serialize};
+use solar_api::{RolloutPhase, RolloutStatus, StagePhase, StageRecord, Withdrawal};
+
+use super::stages::Stages;
+use crate::condition;
+
+/// The most withdrawn revisions that are remembered.
+const MAX_WITHDRAWN: usize = 32;
+/// The most stable revisions that are remembered before the previous one.
+const MAX_EARLIER: usize = 4;
+
+/// The value of the annotation through which `rollout undo` and `rollout resume` change the status.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Request {
+    /// Tells requests apart. Each is handled once.
+    pub id: String,
+    /// The revision that it is about.
+    pub revision: String,
+    /// What happens to it.
+    pub action: Action,
+    /// The revision that replaces it in an undo; the stable one by default.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub to: Option<String>,
+}
+
+/// What a [`Request`] does to its revision.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Action {
+    /// Withdraws it, unless it is the stable one.
+    Undo,
+    /// Makes an earlier stable revision the stable one again, and then withdraws it.
+    UndoNow,
+    /// Ends its withdrawal.
+    Resume,
+}
+
+impl Request {
+    /// Changes `state` as requested, unless that has happened before.
+    pub fn apply(&self, state: &mut RolloutStatus, now: Timestamp) {
+        if state.last_request.replace(self.id.clone()).as_ref() == Some(&self.id) {
+            return;
+        }
+        let is_current = self.revision == state.revision;
+        if self.action == Action::Resume {
+            if is_current && withdrawal(state, &self.revision).is_some() {
+                restart(state, now);
+            }
+            return state.withdrawn.retain(|it| it.revision != self.revision);
+        }
+        let was_stable = |to: &&String| state.previous.as_ref() == Some(to) || state.earlier.contains(to);
+        if let Some(to) = self.to.as_ref().filter(was_stable).filter(|_| self.action == Action::UndoNow) {
+            let mut history = state.previous.take().into_iter().chain(std::mem::take(&mut state.earlier));
+            state.stable = history.find(|it| it == to).unwrap_or_default();
+            (state.previous, state.earlier) = (history.next(), history.collect());
+            state.withdrawn.retain(|it| it.revision != *to);
+            restart(state, now);
+        }
+        withdraw(state, &self.revision, self.to.clone(), "`rollout undo` was run", now);
+    }
+}
+
+/// Returns the withdrawal of `revision`, if it is withdrawn.
+pub fn withdrawal<'a>(state: &'a RolloutStatus, revision: &str) -> Option<&'a Withdrawal> {
+    state.withdrawn.iter().find(|it| it.revision == revision)
+}
+
+/// Withdraws `revision`, unless it is the stable one. Its Targets go `to` another one, or to the stable one.
+pub(super) fn withdraw(
+    state: &mut RolloutStatus,
+    revision: &str,
+    to: Option<String>,
+    cause: &str,
+    now: Timestamp,
+) {
+    if revision == state.stable {
+        return;
+    }
+    let to = to.filter(|to| *to != state.stable && to != revision && withdrawal(state, to).is_none());
+    state.withdrawn.retain(|it| it.revision != revision);
+    for earlier in state.withdrawn.iter_mut().filter(|it| it.to.as_deref() == Some(revision)) {
+        earlier.to.clone_from(&to);
+    }
+    let cause = Some(condition::fit_text(cause, condition::MAX_NOTE));
+    state.withdrawn.insert(0, Withdrawal { revision: revision.to_owned(), to, cause });
+    state.withdrawn.truncate(MAX_WITHDRAWN);
+    if revision == state.revision {
+        restart(state, now);
+    }
+}
+
+/// Forgets how far the revision has come.
+fn restart(state: &mut RolloutStatus, now: Timestamp) {
+    let old = std::mem::take(state);
+    *state = RolloutStatus {
+        phase: if old.revision == old.stable { RolloutPhase::AtOnce } else { RolloutPhase::Staged },
+        revision: old.revision,
+        stable: old.stable,
+        previous: old.previous,
+        earlier: old.earlier,
+        stages_hash: old.stages_hash,
+        batch_time: Some(Time(now)),
+        release: old.release,
+        release_uid: old.release_uid,
+        restore_time: old.restore_time,
+        withdrawn: old.withdrawn,
+        last_request: old.last_request,
+        revisions: old.revisions,
+        ..RolloutStatus::default()
+    };
+}
+
+/// Returns `state` for the revision `wanted`. Another revision, or other stages, start again at the first stage.
+pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Timestamp) -> RolloutStatus {
+    if state.revision != wanted {
+        let open = state.revision.clone();
+        let has_begun = state.stage.is_some() || state.revisions.iter().any(|it| it.revision == open);
+        if wanted == state.stable && has_begun {
+            withdraw(&mut state, &open, None, "The Release was set back", now);
+        }
+        wanted.clone_into(&mut state.revision);
+        restart(&mut state, now);
+    } else if state.phase == RolloutPhase::Staged && state.stages_hash.as_ref() != Some(&stages.hash) {
+        // An edit of the stages forgives no failure and no lost Target.
+        let records = std::mem::take(&mut state.records).into_iter();
+        restart(&mut state, now);
+        state.records = records.map(|it| StageRecord { phase: StagePhase::Waiting, ..it }).collect();
+    }
+    for other in state.withdrawn.iter_mut().filter(|it| it.revision != wanted) {
+        other.cause = None;
+    }
+    state.stages_hash = (state.phase != RolloutPhase::Complete).then(|| stages.hash.clone());
+    state
+}
+
+/// Makes the revision the stable one.
+pub(super) fn complete(state: &mut RolloutStatus, now: Timestamp) {
+    if state.stable != state.revision {
+        let replaced = std::mem::replace(&mut state.stable, state.revision.clone());
+        state.earlier.splice(0..0, state.previous.replace(replaced));
+        state.earlier.truncate(MAX_EARLIER);
+        state.withdrawn.iter_mut().for_each(|it| it.to = None);
+    }
+    let without_health = state.without_health;
+    restart(state, now);
+    (state.phase, state.without_health) = (RolloutPhase::Complete, without_health);
+    (state.stages_hash, state.batch_time) = (None, None);
+}

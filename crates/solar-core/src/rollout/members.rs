@@ -1,0 +1,66 @@
+//! The Targets of one stage, indexed so that a decision only visits the unfinished ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use crate::delivery::State;
+use crate::object::ObjectName;
+
+/// Where a Target is on its way through the gate of its stage.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum Position {
+    /// It has sent no delivery yet.
+    Unheard,
+    /// It has lost its binding, and still has the Release.
+    Unbound,
+    /// It waits for its batch. It has been bound since this time, in seconds since 1970.
+    Waiting(i64),
+    /// It lacks the revision, and cannot take it.
+    Suspended,
+    /// It was given the revision, and has not passed the gate. With the time since which it has been behind.
+    Open(State, Option<Timestamp>),
+    /// It has passed the gate. With the time that its report covers, if that shows the revision as healthy.
+    Done(Option<Timestamp>),
+}
+
+/// The Targets of one stage.
+#[derive(Debug, Default)]
+pub(crate) struct Members {
+    pub(super) all: BTreeMap<ObjectName, Position>,
+    /// Those that need a batch.
+    pub(super) waiting: BTreeSet<ObjectName>,
+    /// Those that are neither done nor simply waiting.
+    pub(super) open: BTreeSet<ObjectName>,
+    /// Those that are done, the oldest report first.
+    pub(super) done: BTreeSet<(Option<Timestamp>, ObjectName)>,
+}
+
+impl Members {
+    /// Moves a Target to `position`, or with `None` out of the stage.
+    pub(crate) fn set(&mut self, name: &ObjectName, position: Option<Position>) {
+        match self.all.remove(name) {
+            Some(Position::Done(time)) => drop(self.done.remove(&(time, name.clone()))),
+            Some(_) => drop((self.waiting.remove(name), self.open.remove(name))),
+            None => {}
+        }
+        let Some(position) = position else { return };
+        match position {
+            Position::Done(time) => self.done.insert((time, name.clone())),
+            Position::Waiting(_) => self.waiting.insert(name.clone()),
+            Position::Suspended => self.waiting.insert(name.clone()) && self.open.insert(name.clone()),
+            Position::Unheard | Position::Unbound | Position::Open(..) => self.open.insert(name.clone()),
+        };
+        self.all.insert(name.clone(), position);
+    }
+
+    /// Returns whether it has this Target, and that has passed the gate.
+    pub(crate) fn is_done(&self, name: &ObjectName) -> bool {
+        matches!(self.all.get(name), Some(Position::Done(_)))
+    }
+
+    /// Returns the Targets that are neither done nor simply waiting.
+    pub(super) fn unfinished(&self) -> impl Iterator<Item = (&ObjectName, &Position)> {
+        self.open.iter().filter_map(|name| self.all.get_key_value(name))
+    }
+}

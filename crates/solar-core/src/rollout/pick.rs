@@ -1,0 +1,247 @@
+//! Which revision a Target gets, and whom to wake when that changes.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use solar_api::names::{ROLLOUT_ANNOTATION, ROLLOUT_REQUEST_ANNOTATION};
+use solar_api::{self as api, RolloutPhase, RolloutStatus};
+
+use super::begin::{Request, withdrawal};
+use super::revision;
+use super::stages::Stages;
+use crate::cache::Cache;
+use crate::layout;
+use crate::object::{Meta, ObjectName, annotation};
+use crate::release::{CachedRelease, RELEASE};
+use crate::render_task::InstalledRelease;
+use crate::table::IndexKey;
+use crate::target::{CachedTarget, TARGET, newest_bootstrap};
+use crate::triggers::{Affected, add};
+
+/// The rollout of a Release.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CachedRollout {
+    /// The stages, or their error.
+    pub stages: Result<Stages, String>,
+    /// `status.rollout` or its copy in the annotation; `None` before the first decision.
+    pub state: Option<RolloutStatus>,
+    /// Whether `state` comes from a backup.
+    pub is_restored: bool,
+    /// The last request of a person.
+    pub request: Option<Request>,
+}
+
+/// The Targets that may take a revision, because their batch has started.
+///
+/// It only exists in memory. A Target records the revision in its bootstrap chart, and one that has not done so before a
+/// restart waits for another batch. So nothing but the start of a batch hands out a revision.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Handed {
+    pub(crate) revision: String,
+    /// With their uids.
+    pub(crate) targets: BTreeMap<ObjectName, Box<str>>,
+}
+
+impl Handed {
+    pub(crate) fn allows(&self, revision: &str, target: &Meta) -> bool {
+        self.revision == revision && self.targets.get(&target.name) == Some(&target.uid)
+    }
+}
+
+/// Returns the part of a status that must survive a backup without status, as the value of the annotation.
+pub fn durable(state: &RolloutStatus) -> String {
+    let durable = RolloutStatus {
+        batch_time: None,
+        soak_time: None,
+        report_request_time: None,
+        stall_time: None,
+        release_uid: None,
+        restore_time: None,
+        awaits_approval: None,
+        progress: None,
+        stages: Vec::new(),
+        revisions: Vec::new(),
+        without_health: None,
+        ..state.clone()
+    };
+    serde_json::to_string(&durable).unwrap_or_default()
+}
+
+/// Returns whether `target` sorts at or before `cursor`.
+pub(super) fn is_up_to(target: &ObjectName, cursor: Option<&String>) -> bool {
+    let cursor = cursor.and_then(|cursor| cursor.split_once('/'));
+    cursor.is_some_and(|cursor| (&*target.namespace, &*target.name) <= cursor)
+}
+
+/// Returns the position of the stage that runs, or has run last. After an edit of the stages, none has.
+pub(super) fn position(stages: &Stages, state: &RolloutStatus) -> Option<usize> {
+    let name = state.stage.as_ref().filter(|_| state.stages_hash.as_ref() == Some(&stages.hash))?;
+    stages.list.iter().position(|stage| stage.name == *name)
+}
+
+/// Returns the entry of `release` in the newest bootstrap chart of `target`.
+pub fn installed<'a>(
+    cache: &'a Cache,
+    release: &ObjectName,
+    target: &ObjectName,
+) -> Option<&'a InstalledRelease> {
+    let path = layout::release_repository(&target.namespace, release);
+    newest_bootstrap(cache, target)?.installs.iter().find(|it| *it.repository == path)
+}
+
+impl CachedRollout {
+    /// Returns `None` if `release` has no `spec.rollout`.
+    pub fn of(release: &api::Release) -> Option<Self> {
+        let stages = Stages::parse(release.spec.rollout.as_ref()?);
+        let metadata = &release.metadata;
+        let stored = release.status.as_ref().and_then(|status| status.rollout.clone());
+        let copy = || serde_json::from_str(&annotation(metadata, ROLLOUT_ANNOTATION)?).ok();
+        let is_restored = stored.as_ref().is_none_or(|stored| stored.release_uid != metadata.uid);
+        // A copy under another name has none of the revisions, and begins with a first installation.
+        let is_own = |state: &RolloutStatus| {
+            state.release.as_ref().is_none_or(|name| *name == Meta::of(metadata).name.to_string())
+        };
+        let request =
+            annotation(metadata, ROLLOUT_REQUEST_ANNOTATION).and_then(|it| serde_json::from_str(&it).ok());
+        Some(Self { stages, is_restored, state: stored.or_else(copy).filter(is_own), request })
+    }
+
+    /// Returns the id of the revision for `target`. It keeps the revision that it `has` until its batch starts, unless that
+    /// is withdrawn. A new Target gets the stable revision.
+    fn pick_id<'a>(
+        &'a self,
+        handed: Option<&Handed>,
+        target: &Meta,
+        has: Option<&'a ObjectName>,
+    ) -> Option<&'a str> {
+        let has = has.map(|revision| revision::id_in(&revision.name));
+        let Some(state) = &self.state else { return has };
+        let is_handed = handed.is_some_and(|it| it.allows(&state.revision, target))
+            && withdrawal(state, &state.revision).is_none();
+        if state.phase != RolloutPhase::Staged || is_handed {
+            return Some(&state.revision);
+        }
+        let kept = has.and_then(|has| withdrawal(state, has).map_or(Some(has), |it| it.to.as_deref()));
+        Some(kept.unwrap_or(&state.stable))
+    }
+
+    /// Returns the revision of `release` for `target`, which `has` one already or is new.
+    pub fn pick(
+        &self,
+        cache: &Cache,
+        release: &ObjectName,
+        target: &Meta,
+        has: Option<&ObjectName>,
+    ) -> Option<ObjectName> {
+        let id = self.pick_id(cache.handed.get(release).map(AsRef::as_ref), target, has)?;
+        Some(revision::name(release, id))
+    }
+
+    /// Returns the time from which the soak wants a report from `target`.
+    fn report_request(&self, target: &CachedTarget) -> Option<&Time> {
+        let (stages, state) = (self.stages.as_ref().ok()?, self.state.as_ref()?);
+        let time = state.report_request_time.as_ref()?;
+        (position(stages, state) == Some(stages.of(&target.labels))).then_some(time)
+    }
+
+    /// Returns all that the Targets act on.
+    fn orders(&self) -> Option<impl PartialEq + use<'_>> {
+        let state = self.state.as_ref()?;
+        let is_staged = state.phase == RolloutPhase::Staged;
+        Some((&state.revision, is_staged, &state.stable, &state.withdrawn, &state.report_request_time))
+    }
+}
+
+/// Returns the rollouts of the Releases that are bound to `target`.
+fn rollouts_of<'a>(
+    cache: &'a Cache,
+    target: &ObjectName,
+) -> impl Iterator<Item = (&'a ObjectName, &'a CachedRollout)> + use<'a> {
+    let bindings =
+        (!cache.revisions.is_empty()).then(|| cache.release_bindings.by(&IndexKey::Target(target.clone())));
+    let releases = bindings.into_iter().flatten().filter_map(|binding| cache.releases.get(&binding.release));
+    releases.filter_map(|release| Some((&release.meta.name, release.rollout.as_deref()?)))
+}
+
+/// Returns the time for which a soak wants a report from `target`, if its last one is older.
+pub(crate) fn report_request(cache: &Cache, target: &CachedTarget) -> Option<Time> {
+    let covered = cache.reports.get(&target.meta.name)?.observation.as_ref()?.covers();
+    let requests = rollouts_of(cache, &target.meta.name).filter_map(|(_, it)| it.report_request(target));
+    requests.max().filter(|time| time.0 > covered).cloned()
+}
+
+/// Adds the Targets of `release` that get another revision or are asked for a report, since its rollout was `old`.
+pub(crate) fn wake_passed(
+    cache: &Cache,
+    old: Option<&CachedRollout>,
+    release: &CachedRelease,
+    to: &mut Affected,
+) {
+    let name = &release.meta.name;
+    let Some(new) = release.rollout.as_deref() else { return };
+    if new.orders() == old.and_then(CachedRollout::orders) {
+        return;
+    }
+    let handed = cache.handed.get(name).map(AsRef::as_ref);
+    let bindings = cache.release_bindings.by(&IndexKey::Release(name.clone()));
+    for target in bindings.filter_map(|binding| cache.targets.get(&binding.target)) {
+        let has = installed(cache, name, &target.meta.name).and_then(|it| it.revision.as_deref());
+        let picked = new.pick_id(handed, &target.meta, has);
+        let is_same = old.filter(|old| old.state.is_some()).is_some_and(|old| {
+            let is_asked =
+                new.report_request(target).is_some_and(|time| Some(time) != old.report_request(target));
+            picked == old.pick_id(handed, &target.meta, has) && !is_asked
+        });
+        if !is_same {
+            add(to, TARGET, &target.meta.name);
+        }
+    }
+}
+
+/// Returns whether [`publish`] would change nothing.
+pub fn is_published(cache: &Cache, release: &ObjectName, handed: &Arc<Handed>) -> bool {
+    cache.handed.get(release).map_or(handed.targets.is_empty(), |shown| Arc::ptr_eq(shown, handed))
+}
+
+/// Lets the Targets see who may take the revision of `release`. Returns those that get another revision.
+pub fn publish(cache: &mut Cache, release: &ObjectName, handed: &Arc<Handed>) -> Affected {
+    let old = if handed.targets.is_empty() {
+        cache.handed.remove(release)
+    } else {
+        cache.handed.insert(release.clone(), handed.clone())
+    };
+    let (old, mut affected) = (old.unwrap_or_default(), Affected::new());
+    for (one, other) in [(&old, handed), (handed, &old)] {
+        for (name, uid) in &one.targets {
+            let has_it = || {
+                let has = installed(cache, release, name).and_then(|it| it.revision.as_deref());
+                has.is_some_and(|has| revision::id_in(&has.name) == one.revision)
+            };
+            let is_same = one.revision == other.revision && other.targets.get(name) == Some(uid);
+            if !is_same && !has_it() {
+                add(&mut affected, TARGET, name);
+            }
+        }
+    }
+    affected
+}
+
+/// Adds the Releases of `target` whose rollouts are not complete.
+pub(crate) fn wake_rollouts_of(cache: &Cache, target: &ObjectName, to: &mut Affected) {
+    for (release, rollout) in rollouts_of(cache, target) {
+        if rollout.state.as_ref().is_some_and(|state| state.phase != RolloutPhase::Complete) {
+            add(to, RELEASE, release);
+        }
+    }
+}
+
+/// Adds the Releases of `target` whose soaks wait for reports. Even a heartbeat can end those.
+pub(crate) fn wake_for_report(cache: &Cache, target: &ObjectName, to: &mut Affected) {
+    for (release, rollout) in rollouts_of(cache, target) {
+        let state = rollout.state.as_ref().filter(|state| state.awaits_approval.is_none());
+        if state.is_some_and(|state| state.report_request_time.is_some()) {
+            add(to, RELEASE, release);
+        }
+    }
+}

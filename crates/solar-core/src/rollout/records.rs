@@ -1,0 +1,103 @@
+//! What a rollout remembers about its stages: that they had Targets, and which of these have failed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use solar_api::{RolloutPhase, RolloutStatus, StagePhase, StageRecord};
+
+use super::members::Members;
+use super::pick::position;
+use super::stages::{Stages, target_name};
+use crate::object::ObjectName;
+
+/// The room for the names of a stage's Targets in the status, in bytes. The name that fills it may be longer.
+const ROOM_FOR_TARGETS: usize = 200;
+/// The room for the names of all failed Targets.
+const ROOM_FOR_FAILURES: usize = 8_192;
+/// The quotes and the comma around a name.
+const PUNCTUATION: usize = 3;
+
+/// The Targets on which one revision has failed. The status only has room for some, so the Release's actor keeps all.
+#[derive(Debug, Default)]
+pub struct Failures {
+    /// The uid of the Release, and the revision.
+    of: (Option<String>, String),
+    /// The name of the stage in which each has failed.
+    pub(super) stages: BTreeMap<ObjectName, String>,
+}
+
+impl Failures {
+    /// Adds the stored failures, and forgets those of another revision. Without stages, nothing depends on earlier ones.
+    pub(super) fn load(&mut self, state: &RolloutStatus) {
+        let of = (state.release_uid.clone(), state.revision.clone());
+        if self.of != of || state.phase != RolloutPhase::Staged {
+            *self = Self { of, ..Self::default() };
+        }
+        for record in &state.records {
+            for name in &record.failed {
+                self.stages.entry(target_name(name, "")).or_insert_with(|| record.name.clone());
+            }
+        }
+    }
+
+    /// Writes as many failures as fit to `records`. Those that `is_shown` by a delivery come last, because they are found
+    /// again after a restart.
+    pub(super) fn store(
+        &self,
+        records: &mut [StageRecord],
+        stages: &Stages,
+        is_shown: impl Fn(&ObjectName) -> bool,
+    ) {
+        let (shown, hidden): (Vec<_>, Vec<_>) = self.stages.iter().partition(|(name, _)| is_shown(name));
+        let mut used = 0;
+        for (name, stage) in hidden.into_iter().chain(shown) {
+            if used >= ROOM_FOR_FAILURES {
+                break;
+            }
+            let name = name.to_string();
+            used += name.len() + PUNCTUATION;
+            records[stages.named(stage)].failed.push(name);
+        }
+        for record in records {
+            record.failed.sort();
+        }
+    }
+}
+
+/// Returns a record for each stage, with its present Targets and without failures.
+pub(super) fn current(
+    state: &RolloutStatus,
+    stages: &Stages,
+    members: &[Members],
+    skipped: &BTreeSet<ObjectName>,
+) -> Vec<StageRecord> {
+    // Earlier versions stored only the stage that ran.
+    let ran = position(stages, state).filter(|_| state.records.is_empty());
+    let record = |(at, members): (usize, &Members)| {
+        let name = stages.name(at).to_owned();
+        let stored = state.records.iter().find(|it| it.name == name).cloned().unwrap_or_default();
+        let mut record = StageRecord { name, failed: Vec::new(), ..stored };
+        if Some(at) == ran {
+            (record.phase, record.targets) = (StagePhase::Started, Vec::from_iter(state.cursor.clone()));
+        } else if Some(at) < ran && !members.all.is_empty() {
+            record.phase = StagePhase::Passed;
+        }
+        let counted = record.targets.iter().filter(|name| !skipped.contains(&target_name(name, "")));
+        let mut used: usize = counted.map(|name| name.len() + PUNCTUATION).sum();
+        for name in members.all.keys().filter(|name| !skipped.contains(name)).map(ToString::to_string) {
+            if used >= ROOM_FOR_TARGETS {
+                break;
+            }
+            if !record.targets.contains(&name) {
+                used += name.len() + PUNCTUATION;
+                record.targets.push(name);
+            }
+        }
+        record
+    };
+    members.iter().enumerate().map(record).collect()
+}
+
+/// Returns whether `record` says anything.
+pub(super) fn is_used(record: &StageRecord) -> bool {
+    record.phase != StagePhase::Waiting || !record.targets.is_empty() || !record.failed.is_empty()
+}

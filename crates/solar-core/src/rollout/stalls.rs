@@ -1,0 +1,99 @@
+//! What stalls a rollout: too many failed or silent Targets, or too few Targets.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use solar_api::conditions::rolled_out::{BUDGET_EXCEEDED, TOO_FEW_TARGETS};
+use solar_api::{RolloutPhase, StagePhase};
+
+use super::advance::{Flow, Run};
+use super::begin::withdraw;
+use super::members::Position;
+use super::pick::position;
+use super::stages::{OTHERS, target_name};
+use super::tally::{Tally, listed};
+
+impl<'a> Run<'a> {
+    /// Stops the rollout beyond a budget. The soak starts again afterwards.
+    pub(super) fn stall<T>(&mut self, at: usize, why: &str) -> Flow<T> {
+        if let Some(current) = position(self.stages, &self.state) {
+            self.reopen(current);
+        }
+        self.waits(BUDGET_EXCEEDED, &format!("has stopped in stage {}, because {why}", self.stages.name(at)))
+    }
+
+    /// Stalls if the failures of any stage exceed its budget, and withdraws the revision after `undoAfter`.
+    pub(super) fn check_failures(&mut self) -> Flow {
+        self.update_failures();
+        let since = self.state.stall_time.take().map_or(self.now, |time| time.0);
+        for (at, stage) in self.stages.list.iter().enumerate() {
+            let tally = self.tally(at);
+            let (failed, most) = (&tally.failed, stage.max_failed.of(tally.total));
+            let is_last_hope = tally.done == 0 && tally.pending.is_empty() && self.next_batch(at).is_empty();
+            let limit = match failed.len() {
+                0 => continue,
+                count if count > most => format!("maxFailed: {most}"),
+                _ if is_last_hope && !self.is_proven_before(at) => "and works on no Target".to_owned(),
+                _ => continue,
+            };
+            let fails = format!("fails on {} ({limit})", listed(failed));
+            let cause = format!("{}: {}", failed[0], self.why_failed(&failed[0]));
+            self.state.stall_time = Some(Time(since));
+            let mut remedy = "correct the Release, or run `rollout undo` or `rollout skip`".to_owned();
+            if let Some(delay) = self.stages.undo_after.filter(|_| self.state.phase == RolloutPhase::Staged) {
+                // After a restart, the Targets may have recovered.
+                let is_known = failed.iter().any(|name| self.find(name) != Some(&Position::Unheard));
+                match self.until(since, delay) {
+                    Some(end) => remedy = format!("{remedy}. It is withdrawn at {end}"),
+                    None if is_known => {
+                        let (revision, cause) = (self.state.revision.clone(), format!("It {fails}. {cause}"));
+                        withdraw(&mut self.state, &revision, None, &cause, self.now);
+                    }
+                    None => {}
+                }
+            }
+            return self.stall(at, &format!("it {fails}: {remedy}. {cause}"));
+        }
+        Ok(())
+    }
+
+    /// Returns whether a stage before the one at `at` has passed. Until then, no budget replaces a Target that is done.
+    pub(super) fn is_proven_before(&self, at: usize) -> bool {
+        self.state.phase != RolloutPhase::Staged
+            || self.records[..at].iter().any(|it| it.phase == StagePhase::Passed)
+    }
+
+    /// Stalls if the stage has lost all its Targets, or has too few. Skipped Targets count as present.
+    pub(super) fn check_size(&self, at: usize) -> Flow {
+        let (stage, members) = (&self.stages.list[at], &self.members[at].all);
+        let had = self.records[at].targets.iter().map(|name| target_name(name, ""));
+        let (excused, lost): (Vec<_>, Vec<_>) =
+            had.filter(|name| !members.contains_key(name)).partition(|name| self.skipped.contains(name));
+        let size = members.len() + excused.len();
+        // `(others)` has no approval and no soak, and a new Target passes through it until it gets its labels.
+        let may_be_lost = stage.name == OTHERS && self.members.iter().any(|it| !it.all.is_empty());
+        let why = if members.is_empty() && !lost.is_empty() && !may_be_lost {
+            format!("has lost all its Targets: add one, or run `rollout skip` for {}", listed(&lost))
+        } else if size < stage.min_targets {
+            format!(
+                "has {size} Targets (minTargets: {}): add some, or correct its selector",
+                stage.min_targets
+            )
+        } else {
+            return Ok(());
+        };
+        self.waits(TOO_FEW_TARGETS, &format!("has stopped in stage {}, which {why}", stage.name))
+    }
+
+    /// Returns the tally of a stage whose silent Targets are within its budget.
+    pub(super) fn check_silence(&mut self, at: usize) -> Flow<Tally<'a>> {
+        let tally = self.tally(at);
+        let most = self.stages.list[at].max_silent.of(tally.total);
+        let Some((first, why)) = tally.silent.first().filter(|_| tally.silent.len() > most) else {
+            return Ok(tally);
+        };
+        let names = listed(tally.silent.iter().map(|it| it.0));
+        let why = format!(
+            "nothing is known about {names} (maxSilent: {most}): bring them back, or run `rollout skip`. {first} {why}"
+        );
+        self.stall(at, &why)
+    }
+}

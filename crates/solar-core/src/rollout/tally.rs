@@ -1,0 +1,151 @@
+//! How the Targets of a stage count: as done, on their way, failed or silent.
+
+use std::collections::BTreeSet;
+
+use jiff::{SignedDuration, Timestamp};
+use solar_api::{Gate, StagePhase, StageStatus};
+
+use super::advance::Run;
+use super::members::Position;
+use super::pick::{is_up_to, position};
+use super::stages::OTHERS;
+use crate::delivery::State;
+use crate::object::ObjectName;
+
+/// How long a Target may need to replace a failure of the earlier revision in its conditions.
+const STALE_FAILURE: SignedDuration = SignedDuration::from_secs(10);
+/// The most Targets that a message names.
+const MAX_NAMED: usize = 5;
+
+/// The Targets of a stage. Those that are skipped or wait for their batch only count in `total`.
+#[derive(Default)]
+pub(super) struct Tally<'a> {
+    pub total: usize,
+    pub done: usize,
+    pub pending: BTreeSet<&'a ObjectName>,
+    /// They include those that have left the stage since.
+    pub failed: Vec<ObjectName>,
+    pub silent: Vec<(&'a ObjectName, &'static str)>,
+}
+
+/// Returns the first few of `names`, and the number of the others.
+pub(super) fn listed<'a>(names: impl IntoIterator<Item = &'a ObjectName>) -> String {
+    let mut names = names.into_iter();
+    let named: Vec<_> = names.by_ref().take(MAX_NAMED).map(ToString::to_string).collect();
+    match names.count() {
+        0 => named.join(", "),
+        more => format!("{} and {more} more", named.join(", ")),
+    }
+}
+
+fn silence(state: &State) -> Option<&'static str> {
+    match state {
+        State::Suspended => Some("is suspended"),
+        State::Rendered => Some("has no TargetReport"),
+        State::Silent(_) => Some("is silent"),
+        _ => None,
+    }
+}
+
+impl<'a> Run<'a> {
+    /// Returns the position of a Target in whichever stage it is now.
+    pub(super) fn find(&self, name: &ObjectName) -> Option<&'a Position> {
+        self.members.iter().find_map(|members| members.all.get(name))
+    }
+
+    /// Returns whether the batches of the stage at `at` have passed this name.
+    pub(super) fn is_behind_cursor(&self, at: usize, name: &ObjectName) -> bool {
+        if position(self.stages, &self.state) == Some(at) {
+            is_up_to(name, self.state.cursor.as_ref())
+        } else {
+            self.records[at].phase == StagePhase::Passed
+        }
+    }
+
+    /// Adds the Targets that fail now. A failure only ends when its Target passes the gate of the stage where it failed.
+    pub(super) fn update_failures(&mut self) {
+        let (stages, mut failures) = (self.stages, std::mem::take(&mut self.failures.stages));
+        failures.retain(|name, stage| match self.find(name) {
+            Some(Position::Done(report)) => {
+                report.is_none() && stages.list[stages.named(stage)].gate == Gate::Installed
+            }
+            _ => true,
+        });
+        let batch_time = self.batch_time();
+        for (stage, members) in stages.list.iter().zip(self.members) {
+            for (name, position) in members.unfinished() {
+                let Position::Open(state, since) = position else { continue };
+                let is_overdue = |run: &mut Self, (since, deadline): (Timestamp, SignedDuration)| {
+                    run.until(since.max(batch_time), deadline).is_none()
+                };
+                let has_failed = match state {
+                    State::Failed(_) => true,
+                    State::Blocked(_) => self.until(batch_time, STALE_FAILURE).is_none(),
+                    _ if silence(state).is_some() => false,
+                    _ => since.zip(stage.deadline).is_some_and(|limit| is_overdue(self, limit)),
+                };
+                if has_failed && !failures.contains_key(name) {
+                    failures.insert(name.clone(), stage.name.clone());
+                }
+            }
+        }
+        self.failures.stages = failures;
+    }
+
+    /// Returns a sentence about a Target that counts as failed.
+    pub(super) fn why_failed(&self, name: &ObjectName) -> &'a str {
+        let has_deadline = |at: usize| self.stages.list[at].deadline.is_some();
+        let stage = self.members.iter().position(|members| members.all.contains_key(name));
+        match self.find(name) {
+            Some(Position::Open(State::Failed(why) | State::Blocked(why), _)) => why,
+            Some(Position::Open(State::Rendering | State::Installing, _))
+                if stage.is_some_and(has_deadline) =>
+            {
+                "It has not become healthy within the deadline of the stage"
+            }
+            Some(_) => "It has failed, and has not reported this revision as healthy since",
+            None => "It has failed, and has left the rollout since",
+        }
+    }
+
+    /// Counts the Targets of the stage at `at`. Visits only the unfinished and the skipped ones.
+    pub(super) fn tally(&self, at: usize) -> Tally<'a> {
+        let (members, failures) = (&self.members[at], &self.failures.stages);
+        let done = members.done.len() - self.skipped.iter().filter(|name| members.is_done(name)).count();
+        let mut tally = Tally { total: members.all.len(), done, ..Tally::default() };
+        let counts = |name: &ObjectName| !self.skipped.contains(name);
+        let failed = failures.iter().filter(|(name, stage)| {
+            let is_here = matches!(members.all.get(*name), Some(Position::Open(..)));
+            counts(name) && (is_here || self.stages.named(stage) == at)
+        });
+        tally.failed = failed.map(|(name, _)| name.clone()).collect();
+        let batch = self.batch.iter().filter_map(|name| members.all.get_key_value(*name));
+        for (name, position) in members.unfinished().chain(batch) {
+            match position {
+                _ if !counts(name) || tally.failed.binary_search(name).is_ok() => {}
+                Position::Suspended if self.is_behind_cursor(at, name) => {
+                    tally.silent.push((name, "is suspended"));
+                }
+                Position::Suspended => {}
+                Position::Open(state, _) if let Some(why) = silence(state) => tally.silent.push((name, why)),
+                _ => drop(tally.pending.insert(name)),
+            }
+        }
+        tally
+    }
+
+    /// Writes the numbers of all stages to the status.
+    pub(super) fn count(&mut self) {
+        let number = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
+        let stages = (0..self.stages.list.len()).map(|at| {
+            let Tally { total, done, pending, failed, silent } = self.tally(at);
+            let [total, done, pending, failed, silent] =
+                [total, done, pending.len(), failed.len(), silent.len()].map(number);
+            StageStatus { name: self.stages.name(at).to_owned(), total, done, pending, failed, silent }
+        });
+        let stages: Vec<_> = stages.filter(|it| it.total + it.failed > 0 || it.name != OTHERS).collect();
+        let (done, total) =
+            stages.iter().fold((0, 0), |sum, stage| (sum.0 + stage.done, sum.1 + stage.total));
+        (self.state.progress, self.state.stages) = (Some(format!("{done}/{total}")), stages);
+    }
+}

@@ -1,0 +1,66 @@
+//! `rollout skip`: lets a revision go on without some Targets.
+
+use kube::api::{Api, ListParams};
+use serde_json::json;
+use solar_api::{ReleaseBinding, RenderTask, RolloutPhase, TargetSkip};
+use solar_core::object::ObjectName;
+use solar_core::render_task::CachedRenderTask;
+use solar_core::rollout::{self, target_name};
+
+use super::Subject;
+use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
+
+impl Subject<'_> {
+    pub(super) async fn skip(&self, targets: &[String], expected: Option<&str>) -> Result<String, String> {
+        let (state, name) = (self.expected(expected)?, &self.name);
+        if state.phase == RolloutPhase::Complete {
+            return Err(format!("the rollout of Release {name} is complete, and waits for no Target"));
+        }
+        let mut skips = self.release.spec.rollout.clone().unwrap_or_default().skips;
+        skips.retain(|skip| skip.revision == state.revision);
+        let targets: Vec<_> = targets.iter().map(|target| target_name(target, &name.namespace)).collect();
+        for target in &targets {
+            if skips.iter().any(|skip| target_name(&skip.target, &name.namespace) == *target) {
+                continue;
+            }
+            let mut remembered =
+                state.records.iter().flat_map(|record| record.failed.iter().chain(&record.targets));
+            if !remembered.any(|known| *known == target.to_string()) && !self.reaches(target).await? {
+                return Err(format!(
+                    "Target {target} is not in the rollout of Release {name}, so nothing is skipped"
+                ));
+            }
+            skips.push(TargetSkip { revision: state.revision.clone(), target: target.to_string() });
+        }
+        self.set([("/spec/rollout/skips", json!(skips))]).await?;
+        let targets: Vec<_> = targets.iter().map(ToString::to_string).collect();
+        Ok(format!("Revision {} goes on without {}.", state.revision, targets.join(", ")))
+    }
+
+    /// Returns whether the Release is bound to `target`, or is still in its charts.
+    async fn reaches(&self, target: &ObjectName) -> Result<bool, String> {
+        let name = &self.name;
+        if !target.is_possible() {
+            return Ok(false);
+        }
+        let selector = format!("spec.releaseRef.name={},spec.targetRef.name={}", name.name, target.name);
+        let bindings = self.list::<ReleaseBinding>(&name.namespace, &selector).await?;
+        if bindings.iter().any(|it| ObjectName::referred(&it.spec.target_ref, &name.namespace) == *target) {
+            return Ok(true);
+        }
+        let tasks =
+            self.list::<RenderTask>(&target.namespace, &format!("spec.ownerName={}", target.name)).await?;
+        Ok(tasks.iter().map(CachedRenderTask::from).any(|task| {
+            let mut revisions = task.installs.iter().filter_map(|it| it.revision.as_deref());
+            revisions.any(|revision| *revision == rollout::name(name, rollout::id_in(&revision.name)))
+        }))
+    }
+
+    pub(super) async fn list<K: Namespaced>(&self, namespace: &str, fields: &str) -> Result<Vec<K>, String> {
+        let api = Api::<K>::namespaced(self.client.clone(), namespace);
+        let listed = api.list(&ListParams::default().fields(fields)).await;
+        Ok(listed
+            .map_err(|error| format!("cannot list {}s: {}", kind_name::<K>(), Problem::from(error)))?
+            .items)
+    }
+}

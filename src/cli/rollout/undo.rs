@@ -1,0 +1,178 @@
+//! `rollout undo`: withdraws a revision, and sets the Release back unless another manager owns its content.
+
+use serde_json::json;
+use solar_api::{
+    ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, ReleaseSpec, RolloutPhase, RolloutStatus,
+};
+use solar_core::object::ObjectName;
+use solar_core::rollout::{self, Action};
+
+use super::{Subject, get};
+
+/// Returns the manager that applies the content of `release` on the server. It could not remove a value that an edit adds.
+fn applier(release: &Release) -> Option<&str> {
+    let mut applied = release
+        .metadata
+        .managed_fields
+        .iter()
+        .flatten()
+        .filter(|it| it.operation.as_deref() == Some("Apply"));
+    let owner = applied.find(|it| {
+        let fields = it.fields_v1.as_ref().and_then(|fields| fields.0["f:spec"].as_object());
+        fields.is_some_and(|fields| fields.keys().any(|field| field != "f:rollout"))
+    });
+    owner?.manager.as_deref()
+}
+
+/// Returns the revision to return to. `is_complete` says that the spec has the stable revision, and all Targets, too.
+fn destination<'a>(
+    state: &'a RolloutStatus,
+    is_complete: bool,
+    to: Option<&'a str>,
+    now: bool,
+) -> Result<&'a str, String> {
+    let earlier = if is_complete { state.previous.as_deref() } else { Some(&*state.stable) };
+    let id = to.or(earlier).ok_or("it has no earlier revision")?;
+    let was_stable =
+        [&state.stable].into_iter().chain(&state.previous).chain(&state.earlier).any(|it| it == id);
+    if now && !was_stable {
+        return Err(format!("--now needs a revision that has been stable, and {id} is not known as one"));
+    }
+    let is_untouched = |revision: &str| revision != id && revision != state.revision;
+    if to.is_none() && state.revisions.iter().any(|it| is_untouched(&it.revision)) {
+        let counts: Vec<_> =
+            state.revisions.iter().map(|it| format!("{} on {}", it.revision, targets(it.targets))).collect();
+        return Err(format!(
+            "a return to revision {id} would change Targets that revision {} never reached. It has {}: choose one with \
+             --to-revision",
+            state.revision,
+            counts.join(", ")
+        ));
+    }
+    Ok(id)
+}
+
+fn targets(count: i32) -> String {
+    format!("{count} Target{}", if count == 1 { "" } else { "s" })
+}
+
+impl Subject<'_> {
+    pub(super) async fn undo(&self, to: Option<&str>, now: bool) -> Result<String, String> {
+        let (state, name) = (self.state()?, &self.name);
+        let is_complete = self.condition().is_some_and(|it| it.status == "True");
+        let id = destination(state, is_complete, to, now)
+            .map_err(|why| format!("Release {name} stays as it is: {why}"))?;
+        let revision = self.stored(id).await?;
+        let (undone, manager) = (&state.revision, applier(&self.release));
+        let withdraws = undone != id && (now || state.phase == RolloutPhase::Staged);
+        let mut spec = match manager {
+            Some(manager) if !withdraws => {
+                return Err(format!(
+                    "{manager} applies Release {name}, and there is nothing to withdraw: revert the commit"
+                ));
+            }
+            Some(_) => self.release.spec.clone(),
+            None => self.set_back(id, &revision).await?,
+        };
+        if spec == self.release.spec && manager.is_none() && (!now || id == state.stable) {
+            return Ok(format!("Release {name} already has revision {id}."));
+        }
+        if let Some(rollout) = spec.rollout.as_mut().filter(|_| undone != id) {
+            rollout.approvals.retain(|approval| approval.revision != *undone);
+            rollout.skips.retain(|skip| skip.revision != *undone);
+        }
+        let edit =
+            if manager.is_some() { ("/spec/rollout", json!(spec.rollout)) } else { ("/spec", json!(spec)) };
+        let request = self.request(if now { Action::UndoNow } else { Action::Undo }, undone, Some(id));
+        let edits = (spec != self.release.spec)
+            .then_some(edit)
+            .into_iter()
+            .chain((withdraws || now).then_some(request));
+        self.set(edits).await?;
+
+        let count = |counts: &dyn Fn(&str) -> bool| {
+            targets(state.revisions.iter().filter(|it| counts(&it.revision)).map(|it| it.targets).sum())
+        };
+        let mut said = Vec::new();
+        if withdraws {
+            said.push(format!("Revision {undone} is withdrawn from {}.", count(&|it| it == undone)));
+        }
+        let others = count(&|it| it != id && !(withdraws && it == undone));
+        said.push(match manager {
+            Some(manager) => format!("{manager} applies Release {name}, so its content stays: revert the commit."),
+            None if rollout::withdrawal(state, id).is_some() && !now => {
+                format!("Release {name} is set to revision {id}, which was withdrawn: `rollout resume` rolls it out.")
+            }
+            None if now || id == state.stable => {
+                format!("Release {name} is set to revision {id}. That changes {} at once.", count(&|it| it != id))
+            }
+            None => format!("Release {name} is set to revision {id}. It goes through the stages to {others}."),
+        });
+        Ok(said.join(" "))
+    }
+
+    async fn stored(&self, id: &str) -> Result<ReleaseRevisionSpec, String> {
+        let name = rollout::name(&self.name, id);
+        if !name.is_possible() {
+            return Err(format!("no revision can be named `{id}`"));
+        }
+        let revision = get::<ReleaseRevision>(self.client, &name).await;
+        Ok(revision.map_err(|why| format!("{why}; `rollout history` lists the revisions"))?.spec)
+    }
+
+    /// Returns the spec with the content of the revision `id`.
+    async fn set_back(&self, id: &str, revision: &ReleaseRevisionSpec) -> Result<ReleaseSpec, String> {
+        let (name, spec) = (&self.name, revision.release(self.release.spec.clone()));
+        let version = ObjectName::referred(&spec.component_version_ref, &name.namespace);
+        let current = get::<ComponentVersion>(self.client, &version).await?;
+        if rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, &spec, &current.spec))
+            != id
+        {
+            return Err(format!(
+                "ComponentVersion {version} was edited since revision {id}: set it back to what ReleaseRevision {} contains",
+                rollout::name(name, id)
+            ));
+        }
+        Ok(spec)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_undo_only_guesses_a_revision_that_changes_no_untouched_target() {
+        for (revisions, to, now, expected) in [
+            (&["open", "stable"][..], None, false, Ok("stable")),
+            (&["open", "other"], None, false, Err("open on 1 Target, other on 1 Target")),
+            (&["open", "other"], Some("other"), false, Ok("other")),
+            (&["open", "other"], Some("other"), true, Err("--now needs")),
+            (&["open", "stable"], Some("oldest"), true, Ok("oldest")),
+        ] {
+            let revisions: Vec<_> =
+                revisions.iter().map(|id| json!({ "revision": id, "targets": 1 })).collect();
+            let state = json!({
+                "phase": "Staged", "revision": "open", "stable": "stable", "earlier": ["oldest"], "revisions": revisions,
+            });
+            let state = serde_json::from_value(state).unwrap();
+            match (destination(&state, false, to, now), expected) {
+                (Err(said), Err(part)) => assert!(said.contains(part), "{said}"),
+                (found, expected) => assert_eq!(found.ok(), expected.ok()),
+            }
+        }
+    }
+
+    #[test]
+    fn only_a_manager_that_applies_the_content_keeps_it_from_an_undo() {
+        for (operation, field, expected) in
+            [("Apply", "f:values", Some("git")), ("Apply", "f:rollout", None), ("Update", "f:values", None)]
+        {
+            let mut release = Release::new("web", ReleaseSpec::default());
+            let entry =
+                json!({ "manager": "git", "operation": operation, "fieldsV1": { "f:spec": { field: {} } } });
+            release.metadata.managed_fields = serde_json::from_value(json!([entry])).unwrap();
+            assert_eq!(applier(&release), expected, "{operation} {field}");
+        }
+    }
+}
