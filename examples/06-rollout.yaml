@@ -23,6 +23,7 @@ spec:
         targetSelector:
           matchLabels:
             shop: canary
+        minTargets: 1
         soak: 10s
       - name: rest
         batchSize: 2
