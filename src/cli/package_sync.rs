@@ -525,23 +525,25 @@ fn is_private(path: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use solar_core::package_revision::status::Progress;
+    use solar_core::package_revision::status::PackageProgress;
 
     use super::*;
 
     #[test]
     fn a_push_that_waits_too_long_names_the_cause_of_a_retry() {
-        let revision = |progress: &Progress| {
+        let revision = |progress: &PackageProgress| {
             let status = progress.update(&Default::default(), 1, jiff::Timestamp::UNIX_EPOCH);
             PackageRevision { status, ..PackageRevision::new("web-v1", Default::default()) }
         };
         let plain = "PackageRevision `web-v1` is not rendered after 60 s: look at its conditions, and whether a \
                      controller for PackageRevisions runs";
-        let retrying = revision(&Progress::Retrying("no connection".into()));
+        let retrying = revision(&PackageProgress::Retrying("no connection".into()));
         let with_cause = format!("{plain}; its condition Ready says: no connection");
-        for (revision, expected) in
-            [(None, plain), (Some(revision(&Progress::Settled)), plain), (Some(retrying), &*with_cause)]
-        {
+        for (revision, expected) in [
+            (None, plain),
+            (Some(revision(&PackageProgress::Settled)), plain),
+            (Some(retrying), &*with_cause),
+        ] {
             assert_eq!(not_in_time("web-v1", Duration::from_secs(60), revision.as_ref()), expected);
         }
     }
