@@ -20,8 +20,9 @@ test-fast: ## Run the tests that need no real servers: core, rendering, embedded
 tools: ## Build the real servers and tools for the tests, once (needs Go); KUBE_VERSION=1.35.4 selects another Kubernetes
 	@tests/tools/build.sh
 
-sim: ## Simulate SEEDS seeds (100) from FROM (0) on all cores, for at most LIMIT seconds; or one SEED, with its trace in TRACE
-	$(CARGO) test --release --workspace --all-features --test simulation -- --ignored --exact many_seeds --nocapture
+# The build of `make test` is reused. PROFILE=release takes a quarter of an hour to build, and runs four times as fast.
+sim: ## Simulate SEEDS seeds (100) from FROM (0) for at most LIMIT seconds, or one SEED with its TRACE; STORY=fleet or rollouts selects one story
+	$(CARGO) test --profile $(or $(PROFILE),test) --workspace --all-features --test simulation -- --ignored --exact many_seeds --nocapture
 
 lint: ## Check formatting, lints and the links of doc comments; warnings are errors
 	$(CARGO) fmt --all --check

@@ -18,8 +18,18 @@ pub struct Backup(Vec<Value>);
 impl Backup {
     /// Saves the custom resources in the namespaces that `covers` selects.
     pub fn take(server: &Server, rng: &mut fastrand::Rng, covers: impl Fn(&str) -> bool) -> Self {
+        let kinds = USER_KINDS.iter().chain(&OWN_KINDS).map(|(kind, _)| *kind).collect();
+        Self::of_kinds(server, rng, kinds, covers)
+    }
+
+    /// As [`Self::take`], for these kinds.
+    pub fn of_kinds(
+        server: &Server,
+        rng: &mut fastrand::Rng,
+        mut kinds: Vec<&str>,
+        covers: impl Fn(&str) -> bool,
+    ) -> Self {
         let with_finalizers = rng.bool();
-        let mut kinds: Vec<_> = USER_KINDS.iter().chain(&OWN_KINDS).map(|(kind, _)| *kind).collect();
         rng.shuffle(&mut kinds);
         let objects = kinds.into_iter().flat_map(|kind| server.objects(kind));
         let covered = objects.filter(|it| covers(it["metadata"]["namespace"].as_str().unwrap_or_default()));

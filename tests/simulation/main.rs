@@ -2,7 +2,8 @@
 //! API server and the registries fail, and the controller is killed at any point and restarted. The invariants are
 //! checked after every step. When the faults stop, everything must converge.
 //!
-//! `make sim SEED=n` replays a seed.
+//! Each seed tells two stories: `fleet` in [`story`], and [`rollouts`]. `make sim SEED=n` replays a seed, and `STORY`
+//! selects one of them.
 
 mod backup;
 mod clusters;
@@ -20,9 +21,6 @@ mod rollouts;
 #[allow(dead_code, reason = "the rollouts use a part of it")]
 #[path = "../pipeline/scene.rs"]
 mod scene;
-#[allow(dead_code, reason = "the rollouts use a part of it")]
-#[path = "../pipeline/rollouts/fleet.rs"]
-mod staged_fleet;
 mod story;
 #[path = "../support/mod.rs"]
 mod support;
@@ -42,6 +40,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The seeds that always run as tests. Seeds that once found a bug stay here.
 const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65];
+/// The same for the story of rollouts.
+const ROLLOUT_SEEDS: &[u64] = &[0, 1, 2, 3, 4, 5, 6, 7];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 
@@ -49,15 +49,53 @@ fn number(variable: &str) -> Option<u64> {
     std::env::var(variable).ok()?.parse().ok()
 }
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Story {
+    Fleet,
+    Rollouts,
+}
+
+impl Story {
+    fn name(self) -> &'static str {
+        match self {
+            Self::Fleet => "fleet",
+            Self::Rollouts => "rollouts",
+        }
+    }
+
+    /// Returns the story in `STORY`, or both.
+    fn selected() -> Vec<Self> {
+        let wanted = std::env::var("STORY").unwrap_or_default();
+        let mut stories = vec![Self::Fleet, Self::Rollouts];
+        stories.retain(|story| wanted.is_empty() || story.name() == wanted);
+        assert!(!stories.is_empty(), "there is no story {wanted}: set STORY to fleet or rollouts");
+        stories
+    }
+
+    /// Returns a summary of the run, or the message of the failed check.
+    fn run(self, seed: u64, keep: Keep) -> Result<String, String> {
+        match self {
+            Self::Fleet => story::run(seed, keep).map(|report| format!("{:?}", report.summary)),
+            Self::Rollouts => rollouts::run(seed),
+        }
+    }
+}
+
 #[test]
 fn known_seeds_converge() {
-    let failed = all(SEEDS.iter().copied());
+    let failed = all(&[Story::Fleet], SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_keep_the_promises_of_rollouts() {
+    let failed = all(&[Story::Rollouts], ROLLOUT_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 
 /// Runs seeds on all cores. Returns the failures.
 #[allow(clippy::disallowed_methods, reason = "each run has its own thread and its own virtual time")]
-fn all(seeds: impl Iterator<Item = u64> + Send) -> Vec<String> {
+fn all(stories: &[Story], seeds: impl Iterator<Item = u64> + Send) -> Vec<String> {
     let seeds = Mutex::new(seeds);
     let failed = Mutex::new(Vec::new());
     let threads = std::thread::available_parallelism().map_or(1, NonZeroUsize::get);
@@ -66,10 +104,12 @@ fn all(seeds: impl Iterator<Item = u64> + Send) -> Vec<String> {
             scope.spawn(|| {
                 loop {
                     let Some(seed) = seeds.lock().unwrap().next() else { return };
-                    if let Err(why) = story::run(seed, Keep::Nothing).and_then(|_| rollouts::run(seed)) {
+                    for story in stories {
+                        let Err(why) = story.run(seed, Keep::Nothing) else { continue };
                         println!("seed {seed} failed: {}", why.lines().next().unwrap_or_default());
                         failed.lock().unwrap().push(format!(
-                            "seed {seed} failed; replay it with `make sim SEED={seed}`\n{why}"
+                            "seed {seed} failed; replay it with `make sim STORY={} SEED={seed}`\n{why}",
+                            story.name()
                         ));
                     }
                 }
@@ -116,15 +156,18 @@ fn the_trace_of_a_seed() {
 }
 
 /// Runs for `make sim`: `SEEDS` seeds beginning with `FROM`, for at most `LIMIT` seconds; or one `SEED`, with its trace
-/// in the file `TRACE`.
+/// in the file `TRACE`. `STORY` selects one story.
 #[test]
 #[ignore = "runs as many seeds as it is told to: make sim"]
 fn many_seeds() {
+    let stories = Story::selected();
     if let Some(seed) = number("SEED") {
         let keep = std::env::var_os("TRACE").map_or(Keep::Summary, |path| Keep::File(path.into()));
-        match story::run(seed, keep).and_then(|report| rollouts::run(seed).map(|()| report)) {
-            Err(why) => panic!("seed {seed}: {why}"),
-            Ok(report) => println!("seed {seed}: {:?}", report.summary),
+        for story in stories {
+            match story.run(seed, keep.clone()) {
+                Err(why) => panic!("seed {seed}: {why}"),
+                Ok(summary) => println!("seed {seed}, {}: {summary}", story.name()),
+            }
         }
         return;
     }
@@ -138,7 +181,7 @@ fn many_seeds() {
         done.fetch_add(u64::from(in_time), Ordering::Relaxed);
         in_time
     });
-    let failed = all(seeds);
+    let failed = all(&stories, seeds);
     println!("{} seeds from {from} on in {:.0} s", done.into_inner(), began.elapsed().as_secs_f64());
     assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n\n"));
 }

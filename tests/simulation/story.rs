@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 use std::time::Duration;
 
 use actix_rt::System;
@@ -62,38 +62,45 @@ pub struct Report {
     pub text: Option<String>,
 }
 
-/// Runs one seed on a new thread. The error is the message of the failed check.
-#[allow(clippy::disallowed_methods, reason = "a run must not share its thread with another")]
+/// Runs one seed. The error is the message of the failed check.
 pub fn run(seed: u64, keep: Keep) -> Result<Report, String> {
+    on_own_thread(seed, move || {
+        let runtime = paused_runtime();
+        let mut story = {
+            let _inside = runtime.enter();
+            Story::new(seed, keep)
+        };
+        while !story.is_over {
+            in_system(&runtime, story.incarnation());
+        }
+        Report { summary: story.world.trace.summary(), text: story.world.trace.text() }
+    })
+}
+
+/// Runs a story on a new thread. The error is the message of its panic.
+#[allow(clippy::disallowed_methods, reason = "a run must not share its thread with another")]
+pub fn on_own_thread<T: Send + 'static>(
+    seed: u64,
+    story: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, String> {
     let run = std::thread::Builder::new().name(format!("seed {seed}"));
-    let run = run.spawn(move || on_this_thread(seed, keep)).map_err(|error| error.to_string())?;
-    run.join().map_err(message_of)
+    run.spawn(story).map_err(|error| error.to_string())?.join().map_err(|panic| {
+        let text = panic.downcast_ref::<String>().cloned();
+        text.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).unwrap_or_default()
+    })
 }
 
-/// Returns the message of a panic.
-pub fn message_of(panic: Box<dyn std::any::Any + Send>) -> String {
-    let text = panic.downcast_ref::<String>().cloned();
-    text.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).unwrap_or_default()
+/// Returns a runtime with virtual time.
+pub fn paused_runtime() -> Arc<Runtime> {
+    Arc::new(Builder::new_current_thread().enable_time().start_paused(true).build().unwrap())
 }
 
-fn on_this_thread(seed: u64, keep: Keep) -> Report {
-    let runtime = Builder::new_current_thread().enable_time().start_paused(true).build().unwrap();
-    let runtime = Arc::new(runtime);
-    let mut story = {
-        let _inside = runtime.enter();
-        Story::new(seed, keep)
-    };
-    while !story.is_over {
-        one_incarnation(&runtime, &mut story);
-    }
-    Report { summary: story.world.trace.summary(), text: story.world.trace.text() }
-}
-
-/// Runs one incarnation of the controller on an actix system of its own. The runtime and virtual time continue.
-fn one_incarnation(runtime: &Arc<Runtime>, story: &mut Story) {
+/// Runs one incarnation of the controller on an actix system of its own, which ends all its tasks. The runtime and
+/// virtual time continue.
+pub fn in_system<T>(runtime: &Arc<Runtime>, incarnation: impl Future<Output = T>) -> T {
     let shared = runtime.clone();
     let system = System::with_tokio_rt(move || shared);
-    system.block_on(story.incarnation());
+    let result = system.block_on(incarnation);
     drop(system);
     // Aborted tasks are dropped at their next poll.
     runtime.block_on(async {
@@ -101,6 +108,16 @@ fn one_incarnation(runtime: &Arc<Runtime>, story: &mut Story) {
             tokio::task::yield_now().await;
         }
     });
+    result
+}
+
+/// Installs the CRDs, which are only generated once.
+pub fn install_crds(server: &Server) {
+    static CRDS: LazyLock<Vec<Value>> =
+        LazyLock::new(|| solar_api::crds().iter().map(|crd| json!(crd)).collect());
+    for crd in CRDS.iter() {
+        server.install(crd.clone()).unwrap();
+    }
 }
 
 /// The state that survives the incarnations of the controller.
@@ -266,9 +283,7 @@ impl Story {
             .request_log_capacity(200)
             .watch_window(64)
             .build();
-        for crd in solar_api::crds() {
-            server.apply_crd(crd).unwrap();
-        }
+        install_crds(&server);
         if packages::are_in(seed) {
             for crd in solar_api::package_crds() {
                 server.apply_crd(crd).unwrap();
@@ -911,7 +926,6 @@ fn hook_up(world: &Arc<World>, plan: Plan, seed: u64) {
     }
 }
 
-/// Returns the rates of API faults, per 1,000 requests to which they can apply.
 /// Returns how often the API server fails, per 1,000 requests.
 pub fn api_rates() -> FaultRates {
     FaultRates {

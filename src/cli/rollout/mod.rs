@@ -134,6 +134,19 @@ pub fn run(command: &RolloutCommand) -> ExitCode {
 /// # Errors
 /// Says why it cannot be done.
 pub async fn execute(command: &RolloutCommand, client: &Client, clock: &Clock) -> Result<u8, String> {
+    execute_with(command, client, clock, say).await
+}
+
+/// As [`execute`], but gives the answer to `print`. Only `status` prints by itself.
+///
+/// # Errors
+/// Says why it cannot be done.
+pub async fn execute_with(
+    command: &RolloutCommand,
+    client: &Client,
+    clock: &Clock,
+    print: impl FnOnce(&str),
+) -> Result<u8, String> {
     let name = command.release().name(client.default_namespace())?;
     let subject = Subject { release: staged(client, &name).await?, client, name };
     let text = match command {
@@ -149,7 +162,7 @@ pub async fn execute(command: &RolloutCommand, client: &Client, clock: &Clock) -
         RolloutCommand::Skip { targets, revision, .. } => subject.skip(targets, revision.as_deref()).await?,
         RolloutCommand::Undo { to_revision, now, .. } => subject.undo(to_revision.as_deref(), *now).await?,
     };
-    say(text.trim_end());
+    print(text.trim_end());
     Ok(0)
 }
 

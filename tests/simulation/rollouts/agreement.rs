@@ -1,0 +1,59 @@
+//! The gates, the counts, the conditions of the Targets and the deliveries behind the page must agree.
+
+use serde_json::json;
+use solar_core::delivery::{Contact, State};
+use solar_core::target::deliveries;
+
+use super::attempt::Verdict;
+use super::commands::COPY;
+use crate::support::Simulation;
+
+/// Checks a fleet whose Targets are all bound, and not suspended.
+pub fn check(sim: &Simulation) -> Verdict {
+    let status = sim.server.get_object("Release", "fleet", "web").unwrap()["status"].take();
+    let app = &sim.running.app;
+    let (cache, wanted) = (app.cache.read(), status["rollout"]["revision"].as_str());
+    let mut counts = json!({ "installed": 0, "installing": 0, "failed": 0, "unknown": 0 });
+    let mut pushed = 0;
+    for target in cache.targets.iter().filter(|target| &*target.meta.name.name != COPY) {
+        let name = &target.meta.name.name;
+        let [delivery] = &deliveries(&cache, target, app.clock.wall())[..] else {
+            return Err(format!("{name} does not have one delivery"));
+        };
+        let count = &mut counts[format!("{:?}", delivery.count(wanted)).to_lowercase()];
+        *count = json!(count.as_u64().unwrap() + 1);
+        pushed += u64::from(delivery.is_pushed && delivery.content.as_deref() == wanted);
+        let shown = sim.condition("Target", "fleet", name, "Installed").unwrap_or_default().1;
+        let expected: &[&str] = match (&delivery.state, delivery.contact) {
+            (_, Contact::None) => &[""],
+            (_, Contact::Lost(_)) => &["Silent"],
+            (State::Installed, _) => &["UpToDate"],
+            (State::Failed(_), _) => &["Failed", "Unhealthy"],
+            _ => &["Installing"],
+        };
+        if !expected.contains(&shown.as_str()) {
+            return Err(format!("{name} shows {shown:?} for {delivery:?}"));
+        }
+    }
+    if status["targets"] != counts && !(status["targets"].is_null() && cache.reports.is_empty()) {
+        return Err(format!("the Release counts {}, but its deliveries are {counts}", status["targets"]));
+    }
+    gates_agree(sim, &status["rollout"], counts["installed"].as_u64().unwrap(), pushed)
+}
+
+/// Checks that no more Targets are done than have passed their gate or are skipped.
+fn gates_agree(sim: &Simulation, state: &serde_json::Value, installed: u64, pushed: u64) -> Verdict {
+    let spec = sim.server.get_object("Release", "fleet", "web").unwrap()["spec"]["rollout"].take();
+    let list = |value: &serde_json::Value| value.as_array().cloned().unwrap_or_default();
+    let skipped = list(&spec["skips"]).iter().filter(|it| it["revision"] == state["revision"]).count() as u64;
+    let (mut done, mut done_with_report) = (0, 0);
+    for (stage, spec) in list(&state["stages"]).iter().zip(list(&spec["stages"])) {
+        let count = stage["done"].as_u64().unwrap_or_default();
+        done += count;
+        done_with_report += if spec["gate"] == "Rendered" { 0 } else { count };
+    }
+    if done > pushed + skipped || done_with_report > installed + skipped {
+        return Err(format!("{done} Targets are done, but {pushed} have the chart and {installed} run it"));
+    }
+    Ok(())
+}
