@@ -1,6 +1,6 @@
-//! The cost of reports, with the embedded servers: the memory and the writes of `run` for a fleet before and after it
-//! reports, the memory of an agent with 200 Releases, and the cost of stages and of `plan`.
-//! An argument sets the number of Targets. Asserts nothing.
+//! The cost of reports: the memory and the writes of `run` for a fleet before and after it
+//! reports, the memory of an agent with 200 Releases and 5,000 Deployments, its reports while a Pod flaps, and the cost of stages and of `plan`.
+//! An argument sets the number of Targets; 0 only measures the agent. Asserts nothing.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_precision_loss,
@@ -24,7 +24,7 @@ use solar_api::{TargetReport, TargetReportSpec};
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 
 use crate::program::Program;
-use crate::test_cluster::{ServerKind, TestCluster};
+use crate::test_cluster::{ServerKind, TestCluster, merge_patch};
 
 const RELEASES: [&str; 3] = ["one", "two", "three"];
 /// Long enough for actors to be passivated.
@@ -32,7 +32,10 @@ const IDLE_TIME: Duration = Duration::from_secs(20);
 
 fn main() {
     agent();
-    fleet(std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(10_000));
+    match std::env::args().find_map(|argument| argument.parse().ok()).unwrap_or(10_000) {
+        0 => {}
+        targets => fleet(targets),
+    }
 }
 
 /// Returns a line of /proc/PID/status in MiB.
@@ -55,30 +58,50 @@ fn object(cluster: &TestCluster, kind: &str, name: &str, spec: Value) -> Value {
     json!({ "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec })
 }
 
+/// Creates or changes an object in `flux-system`, with its status.
+fn put(cluster: &TestCluster, object: &Value) {
+    let [version, kind, name] =
+        [&object["apiVersion"], &object["kind"], &object["metadata"]["name"]].map(|it| it.as_str().unwrap());
+    let plural = format!("{}s", kind.to_lowercase()).replace("ys", "ies");
+    let collection = format!("/apis/{version}/namespaces/flux-system/{plural}");
+    let path = format!("{collection}/{name}/status");
+    let write_status = || cluster.send(merge_patch(&path), &json!({ "status": object["status"] }));
+    if write_status().is_err() {
+        cluster.ensure(&collection, object);
+        write_status().unwrap();
+    }
+}
+
+/// Needs kube-apiserver, because the embedded one has no Deployments.
 fn agent() {
-    let cluster = TestCluster::new(ServerKind::Embedded, "agent").unwrap();
-    let server = cluster.embedded_server().unwrap();
+    let Some(cluster) = TestCluster::new(ServerKind::Real, "agent") else { return };
     cluster.install_examples();
     for crd in flux_objects::flux_crds() {
-        server.apply_crd(crd).unwrap();
+        cluster.ensure("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd);
+        let [group, version, plural] = ["/spec/group", "/spec/versions/0/name", "/spec/names/plural"]
+            .map(|path| crd.pointer(path).unwrap().as_str().unwrap());
+        cluster.until("the CRD is served", None, || {
+            cluster.get(&format!("/apis/{group}/{version}/{plural}")).is_some()
+        });
     }
-    server
-        .install(json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "flux-system" } }))
-        .unwrap();
+    cluster.ensure("/api/v1/namespaces", &json!({ "metadata": { "name": "flux-system" } }));
     let install = |version: &str| {
         let mut objects = flux_objects::level("bootstrap", &json!({}), version).to_vec();
         for name in (0..200).map(|number| format!("release-{number}")) {
-            let middle =
-                json!({ "meta.helm.sh/release-name": "bootstrap", "solar.opendefense.cloud/release": name });
-            let inner =
-                json!({ "meta.helm.sh/release-name": name, "solar.opendefense.cloud/component": "app" });
-            objects.extend(flux_objects::level(&name, &middle, version));
-            objects.extend(flux_objects::level(&format!("{name}-app"), &inner, version));
+            let mut release = flux_objects::release(&name, version);
+            let entry = |number| json!({ "id": format!("flux-system_{name}-{number}_apps_Deployment") });
+            release[2]["status"]["inventory"] = json!({ "entries": (0..25).map(entry).collect::<Vec<_>>() });
+            objects.extend(release);
         }
         for object in objects {
-            server.install(object).unwrap();
+            put(&cluster, &object);
         }
     };
+    let set_available = |release: u32, number: u32, pods| {
+        let [name, release] = [format!("release-{release}-{number}"), format!("release-{release}-app")];
+        put(&cluster, &flux_objects::deployment(&name, &release, pods));
+    };
+    (0..5_000).for_each(|number| set_available(number / 25, number % 25, 3));
     install("0.0.1");
     let mut command = program::program();
     command.args(["agent", &format!("{}/lab", cluster.namespace("fleet"))]);
@@ -92,13 +115,22 @@ fn agent() {
         cluster.until("the agent has reported", Some(&agent.log), || {
             let report = cluster.get(&cluster.fleet("targetreports/lab")).unwrap_or_default();
             let releases = report["spec"]["releases"].as_array().into_iter().flatten();
-            releases.filter(|it| it["state"] == "Installed" && it["chartVersion"] == *chart).count() == 200
+            releases.filter(|it| it["health"]["state"] == "Healthy" && it["chartVersion"] == *chart).count()
+                == 200
         });
     }
     let [resident, peak, own] = ["VmRSS:", "VmHWM:", "RssAnon:"].map(|field| memory(agent.id(), field));
     println!(
-        "an agent with 200 Releases after five upgrades: {resident:.1} MiB, peak {peak:.1} MiB, without its code {own:.1} MiB"
+        "an agent with 200 Releases and 5,000 Deployments after five upgrades: {resident:.1} MiB, peak {peak:.1} MiB, without its code {own:.1} MiB"
     );
+    let report = || cluster.get(&cluster.fleet("targetreports/lab")).unwrap();
+    let writes = || report()["metadata"]["generation"].as_i64().unwrap();
+    let before = writes();
+    for second in 0..60 {
+        set_available(0, 0, 2 + second % 2);
+        cluster.pause(Duration::from_secs(1));
+    }
+    println!("a Pod that flaps every second: {} reports in the first minute", writes() - before);
 }
 
 fn fleet(targets: usize) {

@@ -323,7 +323,9 @@ tests:
     interval: 1m
     input_series:
       - series: solar_targets_installed{namespace="solar-system", job="solar", pod="a", installed="False", reason="Failed"}
-        values: 0x4 2x30
+        values: 0x9 1x25
+      - series: solar_targets_installed{namespace="solar-system", job="solar", pod="a", installed="False", reason="Unhealthy"}
+        values: 0x4 1x30
     alert_rule_test:
       - alertname: SolarInstallationFails
         eval_time: 19m
@@ -333,7 +335,7 @@ tests:
           - exp_labels: { severity: warning, namespace: solar-system, job: solar }
             exp_annotations:
               summary: A Release fails on a cluster.
-              description: 2 Targets report a chart that fails, or that was suspended or edited.
+              description: 2 Targets report a chart that fails, is unhealthy, or was suspended or edited.
               runbook: solar-controller docs troubleshoot#a-release-fails-on-a-cluster
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-release-fails-on-a-cluster
 
@@ -372,6 +374,24 @@ tests:
               description: Nothing is known about the clusters of 3 Targets.
               runbook: solar-controller docs troubleshoot#a-cluster-is-silent
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-is-silent
+
+  - name: SolarApprovalOverdue
+    interval: 1m
+    input_series:
+      - series: solar_rollouts_longest_approval_seconds{namespace="solar-system", job="solar", pod="a"}
+        values: 85800+60x30
+    alert_rule_test:
+      - alertname: SolarApprovalOverdue
+        eval_time: 15m
+      - alertname: SolarApprovalOverdue
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: solar-system, job: solar }
+            exp_annotations:
+              summary: A rollout has waited for an approval for more than a day.
+              description: It has waited for 1d 0h 7m 0s.
+              runbook: solar-controller docs troubleshoot#an-approval-is-overdue
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#an-approval-is-overdue
 
   - name: SolarRolloutStalled
     interval: 1m

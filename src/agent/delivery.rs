@@ -1,6 +1,6 @@
 //! Writes the report when it is due.
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::Client;
 use kube::api::{Api, PatchParams, PostParams};
@@ -8,11 +8,12 @@ use serde_json::json;
 use solar_api::{TargetReport, TargetReportSpec};
 use solar_core::object::ObjectName;
 use solar_core::target_report::{DEFAULT_INTERVAL, arrival};
-use solar_report::{Flux, HelmRelease, OciRepository, report};
-use tokio::sync::watch::Receiver;
+use solar_report::{Flux, HelmRelease, OciRepository};
+use tokio::sync::watch::{Receiver, Sender};
 
 use super::follow::Listing;
 use super::schedule::Schedule;
+use super::workloads::Watched;
 use super::{Agent, ProblemLog, Target, flux};
 use crate::adapters::kubernetes::{Problem, json_patch};
 
@@ -22,12 +23,26 @@ const TOLERATED_SKEW: SignedDuration = SignedDuration::from_secs(30);
 const FIND: &str = "find the Target";
 const WHAT: &str = "write the report";
 
-/// Returns the report without its time, or `None` while the state of the cluster is unknown. Then the agent is silent.
-fn current(releases: &Listing<HelmRelease>, sources: &Listing<OciRepository>) -> Option<TargetReportSpec> {
+/// Returns the report without its time, and when it changes without an event. Returns `None` while the state of the cluster
+/// is unknown. Then the agent is silent.
+fn current(
+    releases: &Listing<HelmRelease>,
+    sources: &Listing<OciRepository>,
+    workloads: &Sender<Watched>,
+    now: Timestamp,
+) -> Option<(TargetReportSpec, Option<Timestamp>)> {
     match (releases, sources) {
-        (Listing::Current(releases), Listing::Current(sources)) => Some(report(Flux { releases, sources })),
+        (Listing::Current(releases), Listing::Current(sources)) => {
+            let mut report = None;
+            // What a report makes the workloads forget is no news.
+            workloads.send_if_modified(|watched| {
+                report = watched.report(Flux { releases, sources }, now);
+                false
+            });
+            report
+        }
         (Listing::Lost(Problem::NotFound), _) | (_, Listing::Lost(Problem::NotFound)) => {
-            Some(flux::missing())
+            Some((flux::missing(), None))
         }
         _ => None,
     }
@@ -38,12 +53,14 @@ pub(super) async fn deliver(
     agent: &Agent,
     mut releases: Receiver<Listing<HelmRelease>>,
     mut sources: Receiver<Listing<OciRepository>>,
+    workloads: &Sender<Watched>,
     mut targets: Receiver<Listing<Target>>,
 ) {
     let (mut schedule, mut log) = (Schedule::new(agent.rng("reports")), ProblemLog::default());
     let mut writer = Writer { agent, client: None, skew: SignedDuration::ZERO };
     let (mut target, mut target_log) = (None, ProblemLog::default());
     let reporter = format!("{:016x}", agent.rng("reporter").u64(..));
+    let mut health = workloads.subscribe();
     loop {
         let has_target = match &*targets.borrow_and_update() {
             Listing::Current(found) => {
@@ -58,8 +75,9 @@ pub(super) async fn deliver(
             Listing::Lost(_) => true,
             Listing::Pending => false,
         };
-        let report =
-            current(&releases.borrow_and_update(), &sources.borrow_and_update()).filter(|_| has_target);
+        let wall = agent.clock.wall();
+        let found = current(&releases.borrow_and_update(), &sources.borrow_and_update(), workloads, wall);
+        let (report, changes_at) = found.filter(|_| has_target).unzip();
         let target_uid = target.as_ref().and_then(|it| it.uid.clone());
         let requested_at = target.as_ref().and_then(|it| it.requested_at).map(Time);
         let report = report.map(|it| TargetReportSpec {
@@ -84,12 +102,15 @@ pub(super) async fn deliver(
             }
             continue;
         }
+        let change = changes_at.flatten().map(|at| now + at.duration_since(wall).unsigned_abs());
+        let wake = due.into_iter().chain(change).min();
         tokio::select! {
             biased;
             _ = releases.changed() => {}
             _ = sources.changed() => {}
+            _ = health.changed() => {}
             _ = targets.changed() => {}
-            () = tokio::time::sleep_until(agent.clock.instant(due.unwrap_or(now))), if due.is_some() => {}
+            () = tokio::time::sleep_until(agent.clock.instant(wake.unwrap_or(now))), if wake.is_some() => {}
         }
     }
 }
@@ -110,7 +131,10 @@ impl Writer<'_> {
         };
         let now = self.agent.clock.wall();
         let observed = now.saturating_add(self.skew).unwrap_or(now);
-        let spec = TargetReportSpec { observed_at: Some(Time(observed)), ..report.clone() };
+        let mut spec = TargetReportSpec { observed_at: Some(Time(observed)), ..report.clone() };
+        for Time(since) in spec.releases.iter_mut().filter_map(|it| it.health.as_mut()?.since.as_mut()) {
+            *since = since.saturating_add(self.skew).unwrap_or(*since);
+        }
         let stored = store(&client, &self.agent.target, spec).await?;
         let error = arrival(&stored.metadata).map(|arrived| arrived.duration_since(observed));
         if let Some(error) = error.filter(|error| error.abs() > TOLERATED_SKEW) {

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use kube::Client;
+use jiff::Timestamp;
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams};
+use kube::{Client, ResourceExt as _};
 use serde_json::Value;
 use solar_api::TargetReportSpec;
-use solar_report::{Flux, report, without_flux};
+use solar_report::{Flux, WorkloadKind, Workloads, report, report_with_health, without_flux};
 
+use super::workloads;
 use crate::adapters::kubernetes::Problem;
 
 /// Objects per page. HelmReleases are large, and only a small part of each is kept.
@@ -21,12 +23,31 @@ pub(super) fn oci_repositories() -> ApiResource {
     ApiResource::from_gvk(&GroupVersionKind::gvk("source.toolkit.fluxcd.io", "v1", "OCIRepository"))
 }
 
-/// Returns the name of an object, and the part of it that is kept.
-pub(super) fn entry<T: for<'a> From<&'a Value>>(object: DynamicObject) -> (String, T) {
+/// Returns the API for a kind in one namespace, or else in all.
+pub(super) fn api(client: Client, namespace: Option<&str>, resource: &ApiResource) -> Api<DynamicObject> {
+    match namespace {
+        Some(namespace) => Api::namespaced_with(client, namespace, resource),
+        None => Api::all_with(client, resource),
+    }
+}
+
+/// Returns the name of an object in a list of `namespace`, or its `NAMESPACE/NAME` in a list of all namespaces.
+pub(super) fn key(object: &DynamicObject, namespace: Option<&str>) -> String {
+    match namespace {
+        Some(_) => object.name_any(),
+        None => format!("{}/{}", object.namespace().unwrap_or_default(), object.name_any()),
+    }
+}
+
+/// Returns the key of an object, and the part of it that is kept.
+pub(super) fn entry<T: for<'a> From<&'a Value>>(
+    object: DynamicObject,
+    namespace: Option<&str>,
+) -> (String, T) {
+    let key = key(&object, namespace);
     let DynamicObject { metadata, mut data, .. } = object;
-    let name = metadata.name.clone().unwrap_or_default();
     data["metadata"] = serde_json::to_value(metadata).unwrap_or_default();
-    (name, T::from(&data))
+    (key, T::from(&data))
 }
 
 /// Returns the report of a cluster that lacks the kinds of Flux.
@@ -38,32 +59,41 @@ pub(super) fn missing() -> TargetReportSpec {
 ///
 /// # Errors
 /// If the objects cannot be listed.
-pub async fn read(client: &Client, namespace: &str) -> Result<TargetReportSpec, Problem> {
+pub async fn read(client: &Client, namespace: &str, now: Timestamp) -> Result<TargetReportSpec, Problem> {
     let listed = async {
-        // In this order, a source is at least as new as the chart that contains it.
-        let releases = list(client, namespace, helm_releases()).await?;
-        Ok((releases, list(client, namespace, oci_repositories()).await?))
+        // In this order, a source or a workload is at least as new as the chart that contains it.
+        let releases = list(client, Some(namespace), helm_releases(), ListParams::default()).await?;
+        Ok((releases, list(client, Some(namespace), oci_repositories(), ListParams::default()).await?))
     };
-    match listed.await {
-        Ok((releases, sources)) => Ok(report(Flux { releases: &releases, sources: &sources })),
-        Err(Problem::NotFound) => Ok(missing()),
-        Err(problem) => Err(problem),
+    let (releases, sources) = match listed.await {
+        Err(Problem::NotFound) => return Ok(missing()),
+        listed => listed?,
+    };
+    let (flux, mut found) = (Flux { releases: &releases, sources: &sources }, Workloads::default());
+    for &kind in WorkloadKind::ALL {
+        let params = ListParams::default().labels(&workloads::selector(namespace));
+        match list(client, None, workloads::resource(kind), params).await {
+            Err(problem) if workloads::is_refusal(&problem) => return Ok(report(flux)),
+            listed => found.list(kind, listed?, now),
+        }
     }
+    Ok(report_with_health(flux, &mut found, now).0)
 }
 
 async fn list<T>(
     client: &Client,
-    namespace: &str,
+    namespace: Option<&str>,
     resource: ApiResource,
+    params: ListParams,
 ) -> Result<BTreeMap<String, T>, Problem>
 where
     T: for<'a> From<&'a Value>,
 {
-    let api = Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource);
-    let (mut objects, mut params) = (BTreeMap::new(), ListParams::default().limit(PAGE));
+    let api = api(client.clone(), namespace, &resource);
+    let (mut objects, mut params) = (BTreeMap::new(), params.limit(PAGE));
     loop {
         let page = api.list(&params).await.map_err(super::problem)?;
-        objects.extend(page.items.into_iter().map(entry));
+        objects.extend(page.items.into_iter().map(|object| entry(object, namespace)));
         match page.metadata.continue_.filter(|token| !token.is_empty()) {
             Some(token) => params = params.continue_token(&token),
             None => return Ok(objects),

@@ -1,6 +1,6 @@
-//! The agent: watches Flux on one cluster, and keeps the TargetReport of that cluster up to date.
+//! The agent: watches Flux and its workloads on one cluster, and keeps the TargetReport of that cluster up to date.
 //!
-//! Three watches keep the newest state of their objects, and nothing is queued. The report is computed from that state
+//! Watches keep the newest state of their objects, and nothing is queued. The report is computed from that state
 //! when it is due, so an outage piles up nothing.
 
 mod delivery;
@@ -8,11 +8,12 @@ mod fetch;
 pub mod flux;
 mod follow;
 mod schedule;
+mod workloads;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::BoxFuture;
+use futures::future::{BoxFuture, join_all};
 use jiff::Timestamp;
 use kube::Client;
 use kube::api::ApiResource;
@@ -20,6 +21,7 @@ use kube::runtime::watcher;
 use serde_json::Value;
 use solar_core::object::ObjectName;
 use solar_core::target_report;
+use solar_report::WorkloadKind;
 use tokio::sync::watch;
 
 pub use self::delivery::store;
@@ -78,22 +80,40 @@ impl Agent {
         let (releases, sources, target) = (channel(), channel(), channel());
         let of_flux = |resource| Source {
             connect: &self.cluster,
-            namespace: &self.flux_namespace,
+            namespace: Some(&self.flux_namespace),
             resource,
             config: watcher::Config::default(),
         };
         let own_target = Source {
             connect: &self.management,
-            namespace: &self.target.namespace,
+            namespace: Some(&self.target.namespace),
             resource: ApiResource::erase::<solar_api::Target>(&()),
             // RBAC allows a list by name only with this selector.
             config: watcher::Config::default().fields(&format!("metadata.name={}", self.target.name)),
         };
+        let watched = &watch::Sender::default();
+        let of_kind = |&kind: &WorkloadKind| async move {
+            let source = Source {
+                connect: &self.cluster,
+                namespace: None,
+                resource: workloads::resource(kind),
+                config: watcher::Config::default().labels(&workloads::selector(&self.flux_namespace)),
+            };
+            let store = workloads::OfKind { kind, to: watched, clock: self.clock };
+            follow(source, &store, self.rng(kind.as_str())).await;
+        };
         tokio::join!(
+            join_all(WorkloadKind::ALL.iter().map(of_kind)),
             follow(of_flux(flux::helm_releases()), &releases, self.rng("releases")),
             follow(of_flux(flux::oci_repositories()), &sources, self.rng("sources")),
             follow(own_target, &target, self.rng("target")),
-            Box::pin(delivery::deliver(self, releases.subscribe(), sources.subscribe(), target.subscribe())),
+            Box::pin(delivery::deliver(
+                self,
+                releases.subscribe(),
+                sources.subscribe(),
+                watched,
+                target.subscribe()
+            )),
             Box::pin(fetch::request_fetches(self, sources.subscribe(), target.subscribe())),
         );
     }
@@ -124,6 +144,13 @@ impl ProblemLog {
         if self.0.as_ref() != Some(&problem) {
             tracing::warn!(problem, "cannot {what}; trying again");
             self.0 = Some(problem);
+        }
+    }
+
+    fn does_without(&mut self, what: &str, consequence: &str) {
+        if self.0.as_deref() != Some(consequence) {
+            tracing::info!("may not {what}, so {consequence}");
+            self.0 = Some(consequence.to_owned());
         }
     }
 

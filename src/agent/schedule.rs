@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use solar_api::{ChartState, TargetReportSpec};
+use solar_api::{ChartState, HealthState, ReportedChart, TargetReportSpec};
 use solar_core::moment::Moment;
 use solar_core::retry;
 
@@ -10,6 +10,8 @@ use solar_core::retry;
 const SETTLED: Duration = Duration::from_millis(100);
 /// How long a change in progress waits. Most are finished by then, and need only one write.
 const IN_PROGRESS: Duration = Duration::from_secs(10);
+/// The time between two writes that only differ in the numbers of unhealthy workloads.
+const NUMBERS: Duration = Duration::from_secs(30);
 /// The shortest time between two writes.
 const GAP: Duration = Duration::from_secs(1);
 
@@ -66,13 +68,17 @@ impl Schedule {
         let mut due = sent.at + interval.mul_f64(sent.share);
         if sent.report == *report {
             self.differs_since = None;
+        } else if without_numbers(&sent.report) == without_numbers(report) {
+            (due, self.differs_since) = (due.min(sent.at + NUMBERS), None);
         } else {
             let charts = |report: &'a TargetReportSpec| report.bootstrap.iter().chain(&report.releases);
             let installing = charts(report).filter(|chart| chart.state == ChartState::Installing);
             // A chart that is stuck does not delay the results of others.
             let mut begun = installing.filter(|chart| !charts(&sent.report).any(|before| before == *chart));
             let is_answer = report.requested_at != sent.report.requested_at;
-            let wait = if begun.next().is_some() && !is_answer { IN_PROGRESS } else { SETTLED };
+            let is_urgent =
+                is_answer || unhealthy(report).any(|it| unhealthy(&sent.report).all(|name| name != it));
+            let wait = if begun.next().is_some() && !is_urgent { IN_PROGRESS } else { SETTLED };
             due = due.min(*self.differs_since.get_or_insert(now) + wait);
         }
         due.max(self.not_before)
@@ -92,10 +98,23 @@ impl Schedule {
     }
 }
 
+/// Returns the names of the unhealthy releases.
+fn unhealthy(report: &TargetReportSpec) -> impl Iterator<Item = &str> {
+    let is_unhealthy =
+        |it: &&ReportedChart| it.health.as_ref().is_some_and(|it| it.state != HealthState::Healthy);
+    report.releases.iter().filter(is_unhealthy).map(|release| &*release.name)
+}
+
+fn without_numbers(report: &TargetReportSpec) -> TargetReportSpec {
+    let mut report = report.clone();
+    for health in report.releases.iter_mut().filter_map(|release| release.health.as_mut()) {
+        (health.since, health.message) = (None, None);
+    }
+    report
+}
+
 #[cfg(test)]
 mod tests {
-    use solar_api::ReportedChart;
-
     use super::*;
 
     const INTERVAL: Duration = Duration::from_secs(300);

@@ -31,9 +31,11 @@ pub struct ReportArgs {
 pub fn run(args: &ReportArgs) -> Result<(), String> {
     let name = args.target.full_name()?;
     let connection = args.connect.open()?;
-    let observed_at = Some(Time(Clock::machine().wall()));
-    let read = connection.runtime.block_on(flux::read(&connection.client, &args.flux_namespace));
-    let spec = read.map_err(|problem| explain("the objects of Flux", &connection.url, &problem))?;
+    let now = Clock::machine().wall();
+    let observed_at = Some(Time(now));
+    let read = connection.runtime.block_on(flux::read(&connection.client, &args.flux_namespace, now));
+    let spec = read
+        .map_err(|problem| explain("the objects of Flux and their workloads", &connection.url, &problem))?;
     if spec.bootstrap_version == 0 {
         let url = &connection.url;
         super::warn(&format!(

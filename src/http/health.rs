@@ -109,6 +109,10 @@ fn count_targets(app: &App) {
             |it: &&Vec<_>| condition::find(it, rolled_out::TYPE).is_some_and(|it| it.reason == *reason);
         gauge!("solar_rollouts", "reason" => *reason).set(number(staged.iter().filter(has_reason).count()));
     }
+    let states = staged.iter().filter_map(|conditions| condition::find(conditions, rolled_out::TYPE));
+    let approvals = states.filter(|it| it.reason == rolled_out::AWAITING_APPROVAL);
+    let waited = approvals.map(|it| app.clock.wall().duration_since(it.last_transition_time.0)).max();
+    gauge!("solar_rollouts_longest_approval_seconds").set(waited.unwrap_or_default().as_secs_f64());
     let delay = cache.installations().longest_delay(app.clock.wall());
     gauge!("solar_targets_longest_installation_seconds").set(delay.as_secs_f64());
     for (reason, wait) in cache.readiness().longest_waits(app.clock.wall()) {

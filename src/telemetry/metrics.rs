@@ -177,6 +177,11 @@ pub const FAMILIES: &[Family] = &[
         "Releases with spec.rollout, by the reason of their RolledOut condition. Processes on standby report it, too.",
     ),
     gauge(
+        "solar_rollouts_longest_approval_seconds",
+        &[],
+        "The longest time for which a rollout has been AwaitingApproval, or 0. Processes on standby report it, too.",
+    ),
+    gauge(
         "solar_targets_installed",
         &["installed", "reason"],
         "Targets with a report, by status and reason of their Installed condition. Processes on standby report it, too.",

@@ -1,6 +1,9 @@
 //! The agent and `report` with the real Flux.
 
+use std::time::Instant;
+
 use serde_json::{Value, json};
+use test_bed::Behaviour;
 
 use crate::story::Story;
 
@@ -21,7 +24,7 @@ fn with_an_agent_installed_means_that_the_changed_workload_runs() {
     let agent = story.connect_with_agent("edge");
     story.until_installed_is("Target", "edge", "UpToDate");
     let mut times = ["a", "b", "c", "d", "e"].map(|message| {
-        let began = std::time::Instant::now();
+        let began = Instant::now();
         story.edit("Release", "web", json!({ "values": { "message": message } }));
         story.until_installed_is("Release", "web", "Installing");
         story.until_installed_is("Target", "edge", "UpToDate");
@@ -54,6 +57,48 @@ fn with_an_agent_installed_means_that_the_changed_workload_runs() {
     story.until_installed_is("Target", "edge", "UpToDate");
     story.until_running(0, "by hand");
     assert!(!agent.log().contains("orbidden"), "a permission is missing: {}", agent.log());
+}
+
+/// `make bench` runs this, too.
+#[test]
+#[allow(clippy::disallowed_methods, reason = "the printed figures are real time")]
+fn with_an_agent_a_soak_ends_on_time_and_a_crash_is_reported() {
+    let Some(mut story) = Story::new("health") else { return };
+    story.create_target("prod", &[]);
+    story.kubectl(&["label", "target", "edge", "ring=canary"]);
+    let canary =
+        json!({ "name": "canary", "targetSelector": { "matchLabels": { "ring": "canary" } }, "soak": "3s" });
+    // `prod` has no cluster.
+    let rollout = json!({ "stages": [canary, { "name": "rest", "maxSilent": "100%" }] });
+    story
+        .create_release("web", json!({ "values": { "name": "web", "image": "soaked" }, "rollout": rollout }));
+    for target in ["edge", "prod"] {
+        story.bind(target, "web");
+    }
+    story.controller.start();
+    story.next_chart("edge");
+    story.next_chart("prod");
+    let _agent = story.connect_with_agent("edge");
+    story.until_condition("Release", "web", "RolledOut", "Complete");
+
+    story.edit("Release", "web", json!({ "values": { "message": "second" } }));
+    story.until_condition("Release", "web", "RolledOut", "Soaking");
+    let rollout = || story.get("Release", "web")["status"]["rollout"].take();
+    let began: jiff::Timestamp = rollout()["soakTime"].as_str().unwrap().parse().unwrap();
+    story.until("the soak has ended", || rollout()["stage"] != "canary");
+    let late = jiff::Timestamp::now().duration_since(began).as_secs_f64() - 3.0;
+    println!("from the end of a soak's time to the next stage: {late:.1} s");
+
+    let health = |story: &Story| story.get("TargetReport", "edge")["spec"]["releases"][0]["health"].take();
+    assert_eq!(health(&story), json!({ "state": "Healthy" }));
+    let began = Instant::now();
+    story.play("soaked:1.0.0", Behaviour::Crashing);
+    story.until("the crash is reported", || health(&story)["state"] == "Unhealthy");
+    println!("from the crash of a Pod to the report: {:.1?}", began.elapsed());
+    let crashed = "Deployment health-apps/web has 0 of 1 Pods available";
+    assert_eq!(health(&story)["message"], crashed);
+    assert!(story.solar(&["report", "edge"]).contains(crashed));
+    story.until_installed_is("Target", "edge", "Installing");
 }
 
 #[test]

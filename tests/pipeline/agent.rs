@@ -12,9 +12,18 @@ use solar_controller::adapters::kubernetes::bounded;
 use solar_controller::agent::{Agent, Connect};
 use solar_core::object::ObjectName;
 
-use crate::flux_objects::{flux_crds, level};
+use crate::flux_objects::{crds, deployment, flux_crds, level, release};
 use crate::scene::pass;
 use crate::support::{object, on_paused_time, test_servers};
+
+/// The embedded API server lacks the group `apps`, so CRDs in this group stand in for it.
+const APPS: &str = "apps.test";
+
+fn to_stand_in<B>(mut request: http::Request<B>) -> http::Request<B> {
+    *request.uri_mut() =
+        request.uri().to_string().replace("/apis/apps/", &format!("/apis/{APPS}/")).parse().unwrap();
+    request
+}
 
 struct Scene {
     cluster: Server,
@@ -45,10 +54,49 @@ impl Scene {
         scene
     }
 
+    /// An agent on a cluster that runs the release `web` with a healthy Deployment.
+    async fn with_workload() -> Self {
+        let mut scene = Self::new();
+        scene.install_flux();
+        let kinds =
+            [("Deployment", "deployments"), ("StatefulSet", "statefulsets"), ("DaemonSet", "daemonsets")];
+        for crd in crds(kinds.map(|(kind, plural)| (APPS, "v1", kind, plural))) {
+            scene.cluster.apply_crd(crd).unwrap();
+        }
+        for object in release("web", "0.0.1") {
+            scene.cluster.install(object).unwrap();
+        }
+        scene.set_available(3);
+        scene.start(true);
+        pass(Duration::from_secs(2)).await;
+        assert_eq!(scene.health(), json!({ "state": "Healthy" }));
+        scene
+    }
+
+    fn set_available(&self, pods: u32) {
+        let mut object = deployment("app", "web-app", pods);
+        object["apiVersion"] = format!("{APPS}/v1").into();
+        self.cluster.install(object).unwrap();
+    }
+
+    fn health(&self) -> Value {
+        self.report()["releases"][0]["health"].take()
+    }
+
+    fn request_report(&self, at: &str) {
+        let mut target = self.management.get_object("Target", "fleet", "one").unwrap();
+        target["metadata"]["resourceVersion"].take();
+        target["status"]["reportRequestTime"] = at.into();
+        self.management.install(target).unwrap();
+    }
+
     fn start(&mut self, requests_fetches: bool) {
         let connect = |server: &Server| -> Connect {
             let server = server.clone();
-            Arc::new(move || std::future::ready(Ok(bounded(server.service_for("agent"), "default"))).boxed())
+            Arc::new(move || {
+                let service = tower::util::MapRequest::new(server.service_for("agent"), to_stand_in);
+                std::future::ready(Ok(bounded(service, "default"))).boxed()
+            })
         };
         let agent = Agent {
             target: ObjectName::new("fleet", "one"),
@@ -190,4 +238,48 @@ fn flux_is_asked_once_to_fetch_a_new_chart_unless_the_agent_is_read_only() {
             assert_eq!(scene.cluster.count_requests(Verb::Patch, "ocirepositories"), expected);
         });
     }
+}
+
+#[test]
+fn an_unavailable_deployment_is_reported_at_once_and_a_flapping_one_rarely() {
+    on_paused_time(|| async {
+        let scene = Scene::with_workload().await;
+        scene.management.reset_requests();
+        scene.set_available(0);
+        pass(Duration::from_secs(1)).await;
+        assert_eq!(scene.health()["message"], "Deployment flux-system/app has 0 of 3 Pods available");
+        for pods in [3, 2, 3, 1].into_iter().cycle().take(60) {
+            scene.set_available(pods);
+            pass(Duration::from_secs(1)).await;
+        }
+        assert!(scene.reports() <= 6, "{}", scene.reports());
+        scene.set_available(3);
+        pass(Duration::from_secs(8)).await;
+        assert_eq!(scene.health()["state"], "Unhealthy");
+        pass(Duration::from_secs(4)).await;
+        assert_eq!(scene.health()["state"], "Healthy");
+    });
+}
+
+#[test]
+fn a_request_is_answered_once_the_workloads_are_known_or_refused() {
+    on_paused_time(|| async {
+        let scene = Scene::with_workload().await;
+        let [first, second] = ["2026-01-01T00:00:01Z", "2026-01-01T00:00:02Z"];
+        scene.request_report(first);
+        pass(Duration::from_secs(1)).await;
+        assert_eq!(scene.report()["requestedAt"], first);
+        let fail = |fault| {
+            scene.cluster.set_faults(FaultPlan::default());
+            scene.cluster.add_fault(FaultRule::new(fault).actor("agent").resource("deployments"));
+            scene.cluster.cut_watches(|_| true);
+            pass(Duration::from_secs(70))
+        };
+        fail(Fault::Refuse).await;
+        scene.request_report(second);
+        pass(Duration::from_mins(10)).await;
+        assert_eq!(scene.report()["requestedAt"], first);
+        fail(Fault::status(403, "Forbidden", "no role")).await;
+        assert_eq!([&scene.report()["requestedAt"], &scene.health()], [&json!(second), &Value::Null]);
+    });
 }

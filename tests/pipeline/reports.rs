@@ -6,10 +6,11 @@ use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube_embedded::{Fault, FaultPlan, FaultRule, Server, TokioClock, Verb};
 use serde_json::{Value, json};
-use solar_api::{ChartState, ReportedChart, TargetReportSpec};
+use solar_api::{ChartState, Health, HealthState, ReportedChart, TargetReportSpec};
 use solar_controller::actors::app::Options;
 use solar_controller::agent;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
+use solar_controller::cli::dev::clusters;
 use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;
@@ -128,6 +129,63 @@ fn the_health_of_an_old_version_never_counts_for_the_new_one() {
         sim.delete("/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet/targetreports/one").await;
         pass(Duration::from_mins(2)).await;
         assert_eq!([state(&sim), installed(&sim, "Release", "web")], ["", ""]);
+    });
+}
+
+#[test]
+fn an_unhealthy_release_fails_after_30_seconds_whatever_the_clock_of_its_cluster_says() {
+    for ahead in [0, 3_600, -20] {
+        on_paused_time(move || async move {
+            let (sim, healthy) = up_to_date().await;
+            pass(Duration::from_mins(1)).await;
+            let unhealthy_for = |seconds: i64| {
+                let since =
+                    Some(Time(sim.running.app.clock.wall() + SignedDuration::from_secs(ahead - seconds)));
+                let mut report = healthy.clone();
+                let message = Some("Deployment web/app has 0 of 3 Pods available".to_owned());
+                report.releases[0].health = Some(Health { state: HealthState::Unhealthy, since, message });
+                report
+            };
+            try_send(&sim, "one", &unhealthy_for(10), ahead).await.unwrap();
+            pass(Duration::from_secs(14)).await;
+            assert_eq!((&*state(&sim), counts(&sim)), ("False Installing", json!([0, 1, 0, 0])), "{ahead}");
+            pass(Duration::from_secs(8)).await;
+            assert_eq!((&*state(&sim), counts(&sim)), ("False Unhealthy", json!([0, 0, 1, 0])), "{ahead}");
+            assert_eq!(
+                message(&sim),
+                "Release fleet/web is unhealthy on the cluster: Deployment web/app has 0 of 3 Pods available"
+            );
+            assert_eq!(warnings(&sim), ["InstallFailed"]);
+            try_send(&sim, "one", &unhealthy_for(0), ahead).await.unwrap();
+            assert_eq!(state(&sim), "False Unhealthy", "a restarted agent resets nothing");
+            try_send(&sim, "one", &healthy, ahead).await.unwrap();
+            assert_eq!(state(&sim), "True UpToDate");
+        });
+    }
+}
+
+#[test]
+fn a_simulated_workload_crashes_five_seconds_after_its_installation() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        let simulate = clusters::simulate(sim.client.clone(), sim.store.clone(), sim.running.app.clock);
+        let _clusters = object_actors::Spawner::default().spawn("clusters", simulate);
+        let run = |mode: &str, crash: Option<&str>| {
+            let labels = json!({ "metadata": { "labels": { solar_api::names::SIMULATE_LABEL: mode } } });
+            let (sim, values) = (&sim, json!({ "spec": { "values": { "simulatedCrash": crash } } }));
+            async move {
+                sim.patch("targets", "fleet", "one", labels).await;
+                sim.patch("releases", "fleet", "web", values).await;
+                pass(MOMENT).await;
+                let first = state(sim);
+                pass(Duration::from_secs(35)).await;
+                [first, state(sim)]
+            }
+        };
+        assert_eq!(run("running", Some("boom")).await, ["True UpToDate", "False Unhealthy"]);
+        assert!(message(&sim).ends_with("simulated: boom"), "{}", message(&sim));
+        assert_eq!(run("running", None).await, ["True UpToDate"; 2]);
+        assert_eq!(run("crashing", None).await, ["False Installing", "False Unhealthy"]);
     });
 }
 

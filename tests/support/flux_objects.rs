@@ -7,9 +7,44 @@ const KINDS: [(&str, &str, &str, &str); 2] = [
     ("source.toolkit.fluxcd.io", "v1", "OCIRepository", "ocirepositories"),
 ];
 
-/// CRDs that accept anything.
+/// The CRDs of Flux.
 pub fn flux_crds() -> [Value; 2] {
-    KINDS.map(|(group, version, kind, plural)| {
+    crds(KINDS)
+}
+
+/// A Deployment in `flux-system` that the HelmRelease `release` has installed. It needs all of its three Pods.
+pub fn deployment(name: &str, release: &str, available: u32) -> Value {
+    let labels =
+        json!({ "helm.toolkit.fluxcd.io/name": release, "helm.toolkit.fluxcd.io/namespace": "flux-system" });
+    let condition = json!({ "type": "Available", "status": if available == 3 { "True" } else { "False" } });
+    let variable = |number| json!({ "name": format!("SETTING_{number}"), "value": "x".repeat(40) });
+    let variables = (0..40).map(variable).collect::<Vec<_>>();
+    let pod = json!({
+        "metadata": { "labels": { "app": name } },
+        "spec": { "containers": [{ "name": "app", "image": "app", "env": variables }] },
+    });
+    json!({
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": { "name": name, "namespace": "flux-system", "labels": labels },
+        "spec": { "replicas": 3, "selector": { "matchLabels": { "app": name } }, "template": pod },
+        "status": {
+            "observedGeneration": 1, "replicas": 3, "readyReplicas": available, "availableReplicas": available,
+            "conditions": [condition],
+        },
+    })
+}
+
+/// The objects of the release `name`. The HelmRelease of its workload is `NAME-app`.
+pub fn release(name: &str, version: &str) -> Vec<Value> {
+    let middle = json!({ "meta.helm.sh/release-name": "bootstrap", "solar.opendefense.cloud/release": name });
+    let inner = json!({ "meta.helm.sh/release-name": name, "solar.opendefense.cloud/component": "app" });
+    [level(name, &middle, version), level(&format!("{name}-app"), &inner, version)].concat()
+}
+
+/// CRDs that accept anything, each for a group, a version, a kind and its plural.
+pub fn crds<const N: usize>(kinds: [(&str, &str, &str, &str); N]) -> [Value; N] {
+    kinds.map(|(group, version, kind, plural)| {
         let schema = json!({ "openAPIV3Schema": { "type": "object", "x-kubernetes-preserve-unknown-fields": true } });
         json!({
             "apiVersion": "apiextensions.k8s.io/v1",

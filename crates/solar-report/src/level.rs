@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use solar_api::ChartState;
 
 use crate::advice;
-use crate::objects::{Common, Condition, HelmRelease, OciRepository};
+use crate::objects::{BOOTSTRAP, Common, Condition, HelmRelease, OciRepository};
 
 /// How the reasons begin that report the result of a Helm action. Other failures keep Flux from trying one.
 const ACTIONS: [&str; 5] = ["Install", "Upgrade", "Test", "Rollback", "Uninstall"];
@@ -79,14 +79,16 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
         return Finding::failed(release, failed);
     }
     if let Some(source) = source {
+        // Flux writes the conditions before the artifact that they describe.
+        let has_pinned = source.pinned.as_deref().is_none_or(|it| source.digest() == Some(it));
+        // A failed poll changes nothing about a chart that is there. Only for the bootstrap chart it hides later versions.
+        let needs_no_poll = source.has_artifact && has_pinned && name != BOOTSTRAP;
         match &source.common.ready {
+            Some(failed) if failed.holds == Some(false) && needs_no_poll => {}
             Some(failed) if failed.holds == Some(false) => {
                 return Finding::of(ChartState::FetchFailed, failed);
             }
-            // Flux writes the conditions before the artifact that they describe.
-            Some(ready)
-                if ready.holds == Some(true)
-                    && source.pinned.as_deref().is_none_or(|it| source.digest() == Some(it)) => {}
+            Some(ready) if ready.holds == Some(true) && has_pinned => {}
             _ => return Finding::waits_for("OCIRepository", &source.common.name),
         }
     }

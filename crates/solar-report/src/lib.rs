@@ -3,11 +3,18 @@
 //! A cluster has three levels of HelmReleases, each with an OCIRepository: `bootstrap`, one for each release chart (the
 //! middle), and one for each workload (the inner). A release is installed if both of its levels are Ready with the chart
 //! of their source, and the inner one belongs to the release chart that the middle one has deployed.
+//!
+//! Flux does not look at a workload again once Helm has finished. So its health comes from [`Workloads`].
 
 mod advice;
+mod health;
 mod level;
 mod objects;
 mod report;
+mod trouble;
+mod workload;
 
+pub use health::Workloads;
 pub use objects::{BOOTSTRAP, HelmRelease, OciRepository, REQUESTED_AT_ANNOTATION};
-pub use report::{Flux, report, without_flux};
+pub use report::{Flux, report, report_with_health, without_flux};
+pub use workload::{FLUX_NAMESPACE_LABEL, Workload, WorkloadKind};

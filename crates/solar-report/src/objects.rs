@@ -3,8 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
+
+use crate::workload::Id;
 
 /// The name of the top HelmRelease and its OCIRepository.
 pub const BOOTSTRAP: &str = "bootstrap";
@@ -12,9 +14,15 @@ pub const BOOTSTRAP: &str = "bootstrap";
 pub const REQUESTED_AT_ANNOTATION: &str = "reconcile.fluxcd.io/requestedAt";
 /// The field manager with which Flux writes the objects of charts.
 const FLUX_MANAGER: &str = "helm-controller";
+/// The timeout of a HelmRelease that states none.
+const DEFAULT_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
 fn text(value: &Value) -> Option<String> {
     value.as_str().filter(|text| !text.is_empty()).map(ToOwned::to_owned)
+}
+
+pub(crate) fn time(value: &Value) -> Option<Timestamp> {
+    value.as_str()?.parse().ok()
 }
 
 fn annotation(object: &Value, name: &str) -> Option<String> {
@@ -31,7 +39,7 @@ pub(crate) struct Condition {
     pub since: Option<Timestamp>,
 }
 
-fn condition<'a>(object: &'a Value, type_: &str) -> Option<&'a Value> {
+pub(crate) fn condition<'a>(object: &'a Value, type_: &str) -> Option<&'a Value> {
     object["status"]["conditions"].as_array()?.iter().find(|it| it["type"] == type_)
 }
 
@@ -52,7 +60,7 @@ impl Condition {
             holds: found["status"].as_str().and_then(|status| status.to_lowercase().parse().ok()),
             reason: text(&found["reason"]).unwrap_or_default(),
             message: text(&found["message"]).unwrap_or_default(),
-            since: found["lastTransitionTime"].as_str().and_then(|time| time.parse().ok()),
+            since: time(&found["lastTransitionTime"]),
         }
     }
 }
@@ -109,6 +117,7 @@ fn add_paths(fields: &Value, parent: &str, to: &mut BTreeSet<String>) {
 /// A Helm release in the history of a HelmRelease.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Deployed {
+    pub revision: i64,
     pub digest: Option<String>,
     /// Flux appends `+` and a part of the digest.
     pub chart_version: Option<String>,
@@ -146,6 +155,17 @@ pub struct HelmRelease {
     pub(crate) deployed: Option<Deployed>,
     pub(crate) attempted_version: Option<String>,
     pub(crate) attempted_digest: Option<String>,
+    /// How long Helm waits for Pods.
+    pub(crate) timeout: SignedDuration,
+    /// The Deployments, StatefulSets and DaemonSets that it has installed. Older versions of Flux do not list them.
+    pub(crate) inventory: Option<Box<[Id]>>,
+}
+
+impl HelmRelease {
+    /// Returns the deployed Helm revision; 0 if there is none.
+    pub(crate) fn revision(&self) -> i64 {
+        self.deployed.as_ref().map_or(0, |deployed| deployed.revision)
+    }
 }
 
 impl From<&Value> for HelmRelease {
@@ -154,6 +174,7 @@ impl From<&Value> for HelmRelease {
         let history = status["history"].as_array().into_iter().flatten();
         let deployed =
             history.enumerate().find(|(_, it)| it["status"] == "deployed").map(|(at, it)| Deployed {
+                revision: it["version"].as_i64().unwrap_or_default(),
                 digest: digest_of(it, status),
                 chart_version: text(&it["chartVersion"]),
                 app_version: text(&it["appVersion"]),
@@ -177,6 +198,13 @@ impl From<&Value> for HelmRelease {
             deployed,
             attempted_version: text(&status["lastAttemptedRevision"]),
             attempted_digest: text(&status["lastAttemptedRevisionDigest"]),
+            timeout: object["spec"]["timeout"]
+                .as_str()
+                .and_then(solar_core::duration::parse)
+                .unwrap_or(DEFAULT_TIMEOUT),
+            inventory: status["inventory"]["entries"].as_array().map(|entries| {
+                entries.iter().filter_map(|it| Id::of_inventory(it["id"].as_str()?)).collect()
+            }),
         }
     }
 }
@@ -226,6 +254,8 @@ pub struct OciRepository {
     pub(crate) pinned: Option<String>,
     /// What it has fetched: `TAG@DIGEST`, or a digest.
     revision: Option<String>,
+    /// Whether it has fetched that for its current spec, and still has it.
+    pub(crate) has_artifact: bool,
 }
 
 impl From<&Value> for OciRepository {
@@ -235,6 +265,8 @@ impl From<&Value> for OciRepository {
             url: text(&object["spec"]["url"]),
             pinned: text(&object["spec"]["ref"]["digest"]),
             revision: text(&object["status"]["artifact"]["revision"]),
+            has_artifact: Condition::current(object, "ArtifactInStorage")
+                .is_some_and(|it| it.holds == Some(true)),
         }
     }
 }

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::{ChartState, ReportedChart, TargetReportSpec};
+use solar_api::{ChartState, Health, HealthState, ReportedChart, TargetReportSpec};
 use solar_core::hash::PayloadHash;
 use solar_core::{condition, escape};
 
+use crate::health::Workloads;
 use crate::level::{self, Finding};
 use crate::objects::{BOOTSTRAP, HelmRelease, OciRepository};
 
@@ -19,8 +21,24 @@ pub struct Flux<'a> {
     pub sources: &'a BTreeMap<String, OciRepository>,
 }
 
-/// Returns the report of a cluster, without its time.
+/// Returns the report of a cluster, without its time and without health.
 pub fn report(flux: Flux<'_>) -> TargetReportSpec {
+    combine(flux, |_| None)
+}
+
+/// Returns the report of a cluster without its time, and when it changes even if no object does.
+pub fn report_with_health(
+    flux: Flux<'_>,
+    workloads: &mut Workloads,
+    now: Timestamp,
+) -> (TargetReportSpec, Option<Timestamp>) {
+    let mut examination = workloads.examine(flux.releases, now);
+    let report = combine(flux, |inners| Some(examination.health(inners)));
+    (report, examination.until)
+}
+
+/// `health` gets the inner HelmReleases of each installed release.
+fn combine(flux: Flux<'_>, mut health: impl FnMut(&[&HelmRelease]) -> Option<Health>) -> TargetReportSpec {
     let Some(top) = flux.releases.get(BOOTSTRAP) else {
         return without_flux(
             "the HelmRelease bootstrap does not exist: apply the output of `solar-controller bootstrap`",
@@ -33,7 +51,11 @@ pub fn report(flux: Flux<'_>) -> TargetReportSpec {
     let mut releases = Vec::new();
     for middle in flux.releases.values().filter(|it| it.owner.as_deref() == Some(BOOTSTRAP)) {
         let inners = workloads.remove(&*middle.common.name).unwrap_or_default();
-        releases.push(flux.release(middle, &inners));
+        let mut release = flux.release(middle, &inners);
+        if release.state == ChartState::Installed {
+            release.health = health(&inners);
+        }
+        releases.push(release);
     }
     // A workload outlives its release chart until it is uninstalled, or for good if that was suspended.
     workloads.retain(|owner, _| owner.strip_prefix(BOOTSTRAP).is_some_and(|rest| rest.starts_with('-')));
@@ -50,9 +72,15 @@ pub fn report(flux: Flux<'_>) -> TargetReportSpec {
         releases.push(with_versions(chart(name, finding), inner));
     }
     // Problems come first, so that the limits cut what matters least.
-    releases.sort_by_key(|release| (!release.state.is_problem(), release.state == ChartState::Installed));
+    releases.sort_by_key(|release| {
+        let is_unhealthy = release.health.as_ref().is_some_and(|it| it.state != HealthState::Healthy);
+        (!release.state.is_problem(), !is_unhealthy, release.state == ChartState::Installed)
+    });
     releases.truncate(TargetReportSpec::MAX_RELEASES);
-    releases.iter_mut().skip(TargetReportSpec::MAX_MESSAGES).for_each(|release| release.message = None);
+    for release in releases.iter_mut().skip(TargetReportSpec::MAX_MESSAGES) {
+        release.message = None;
+        release.health.iter_mut().for_each(|health| health.message = None);
+    }
     let version = top.deployed.as_ref().and_then(|it| it.chart_version.as_deref()?.split('+').next());
     let version = version.and_then(|version| version.rsplit('.').next()?.parse().ok());
     TargetReportSpec {

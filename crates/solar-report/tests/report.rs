@@ -8,11 +8,15 @@ use solar_api::ChartState::{self, Edited, Failed, FetchFailed, Installed, Instal
 use solar_api::{ReportedChart, TargetReportSpec};
 use solar_report::{Flux, report};
 
+#[path = "report/health.rs"]
+mod health;
+
+fn of_kind<'a, T: From<&'a Value>>(objects: &'a [Value], kind: &str) -> BTreeMap<String, T> {
+    let found = objects.iter().filter(|object| object["kind"] == kind);
+    found.map(|object| (object["metadata"]["name"].as_str().unwrap().to_owned(), object.into())).collect()
+}
+
 fn report_of(objects: &[Value]) -> TargetReportSpec {
-    fn of_kind<'a, T: From<&'a Value>>(objects: &'a [Value], kind: &str) -> BTreeMap<String, T> {
-        let found = objects.iter().filter(|object| object["kind"] == kind);
-        found.map(|object| (object["metadata"]["name"].as_str().unwrap().to_owned(), object.into())).collect()
-    }
     report(Flux { releases: &of_kind(objects, "HelmRelease"), sources: &of_kind(objects, "OCIRepository") })
 }
 
@@ -80,6 +84,10 @@ const INNER_SOURCE: usize = 5;
 
 /// The report of a cluster that runs `web`, after merge patches of its objects.
 fn after(changes: &[(usize, Value)]) -> TargetReportSpec {
+    report_of(&objects_after(changes))
+}
+
+fn objects_after(changes: &[(usize, Value)]) -> Vec<Value> {
     let middle =
         json!({ "meta.helm.sh/release-name": "bootstrap", "solar.opendefense.cloud/release": "web" });
     let inner = json!({
@@ -97,7 +105,7 @@ fn after(changes: &[(usize, Value)]) -> TargetReportSpec {
     for (at, patch) in changes {
         json_patch::merge(&mut objects[*at], patch);
     }
-    report_of(&objects)
+    objects
 }
 
 #[test]
@@ -177,6 +185,29 @@ fn a_release_is_only_installed_if_both_levels_have_the_current_chart_and_values(
         let report = after(&changes);
         let states: Vec<_> = report.releases.iter().map(|release| (&*release.name, release.state)).collect();
         assert_eq!(states, [("web", expected)], "{changes:?}");
+    }
+}
+
+#[test]
+fn a_failed_poll_is_no_failure_of_a_chart_that_was_fetched_for_the_current_spec() {
+    for (source, fetched_for, pinned, expected) in [
+        (INNER_SOURCE, 1, None, [Installed, Installed]),
+        (MIDDLE_SOURCE, 1, Some(digest('2')), [Installed, Installed]),
+        (MIDDLE_SOURCE, 1, Some(digest('9')), [Installed, FetchFailed]),
+        (INNER_SOURCE, 0, None, [Installed, FetchFailed]),
+        (1, 1, None, [FetchFailed, Installed]),
+    ] {
+        let stored =
+            json!({ "type": "ArtifactInStorage", "status": "True", "observedGeneration": fetched_for });
+        let conditions = [condition("Ready", "False", "OCIArtifactPullFailed", "why"), stored];
+        let patch =
+            json!({ "spec": { "ref": { "digest": pinned } }, "status": { "conditions": conditions } });
+        let report = after(&[(source, patch)]);
+        assert_eq!(
+            [report.bootstrap.unwrap().state, report.releases[0].state],
+            expected,
+            "{source} {fetched_for}"
+        );
     }
 }
 

@@ -5,7 +5,7 @@ use solar_core::object::ObjectName;
 use super::{KUBECONFIG_KEY, NAME};
 use crate::cli::bootstrap::{BootstrapArgs, quoted};
 
-/// Returns the account, the role and the Deployment of the agent as YAML.
+/// Returns the account, the roles and the Deployment of the agent as YAML.
 pub(in crate::cli) fn agent_manifests(target: &ObjectName, args: &BootstrapArgs) -> String {
     let local = concat!("solar-controller:", env!("CARGO_PKG_VERSION"));
     let (image, policy) =
@@ -30,6 +30,7 @@ pub(in crate::cli) fn agent_manifests(target: &ObjectName, args: &BootstrapArgs)
 "
     };
     let (image, namespace) = (quoted(image), quoted(&args.flux_namespace));
+    let cluster_role = quoted(&format!("{NAME}-{}", args.flux_namespace));
     let metadata = format!("metadata:\n  name: {NAME}\n  namespace: {namespace}");
     format!(
         "---
@@ -56,6 +57,29 @@ roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
   name: {NAME}
+subjects:
+  - kind: ServiceAccount
+    name: {NAME}
+    namespace: {namespace}
+---
+# Shows the health of workloads. Without it, the agent reports none.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {cluster_role}
+rules:
+  - apiGroups: [apps]
+    resources: [deployments, statefulsets, daemonsets]
+    verbs: [list, watch]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {cluster_role}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {cluster_role}
 subjects:
   - kind: ServiceAccount
     name: {NAME}

@@ -89,13 +89,16 @@ spec:
 
         # Flux retries every 5 minutes.
         - alert: SolarInstallationFails
-          expr: max by (namespace, job) (solar_targets_installed{reason="Failed"}) > 0
+          expr: |
+            sum by (namespace, job) (
+              max by (namespace, job, reason) (solar_targets_installed{reason=~"Failed|Unhealthy"})
+            ) > 0
           for: 15m
           labels:
             severity: warning
           annotations:
             summary: A Release fails on a cluster.
-            description: '{{ $value }} Targets report a chart that fails, or that was suspended or edited.'
+            description: '{{ $value }} Targets report a chart that fails, is unhealthy, or was suspended or edited.'
             runbook: solar-controller docs troubleshoot#a-release-fails-on-a-cluster
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-release-fails-on-a-cluster
 
@@ -123,11 +126,11 @@ spec:
             runbook: solar-controller docs troubleshoot#a-cluster-is-silent
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-is-silent
 
-        # A rollout that soaks, is paused or waits for an approval raises no alert.
+        # A rollout that soaks, is paused, or waits for a window or an approval has not stalled.
         - alert: SolarRolloutStalled
           expr: |
             sum by (namespace, job) (
-              max by (namespace, job, reason) (solar_rollouts{reason=~"BudgetExceeded|InvalidRollout|RevisionNotStored"})
+              max by (namespace, job, reason) (solar_rollouts{reason=~"BudgetExceeded|InvalidRollout|RevisionNotStored|TooFewTargets|Withdrawn"})
             ) > 0
           for: 10m
           labels:
@@ -137,6 +140,17 @@ spec:
             description: '{{ $value }} Releases cannot bring their last change to further Targets.'
             runbook: solar-controller docs troubleshoot#a-rollout-has-stalled
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-rollout-has-stalled
+
+        - alert: SolarApprovalOverdue
+          expr: max by (namespace, job) (solar_rollouts_longest_approval_seconds) > 86400
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: A rollout has waited for an approval for more than a day.
+            description: 'It has waited for {{ $value | humanizeDuration }}.'
+            runbook: solar-controller docs troubleshoot#an-approval-is-overdue
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#an-approval-is-overdue
 
         # If a registry hangs, renders still end after --render-timeout (5 min), but none succeeds.
         - alert: SolarRendersStuck
