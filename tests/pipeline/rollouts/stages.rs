@@ -84,6 +84,22 @@ fn the_health_of_the_old_revision_does_not_open_a_gate() {
 }
 
 #[test]
+fn the_wait_for_an_approval_is_timed_for_each_revision() {
+    on_paused_time(|| async {
+        let sim = manual().await;
+        for count in [2, 3] {
+            edit(&sim, replicas(count)).await;
+            pass(Duration::from_hours(1)).await;
+            let release = release(&sim);
+            let mut conditions = release["status"]["conditions"].as_array().unwrap().iter();
+            let found = conditions.find(|it| it["type"] == "RolledOut" && it["reason"] == "AwaitingApproval");
+            let since = found.unwrap()["lastTransitionTime"].as_str().unwrap().parse().unwrap();
+            assert_eq!(sim.running.app.clock.wall().duration_since(since).as_mins(), 60);
+        }
+    });
+}
+
+#[test]
 fn a_second_edit_starts_again_and_no_target_goes_back() {
     on_paused_time(|| async {
         let sim = manual().await;

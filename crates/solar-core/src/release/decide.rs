@@ -91,6 +91,11 @@ pub fn status(
     } else if let Some(decision) = rollout {
         status.rollout.clone_from(&decision.state);
         condition::set(&mut status.conditions, &decision.condition, generation, now);
+        // The alert for an overdue approval measures from this time.
+        if awaited(&status).is_some_and(|approval| Some(approval) != awaited(&stored)) {
+            let own = status.conditions.iter_mut().filter(|condition| condition.type_ == rolled_out::TYPE);
+            own.for_each(|condition| condition.last_transition_time.0 = now);
+        }
     }
     Summary::default().apply(&mut status.conditions, generation, now);
     if let Some(roster) = roster {
@@ -107,6 +112,13 @@ pub fn status(
     let is_same = condition::same(&stored.conditions, &status.conditions)
         && ReleaseStatus { conditions: status.conditions.clone(), ..stored } == status;
     (!is_same).then_some(ReleaseStatus { observed_generation: Some(generation), ..status })
+}
+
+/// Returns the revision and the stage for whose approval the rollout waits.
+fn awaited(status: &ReleaseStatus) -> Option<(&str, Option<&str>)> {
+    let reason = &condition::find(&status.conditions, rolled_out::TYPE)?.reason;
+    let rollout = status.rollout.as_ref().filter(|_| reason == rolled_out::AWAITING_APPROVAL)?;
+    Some((&rollout.revision, rollout.awaits_approval.as_deref()))
 }
 
 fn validity(fault: Option<&str>) -> Wanted {
