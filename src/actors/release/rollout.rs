@@ -64,7 +64,7 @@ pub(super) async fn decide(
         state: state.clone(),
         condition: Wanted::no(TYPE, reason, message),
         wake_after: None,
-        handout: Handout::Add(Vec::new()),
+        handout: Handout::Only(Vec::new()),
         empty_stages: Vec::new(),
     };
     // The gates need all Targets with their tasks and reports.
@@ -80,7 +80,11 @@ pub(super) async fn decide(
     }
     let decision = match advance(app, release, rollout, resolved, memory, state.clone()).await {
         Ok(decision) => decision,
-        Err(Halt::Waits(reason, message)) => stays(reason, message),
+        // Nobody watches the Targets meanwhile, so a soak starts again.
+        Err(Halt::Waits(reason, message)) => Decision {
+            state: state.clone().map(|it| RolloutStatus { soak_time: None, report_request_time: None, ..it }),
+            ..stays(reason, message)
+        },
         Err(Halt::Failed(error)) => {
             let error = error.redacted();
             let message = format!(

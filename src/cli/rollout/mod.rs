@@ -203,14 +203,15 @@ impl Subject<'_> {
 
     /// Returns whether the ComponentVersion has an edit that the status lacks. It does not change the Release's generation.
     async fn has_unseen_edit(&self) -> bool {
+        self.wanted().await.is_some_and(|id| self.state().is_ok_and(|state| state.revision != id))
+    }
+
+    /// Returns the revision of the spec, if its ComponentVersion can be read.
+    async fn wanted(&self) -> Option<String> {
         let (name, spec) = (&self.name, &self.release.spec);
         let version = ObjectName::referred(&spec.component_version_ref, &name.namespace);
-        let (Ok(version), Ok(state)) = (get::<ComponentVersion>(self.client, &version).await, self.state())
-        else {
-            return false;
-        };
-        rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, spec, &version.spec))
-            != state.revision
+        let version = get::<ComponentVersion>(self.client, &version).await.ok()?;
+        Some(rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, spec, &version.spec)))
     }
 
     /// Returns whether the controller has yet to handle an undo or a resume. These need not change the generation either.
@@ -262,7 +263,11 @@ impl Subject<'_> {
     }
 
     async fn resume(&self) -> Result<String, String> {
-        let withdrawn = self.state().ok().and_then(|state| rollout::withdrawal(state, &state.revision));
+        let wanted = self.wanted().await;
+        let withdrawn = self
+            .state()
+            .ok()
+            .and_then(|state| rollout::withdrawal(state, wanted.as_ref().unwrap_or(&state.revision)));
         let request = withdrawn.map(|it| self.request(Action::Resume, &it.revision, None));
         self.set([("/spec/rollout/paused", false.into())].into_iter().chain(request)).await?;
         let again = withdrawn

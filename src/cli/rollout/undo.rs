@@ -106,7 +106,7 @@ impl Subject<'_> {
             None if now || id == state.stable => {
                 format!("Release {name} is set to revision {id}. That changes {} at once.", count(&|it| it != id))
             }
-            None => format!("Release {name} is set to revision {id}. It goes through the stages to {others}."),
+            None => format!("Release {name} is set to revision {id}. It goes through the stages, which changes {others}."),
         });
         Ok(said.join(" "))
     }

@@ -123,12 +123,12 @@ impl Roster {
         let (Handout::Add(names) | Handout::Only(names)) = handout;
         let old = &self.handed;
         let keeps = matches!(handout, Handout::Add(_)) && old.revision == revision;
-        if keeps && names.iter().all(|name| old.targets.contains_key(name)) {
+        let added = names.iter().filter_map(|name| Some((name, &cache.targets.get(name)?.meta.uid)));
+        if keeps && added.clone().all(|(name, uid)| old.targets.get(name) == Some(uid)) {
             return;
         }
         let is_done = |name: &ObjectName| self.stages.iter().any(|members| members.is_done(name));
         let kept = old.targets.iter().filter(|(name, _)| keeps && !is_done(name));
-        let added = names.iter().filter_map(|name| Some((name, &cache.targets.get(name)?.meta.uid)));
         let targets = kept.chain(added).map(|(name, uid)| (name.clone(), uid.clone())).collect();
         let new = Handed { revision: revision.to_owned(), targets };
         if new != **old {
@@ -188,13 +188,13 @@ impl Roster {
         let was_known = earlier.is_some();
         let delivery = self.received.remove(&name).or(earlier.and_then(|earlier| earlier.delivery));
         let Some(target) = cache.targets.get(&name) else { return self.place(&name, None) };
-        let Some(bound) = bindings(cache, release, &name).map(|binding| binding.created).min() else {
+        if bindings(cache, release, &name).next().is_none() {
             // It counts for its stage until the delay of the removal is over.
             let has_it = || rollout::installed(cache, release, &name).is_some_and(|it| !it.is_unbound);
             let stages = stages.filter(|_| was_known && !target.meta.terminating && has_it());
             self.place(&name, stages.map(|stages| (stages.of(&target.labels), Position::Unbound)));
             return self.entries.extend(stages.map(|_| (name, Entry::default())));
-        };
+        }
         let report = cache.reports.get(&name);
         let had_report = |delivery: &Delivery| delivery.contact != Contact::None;
         let has_report =
@@ -206,9 +206,11 @@ impl Roster {
         };
         let place = stages.filter(|_| is_member).map(|stages| {
             let at = stages.of(&target.labels);
-            let position = delivery
-                .as_ref()
-                .and_then(|it| self.position(cache, target, bound, it, stages.list[at].gate));
+            if target.suspended || !self.stages[at].contains(&name) {
+                self.take_back(&name);
+            }
+            let position =
+                delivery.as_ref().and_then(|it| self.position(cache, target, it, stages.list[at].gate));
             (at, position.unwrap_or(Position::Unheard))
         });
         self.place(&name, place);
@@ -220,12 +222,11 @@ impl Roster {
         self.entries.insert(name, entry);
     }
 
-    /// Returns where a Target is on its way through `gate`. It has had a binding since `bound`.
+    /// Returns where a Target is on its way through `gate`.
     fn position(
         &self,
         cache: &Cache,
         target: &CachedTarget,
-        bound: i64,
         delivery: &Delivery,
         gate: Gate,
     ) -> Option<Position> {
@@ -238,7 +239,7 @@ impl Roster {
             return Some(if target.suspended {
                 Position::Suspended
             } else {
-                Position::Waiting(bound.max(target.created))
+                Position::Waiting(target.created)
             });
         }
         let report = cache.reports.get(name);
@@ -254,10 +255,17 @@ impl Roster {
         })
     }
 
-    /// Puts a Target into one stage, or into none. One that returns later waits for a batch again.
-    fn place(&mut self, name: &ObjectName, mut place: Option<(usize, Position)>) {
-        if place.is_none() && self.handed.targets.contains_key(name) {
+    /// Makes a Target that has not taken the revision yet wait for another batch.
+    fn take_back(&mut self, name: &ObjectName) {
+        if self.handed.targets.contains_key(name) {
             Arc::make_mut(&mut self.handed).targets.remove(name);
+        }
+    }
+
+    /// Puts a Target into one stage, or into none.
+    fn place(&mut self, name: &ObjectName, mut place: Option<(usize, Position)>) {
+        if place.is_none() {
+            self.take_back(name);
         }
         for (at, members) in self.stages.iter_mut().enumerate() {
             members.set(name, place.take_if(|(own, _)| *own == at).map(|(_, position)| position));

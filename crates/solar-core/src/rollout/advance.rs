@@ -130,9 +130,9 @@ impl<'a> Run<'a> {
     }
 
     fn decide(&mut self) -> Wanted {
-        self.state.awaits_approval = None;
+        let awaited = self.state.awaits_approval.take().map(|name| self.stages.named(&name));
         let flow = self.unless_withdrawn().and_then(|()| match self.state.phase {
-            RolloutPhase::Staged => self.staged(),
+            RolloutPhase::Staged => self.staged(awaited),
             RolloutPhase::AtOnce => self.at_once(),
             RolloutPhase::Complete => Ok(()),
         });
@@ -178,11 +178,12 @@ impl<'a> Run<'a> {
         if self.state.phase != RolloutPhase::Staged {
             return Handout::Only(Vec::new());
         }
-        let began = self.state.batch_time.as_ref().map(|time| time.0.as_second());
+        let times = [&self.state.batch_time, &self.state.stall_time].into_iter().flatten();
+        let began = times.map(|time| time.0.as_second()).min();
         let failed = self.failures.stages.iter().filter(|(name, stage)| {
             match self.members[self.stages.named(stage)].all.get(*name) {
-                // It has lost the revision in a restart, unless it was created or bound again.
-                Some(Position::Waiting(bound)) => Some(*bound) <= began,
+                // It has lost the revision in a restart or with its binding, unless it is a new Target of that name.
+                Some(Position::Waiting(created)) => Some(*created) <= began,
                 found => matches!(found, Some(Position::Open(..))),
             }
         });
@@ -233,7 +234,8 @@ impl<'a> Run<'a> {
         self.waits(PROGRESSING, &format!("goes to all Targets at once, and waits for {names}; {SKIP}"))
     }
 
-    fn staged(&mut self) -> Flow {
+    /// `awaited` is the stage that has waited for its approval so far.
+    fn staged(&mut self, awaited: Option<usize>) -> Flow {
         let restored = self.state.restore_time.clone();
         if let Some(end) = restored.and_then(|time| self.until(time.0, AFTER_RESTORE)) {
             return self.waits(PROGRESSING, &format!("was restored, and waits until {end} for its Targets"));
@@ -248,10 +250,16 @@ impl<'a> Run<'a> {
             self.records[*at].phase == StagePhase::Passed && !is_watched
         });
         let mut flow = open.into_iter().try_for_each(|at| self.pass(at));
-        if flow.as_ref().is_err_and(|it| STALLED.contains(&it.reason)) {
+        let reason = flow.as_ref().err().map(|condition| condition.reason);
+        if reason == Some(PROGRESSING) {
+            // A restart or a flap in the watched stage does not interrupt the wait for a person.
+            let has_passed = current.is_some_and(|at| self.records[at].phase == StagePhase::Passed);
+            return awaited.filter(|_| has_passed).map_or(Ok(()), |at| self.check_approval(at)).and(flow);
+        }
+        if reason.is_some_and(|reason| STALLED.contains(&reason)) {
             return flow;
         }
-        // Targets that have joined a stage after it had passed only delay the end.
+        // Targets that have joined a stage after it had passed get their batches while no other stage has any.
         for at in over {
             flow = flow.and(self.batches(at));
         }
@@ -292,7 +300,7 @@ impl<'a> Run<'a> {
         Ok(())
     }
 
-    fn start(&mut self, at: usize) -> Flow {
+    fn check_approval(&mut self, at: usize) -> Flow {
         let stage = &self.stages.list[at];
         let mut approvals = self.stages.approvals.iter();
         let is_approved = self.records[at].phase != StagePhase::Waiting
@@ -305,21 +313,24 @@ impl<'a> Run<'a> {
             );
             return self.waits(AWAITING_APPROVAL, &what);
         }
-        self.state.stage = Some(stage.name.clone());
+        Ok(())
+    }
+
+    fn start(&mut self, at: usize) -> Flow {
+        self.check_approval(at)?;
+        self.state.stage = Some(self.stages.name(at).to_owned());
         (self.state.cursor, self.state.previous_cursor) = (None, None);
         self.reopen(at);
         Ok(())
     }
 
-    /// Returns the Targets of the next batch, by name. A suspended Target takes a place once.
-    pub(super) fn next_batch(&self, at: usize) -> Vec<&'a ObjectName> {
+    /// Returns the Targets that need a batch, by name. A suspended Target takes a place once.
+    pub(super) fn queue(&self, at: usize) -> impl Iterator<Item = &'a ObjectName> {
         let members = &self.members[at];
-        let had_turn = |name: &ObjectName| {
-            let is_suspended = members.open.contains(name);
-            self.batch.contains(name) || is_suspended && self.is_behind_cursor(at, name)
-        };
-        let size = self.stages.list[at].batch.of(members.all.len()).max(1);
-        members.waiting.iter().filter(|name| !had_turn(name)).take(size).collect()
+        members.waiting.iter().filter(move |name| {
+            let is_suspended = members.open.contains(*name);
+            !(self.batch.contains(name) || is_suspended && self.is_behind_cursor(at, name))
+        })
     }
 
     /// Starts batches until one is on its way, or the stage has no waiting Target. Only this hands out the revision.
@@ -337,9 +348,11 @@ impl<'a> Run<'a> {
                 }
                 return self.waits(PROGRESSING, &what);
             }
-            let batch = self.next_batch(at);
-            let Some(last) = batch.last() else { return Ok(()) };
-            let (began, is_first) = (self.batch_time(), is_current && self.state.cursor.is_none());
+            if self.queue(at).next().is_none() {
+                return Ok(());
+            }
+            let is_first = is_current && self.state.cursor.is_none() && self.members[at].done.is_empty();
+            let began = self.batch_time();
             if let Some(end) = stage.batch_interval.filter(|_| !is_first).and_then(|it| self.until(began, it))
             {
                 let what = format!(
@@ -356,8 +369,10 @@ impl<'a> Run<'a> {
                 );
                 return self.waits(OUTSIDE_WINDOW, &what);
             }
+            let batch: Vec<_> =
+                self.queue(at).take(stage.batch.of(self.members[at].all.len()).max(1)).collect();
             if is_current {
-                if !is_up_to(last, self.state.cursor.as_ref()) {
+                if let Some(last) = batch.last().filter(|last| !is_up_to(last, self.state.cursor.as_ref())) {
                     self.state.previous_cursor = self.state.cursor.replace(last.to_string());
                 }
                 self.reopen(at);
@@ -382,18 +397,19 @@ impl<'a> Run<'a> {
             return Ok(());
         }
         let asked = self.state.report_request_time.get_or_insert(Time(self.now)).0;
-        let earlier = self.members[at].done.iter().take_while(|(time, _)| *time < Some(asked));
-        let missing: BTreeSet<_> =
-            earlier.map(|it| &it.1).filter(|name| !self.skipped.contains(name)).collect();
-        let is_excused = missing.len() + tally.silent.len() <= stage.max_silent.of(tally.total)
+        let most = stage.max_silent.of(tally.total);
+        let earlier =
+            self.members[at].done.iter().take_while(|(time, _)| *time < Some(asked)).map(|it| &it.1);
+        let missing: Vec<_> = earlier.filter(|name| !self.skipped.contains(name)).take(most + 2).collect();
+        let is_excused = missing.len() + tally.silent.len() <= most
             && (missing.len() < tally.done || self.is_proven_before(at));
         if missing.is_empty() || is_excused && self.until(asked, FOR_ANSWERS).is_none() {
             return Ok(());
         }
+        let (first, others) = (missing[0], if missing.len() > 1 { " and others" } else { "" });
         let what = format!(
-            "has soaked in stage {}, and waits for a report from {} that is not older than {asked}; {SKIP}",
-            stage.name,
-            listed(missing)
+            "has soaked in stage {}, and waits for a report from {first}{others} that is not older than {asked}; {SKIP}",
+            stage.name
         );
         self.waits(SOAKING, &what)
     }

@@ -12,6 +12,7 @@ use crate::condition;
 const MAX_WITHDRAWN: usize = 32;
 /// The most stable revisions that are remembered before the previous one.
 const MAX_EARLIER: usize = 4;
+const BY_COMMAND: &str = "`rollout undo` was run";
 
 /// The value of the annotation through which `rollout undo` and `rollout resume` change the status.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,7 +33,7 @@ pub struct Request {
 pub enum Action {
     /// Withdraws it, unless it is the stable one.
     Undo,
-    /// Makes an earlier stable revision the stable one again, and then withdraws it.
+    /// Makes an earlier stable revision the stable one again, and withdraws both it and the last stable one.
     UndoNow,
     /// Ends its withdrawal.
     Resume,
@@ -54,12 +55,14 @@ impl Request {
         let was_stable = |to: &&String| state.previous.as_ref() == Some(to) || state.earlier.contains(to);
         if let Some(to) = self.to.as_ref().filter(was_stable).filter(|_| self.action == Action::UndoNow) {
             let mut history = state.previous.take().into_iter().chain(std::mem::take(&mut state.earlier));
-            state.stable = history.find(|it| it == to).unwrap_or_default();
+            let replaced =
+                std::mem::replace(&mut state.stable, history.find(|it| it == to).unwrap_or_default());
             (state.previous, state.earlier) = (history.next(), history.collect());
             state.withdrawn.retain(|it| it.revision != *to);
             restart(state, now);
+            withdraw(state, &replaced, None, BY_COMMAND, now);
         }
-        withdraw(state, &self.revision, self.to.clone(), "`rollout undo` was run", now);
+        withdraw(state, &self.revision, self.to.clone(), BY_COMMAND, now);
     }
 }
 
@@ -92,9 +95,10 @@ pub(super) fn withdraw(
     }
 }
 
-/// Forgets how far the revision has come.
+/// Forgets how far the revision has come, and where it has failed. It remembers that its stages had Targets.
 fn restart(state: &mut RolloutStatus, now: Timestamp) {
     let old = std::mem::take(state);
+    let begin_again = |it: StageRecord| StageRecord { phase: StagePhase::Waiting, failed: Vec::new(), ..it };
     *state = RolloutStatus {
         phase: if old.revision == old.stable { RolloutPhase::AtOnce } else { RolloutPhase::Staged },
         revision: old.revision,
@@ -109,6 +113,7 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         withdrawn: old.withdrawn,
         last_request: old.last_request,
         revisions: old.revisions,
+        records: old.records.into_iter().map(begin_again).collect(),
         ..RolloutStatus::default()
     };
 }
@@ -122,6 +127,7 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
             withdraw(&mut state, &open, None, "The Release was set back", now);
         }
         wanted.clone_into(&mut state.revision);
+        state.records.clear();
         restart(&mut state, now);
     } else if state.phase == RolloutPhase::Staged && state.stages_hash.as_ref() != Some(&stages.hash) {
         // An edit of the stages forgives no failure and no lost Target.
@@ -147,5 +153,5 @@ pub(super) fn complete(state: &mut RolloutStatus, now: Timestamp) {
     let without_health = state.without_health;
     restart(state, now);
     (state.phase, state.without_health) = (RolloutPhase::Complete, without_health);
-    (state.stages_hash, state.batch_time) = (None, None);
+    (state.stages_hash, state.batch_time, state.records) = (None, None, Vec::new());
 }

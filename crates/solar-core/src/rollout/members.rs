@@ -14,7 +14,7 @@ pub(crate) enum Position {
     Unheard,
     /// It has lost its binding, and still has the Release.
     Unbound,
-    /// It waits for its batch. It has been bound since this time, in seconds since 1970.
+    /// It waits for its batch. It was created at this time, in seconds since 1970.
     Waiting(i64),
     /// It lacks the revision, and cannot take it.
     Suspended,
@@ -52,6 +52,11 @@ impl Members {
             Position::Unheard | Position::Unbound | Position::Open(..) => self.open.insert(name.clone()),
         };
         self.all.insert(name.clone(), position);
+    }
+
+    /// Returns whether it has this Target.
+    pub(crate) fn contains(&self, name: &ObjectName) -> bool {
+        self.all.contains_key(name)
     }
 
     /// Returns whether it has this Target, and that has passed the gate.

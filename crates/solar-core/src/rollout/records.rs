@@ -72,6 +72,10 @@ pub(super) fn current(
 ) -> Vec<StageRecord> {
     // Earlier versions stored only the stage that ran.
     let ran = position(stages, state).filter(|_| state.records.is_empty());
+    // The first stage inherits the lost Targets of a stage that was renamed or removed.
+    let removed = state.records.iter().filter(|it| stages.name(stages.named(&it.name)) != it.name);
+    let is_lost = |name: &&String| members.iter().all(|it| !it.contains(&target_name(name, "")));
+    let orphan = removed.flat_map(|it| &it.targets).find(is_lost);
     let record = |(at, members): (usize, &Members)| {
         let name = stages.name(at).to_owned();
         let stored = state.records.iter().find(|it| it.name == name).cloned().unwrap_or_default();
@@ -80,6 +84,9 @@ pub(super) fn current(
             (record.phase, record.targets) = (StagePhase::Started, Vec::from_iter(state.cursor.clone()));
         } else if Some(at) < ran && !members.all.is_empty() {
             record.phase = StagePhase::Passed;
+        }
+        if at == 0 && record.targets.is_empty() && members.all.is_empty() {
+            record.targets.extend(orphan.cloned());
         }
         let counted = record.targets.iter().filter(|name| !skipped.contains(&target_name(name, "")));
         let mut used: usize = counted.map(|name| name.len() + PUNCTUATION).sum();

@@ -27,7 +27,7 @@ impl<'a> Run<'a> {
         for (at, stage) in self.stages.list.iter().enumerate() {
             let tally = self.tally(at);
             let (failed, most) = (&tally.failed, stage.max_failed.of(tally.total));
-            let is_last_hope = tally.done == 0 && tally.pending.is_empty() && self.next_batch(at).is_empty();
+            let is_last_hope = tally.done == 0 && tally.pending.is_empty() && self.queue(at).next().is_none();
             let limit = match failed.len() {
                 0 => continue,
                 count if count > most => format!("maxFailed: {most}"),

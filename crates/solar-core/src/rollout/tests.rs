@@ -182,6 +182,7 @@ fn a_stage_that_had_targets_is_never_skipped() {
 
     let manual = plain(json!({}), json!({ "approval": "Manual" }));
     let waits = (0, "d w", "AwaitingApproval canary");
+    check(&manual, &[waits, (1, "? ?", "AwaitingApproval canary"), (2, "dw w", "Progressing canary +b")]);
     check(&manual, &[waits, (1, "- w", "AwaitingApproval canary"), (2, "d -", "TooFewTargets canary")]);
 }
 
@@ -209,6 +210,8 @@ fn a_failure_stays_until_its_target_is_healthy_or_skipped() {
     let renamed = json!({ "stages": [{ "name": "x", "targetSelector": { "matchLabels": { "x": "y" } } }] });
     let renamed = Stages::parse(&serde_json::from_value(renamed).unwrap()).unwrap();
     go_on(&renamed, failed, &[(2, "-d w", "BudgetExceeded")]);
+    let began = check(&stages, &[(0, "w w", "Progressing canary +a")]);
+    go_on(&renamed, began, &[(1, "- w", "TooFewTargets")]);
 }
 
 #[test]
@@ -226,7 +229,7 @@ fn a_target_that_joins_waits_for_a_batch_in_any_stage() {
         began.clone(),
         &[(2, "dw wdw", "Paused rest")],
     );
-    go_on(&stages, began, &[(2, "dw wdw", "Progressing rest +bc"), (3, "dp ddd", "Progressing rest")]);
+    go_on(&stages, began, &[(2, "dw wdw", "Progressing rest +c"), (3, "dw ddd", "Progressing rest +b")]);
 }
 
 #[test]
@@ -271,9 +274,12 @@ fn a_withdrawn_revision_only_starts_again_on_request() {
             (62, "w w", "Withdrawn"),
         ],
     );
+    let resume = Request { id: "1".into(), revision: "new".into(), action: Action::Resume, to: None };
+    let mut at_once = withdrawn.clone();
+    resume.apply(&mut at_once, at(63));
+    go_on(&stages, at_once, &[(63, "- w", "TooFewTargets")]);
     let mut again = go_on(&stages, begin(withdrawn, "other", &stages, at(70)), &[(71, "w w", "Paused")]);
-    Request { id: "1".into(), revision: "new".into(), action: Action::Resume, to: None }
-        .apply(&mut again, at(72));
+    resume.apply(&mut again, at(72));
     let resumed = go_on(&stages, again, &[(72, "w w", "Progressing canary +a")]);
     go_on(&stages, begin(resumed, "old", &stages, at(73)), &[(74, "w w", "Paused")]);
 }
@@ -285,6 +291,7 @@ fn a_request_withdraws_no_stable_revision_unless_an_earlier_one_takes_its_place(
         ("d", Action::Undo, "c", "c", json!([["d", null]])),
         ("d", Action::Undo, "x", "c", json!([["d", "x"]])),
         ("c", Action::UndoNow, "a", "a", json!([["c", null]])),
+        ("d", Action::UndoNow, "b", "b", json!([["d", null], ["c", null]])),
         ("c", Action::UndoNow, "x", "c", json!([])),
     ] {
         let state = json!({ "phase": "Staged", "revision": revision, "stable": "c", "previous": "b", "earlier": ["a"] });
