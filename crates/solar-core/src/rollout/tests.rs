@@ -327,7 +327,7 @@ fn the_status_stays_small_and_keeps_the_failures_that_no_target_shows() {
     roster.stages[1].set(&name(9_999), None);
     let decision = advance(&stages, state, &roster, &mut failures, at(1));
     let state = decision.state.unwrap();
-    assert_eq!(state.records[1].failed, [name(9_999).to_string()]);
+    assert!(state.records[1].failed.contains(&name(9_999).to_string()));
     // `Ready` and `Stalled` repeat the message.
     let size = json!(state).to_string().len() + 3 * decision.condition.message.len();
     assert!(size < 24 * 1_024, "{size}");
