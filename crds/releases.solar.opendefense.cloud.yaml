@@ -407,6 +407,22 @@ spec:
                     default: false
                     description: Whether to keep the change from further Targets.
                     type: boolean
+                  skips:
+                    description: The Targets that a revision does not wait for.
+                    items:
+                      description: Lets one revision go on without one Target.
+                      properties:
+                        revision:
+                          description: The revision, as in `status.rollout.revision`.
+                          type: string
+                        target:
+                          description: The Target as `NAMESPACE/NAME`, or as `NAME` in the namespace of the Release.
+                          type: string
+                      required:
+                      - revision
+                      - target
+                      type: object
+                    type: array
                   stages:
                     default: []
                     description: |-
@@ -422,6 +438,12 @@ spec:
                           - Automatic
                           - Manual
                           type: string
+                        batchInterval:
+                          description: The shortest time between the starts of two batches, such as `15m`.
+                          maxLength: 32
+                          nullable: true
+                          pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
+                          type: string
                         batchSize:
                           description: How many Targets get the change together, such as `5` or `10%`; all by default.
                           nullable: true
@@ -435,6 +457,14 @@ spec:
                           nullable: true
                           pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
                           type: string
+                        gate:
+                          description: When a Target of this stage is done, if that differs from `spec.rollout.gate`.
+                          enum:
+                          - Installed
+                          - Rendered
+                          - null
+                          nullable: true
+                          type: string
                         maxFailed:
                           description: How many Targets may fail, such as `2` or `1%`; none by default.
                           nullable: true
@@ -445,6 +475,15 @@ spec:
                           nullable: true
                           pattern: ^(100|[1-9]?[0-9])%$
                           x-kubernetes-int-or-string: true
+                        minTargets:
+                          description: >-
+                            The rollout stalls while the stage has fewer Targets. By default, a stage that
+                            never had one is skipped.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: 0.0
+                          nullable: true
+                          type: integer
                         name:
                           description: Name of the stage.
                           maxLength: 63
@@ -489,6 +528,29 @@ spec:
                               type: object
                           type: object
                           x-kubernetes-map-type: atomic
+                        window:
+                          description: When batches may start; at any time by default.
+                          nullable: true
+                          properties:
+                            days:
+                              description: The days on which it opens, from `Mon` to `Sun`; all by default.
+                              items:
+                                type: string
+                              nullable: true
+                              type: array
+                            from:
+                              description: When it opens, such as `22:00`; `00:00` by default.
+                              nullable: true
+                              type: string
+                            timeZone:
+                              description: An IANA time zone, such as `Europe/Berlin`; `UTC` by default.
+                              nullable: true
+                              type: string
+                            to:
+                              description: When it closes; `24:00` by default. A time before `from` is on the next day.
+                              nullable: true
+                              type: string
+                          type: object
                       required:
                       - name
                       type: object
@@ -496,6 +558,14 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                  undoAfter:
+                    description: >-
+                      Withdraws a revision once failures have stalled it this long, such as `5m`;
+                      never by default.
+                    maxLength: 32
+                    nullable: true
+                    pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
+                    type: string
                 type: object
               targetNamespace:
                 description: >-
@@ -665,7 +735,18 @@ spec:
                     nullable: true
                     type: string
                   cursor:
-                    description: "`NAMESPACE/NAME` of the last Target of that stage that may have the revision. Targets are sorted by name."
+                    description: "`NAMESPACE/NAME` of the last Target of that stage that has been in a batch. Targets are sorted by name."
+                    nullable: true
+                    type: string
+                  earlier:
+                    description: The last few stable revisions before that, the newest first.
+                    items:
+                      type: string
+                    type: array
+                  lastRequest:
+                    description: >-
+                      The id of the last request from `rollout undo` or `rollout resume` that was
+                      handled.
                     nullable: true
                     type: string
                   phase:
@@ -687,8 +768,49 @@ spec:
                     description: The Targets that are done, and all Targets, such as `12/200`.
                     nullable: true
                     type: string
+                  records:
+                    description: What has happened to the revision in each stage.
+                    items:
+                      description: What has happened to a revision in one stage. The lists are limited in size.
+                      properties:
+                        failed:
+                          description: >-
+                            The Targets that have failed in it, and have not reported the revision as
+                            healthy since.
+                          items:
+                            type: string
+                          type: array
+                        name:
+                          description: Name of the stage.
+                          type: string
+                        phase:
+                          description: "`Waiting`, `Started` or `Passed`."
+                          enum:
+                          - Waiting
+                          - Started
+                          - Passed
+                          type: string
+                        targets:
+                          description: The first Targets that it has had, as `NAMESPACE/NAME`.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - name
+                      - phase
+                      type: object
+                    type: array
+                  release:
+                    description: "`NAMESPACE/NAME` of the Release. Another one means that the Release is a copy."
+                    nullable: true
+                    type: string
                   releaseUID:
                     description: The uid of the Release. Another one means that it was restored from a backup.
+                    nullable: true
+                    type: string
+                  reportRequestTime:
+                    description: When the time of the soak ran out. It ends with reports that are not older.
+                    format: date-time
                     nullable: true
                     type: string
                   restoreTime:
@@ -699,6 +821,25 @@ spec:
                   revision:
                     description: The revision that is rolled out.
                     type: string
+                  revisions:
+                    description: The most common revisions of the Targets.
+                    items:
+                      description: The number of Targets with one revision.
+                      properties:
+                        revision:
+                          description: The revision.
+                          type: string
+                        targets:
+                          description: The Targets that have it, or are getting it.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          type: integer
+                      required:
+                      - revision
+                      - targets
+                      type: object
+                    type: array
                   soakTime:
                     description: When the stage began to soak.
                     format: date-time
@@ -706,19 +847,19 @@ spec:
                     type: string
                   stable:
                     description: >-
-                      The last revision that has passed all stages. New Targets get it until the
-                      cursor passes them.
+                      The last revision that has passed all stages. New Targets get it until their
+                      batch starts.
                     type: string
                   stage:
-                    description: The last stage that has started.
+                    description: The stage that runs, or has run last.
                     nullable: true
                     type: string
                   stages:
                     description: The stages, until the rollout is complete.
                     items:
                       description: >-
-                        The Targets of a stage. Those that the cursor has not passed only count in
-                        `total`.
+                        The Targets of a stage. Those that are skipped, or wait for their batch, only
+                        count in `total`.
                       properties:
                         done:
                           description: Targets that have passed the gate.
@@ -766,6 +907,40 @@ spec:
                     description: Identifies the names and selectors of the stages that the cursor refers to.
                     nullable: true
                     type: string
+                  stallTime:
+                    description: Since when failures have stalled the rollout.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  withdrawn:
+                    description: The last revisions that were undone, the newest first.
+                    items:
+                      description: >-
+                        A revision that was undone. No Target keeps it, and it is only rolled out again
+                        after `rollout resume`.
+                      properties:
+                        cause:
+                          description: Why it was withdrawn. Absent once the Release has had another content.
+                          nullable: true
+                          type: string
+                        revision:
+                          description: The revision.
+                          type: string
+                        to:
+                          description: The revision that its Targets get instead, if that is not the stable one.
+                          nullable: true
+                          type: string
+                      required:
+                      - revision
+                      type: object
+                    type: array
+                  withoutHealth:
+                    description: The number of Targets that run the revision, and do not report its health.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    nullable: true
+                    type: integer
                 required:
                 - phase
                 - revision

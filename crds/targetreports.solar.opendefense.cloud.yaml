@@ -64,6 +64,31 @@ spec:
                       Whether it has values from its Target, which only the current bootstrap chart
                       can bring up to date.
                     type: boolean
+                  health:
+                    description: >-
+                      The health of its Deployments, StatefulSets and DaemonSets. Absent if the
+                      reporter cannot read them.
+                    nullable: true
+                    properties:
+                      message:
+                        description: The unhealthy object, with its numbers. At most 1024 bytes.
+                        maxLength: 1024
+                        nullable: true
+                        type: string
+                      since:
+                        description: Since when it has been unhealthy, by the same clock as `observedAt`.
+                        format: date-time
+                        nullable: true
+                        type: string
+                      state:
+                        description: "`Healthy` or `Unhealthy`."
+                        enum:
+                        - Healthy
+                        - Unhealthy
+                        type: string
+                    required:
+                    - state
+                    type: object
                   isHandedOver:
                     description: Whether the workload stays if the next bootstrap chart drops the Release.
                     type: boolean
@@ -150,6 +175,31 @@ spec:
                         Whether it has values from its Target, which only the current bootstrap chart
                         can bring up to date.
                       type: boolean
+                    health:
+                      description: >-
+                        The health of its Deployments, StatefulSets and DaemonSets. Absent if the
+                        reporter cannot read them.
+                      nullable: true
+                      properties:
+                        message:
+                          description: The unhealthy object, with its numbers. At most 1024 bytes.
+                          maxLength: 1024
+                          nullable: true
+                          type: string
+                        since:
+                          description: Since when it has been unhealthy, by the same clock as `observedAt`.
+                          format: date-time
+                          nullable: true
+                          type: string
+                        state:
+                          description: "`Healthy` or `Unhealthy`."
+                          enum:
+                          - Healthy
+                          - Unhealthy
+                          type: string
+                      required:
+                      - state
+                      type: object
                     isHandedOver:
                       description: Whether the workload stays if the next bootstrap chart drops the Release.
                       type: boolean
@@ -193,6 +243,13 @@ spec:
                   A random name of the agent's process. It shows when two clusters report for one
                   Target.
                 maxLength: 64
+                nullable: true
+                type: string
+              requestedAt:
+                description: >-
+                  The `status.reportRequestTime` of the Target that the reporter had seen before
+                  it observed the cluster.
+                format: date-time
                 nullable: true
                 type: string
               targetUID:

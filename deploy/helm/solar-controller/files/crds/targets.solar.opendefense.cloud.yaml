@@ -183,6 +183,11 @@ spec:
                 description: Generation of the spec that the conditions describe.
                 format: int64
                 type: integer
+              reportRequestTime:
+                description: When a rollout last asked for a new report. An agent answers at once.
+                format: date-time
+                nullable: true
+                type: string
               reportTime:
                 description: >-
                   Time of the report on which the last change of `Installed` is based. Earlier
