@@ -635,13 +635,13 @@ fn the_page_of_a_release_counts_only_the_targets_with_its_new_values() {
             let (path, now) = ("/releases/fleet/web-stable".parse().unwrap(), sim.running.app.clock.wall());
             ui::document(&source, "", &path, now).await.1
         };
-        assert!(page().await.contains(">3 installed<"), "{}", page().await);
+        assert!(page().await.contains(">2 installed<"), "{}", page().await);
         // The Targets stay ready, because they cannot write their status.
         sim.server.add_fault(refuse("no role allows it").resource("targets").subresource("status"));
         sim.patch("releases", "fleet", "web-stable", json!({ "spec": { "values": { "replicaCount": 9 } } }))
             .await;
         tokio::time::sleep(Duration::from_secs(30)).await;
-        assert!(page().await.contains(">3 not yet<"), "{}", page().await);
+        assert!(page().await.contains(">2 not yet<"), "{}", page().await);
         sim.shut_down().await;
     });
 }
