@@ -85,8 +85,9 @@ pub struct World {
 
 fn options(seed: u64) -> Options {
     let mut options = Options { seed, ..support::options() };
-    // Longer than a story, so that a Target keeps the Release while it is not bound.
-    options.target.removal_delay = Duration::from_hours(2);
+    options.target = Options::default().target;
+    // Longer than the steps of a story, so that a Target keeps the Release while it is not bound.
+    options.target.removal_delay = Duration::from_mins(15);
     options.passivate_after = Duration::from_secs([1, 60, 60][(seed % 3) as usize]);
     options
 }
@@ -148,7 +149,8 @@ impl World {
     /// Ends the story if a promise is broken.
     pub fn require(&self, verdict: Verdict) {
         if let Err(why) = verdict {
-            panic!("{why}\n{}\n{}", self.log.join("\n"), self.release["status"]);
+            let (log, state) = (self.log.join("\n"), &self.release["status"]["rollout"]);
+            panic!("{why}\n{log}\n{state}\n{}", self.sim.describe());
         }
     }
 
