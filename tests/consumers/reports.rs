@@ -95,7 +95,7 @@ fn with_an_agent_a_soak_ends_on_time_and_a_crash_is_reported() {
     story.play("soaked:1.0.0", Behaviour::Crashing);
     story.until("the crash is reported", || health(&story)["state"] == "Unhealthy");
     println!("from the crash of a Pod to the report: {:.1?}", began.elapsed());
-    let crashed = "Deployment health-apps/web has 0 of 1 Pods available";
+    let crashed = "Deployment health-apps/bootstrap-app-app has 0 of 1 Pods available";
     assert_eq!(health(&story)["message"], crashed);
     assert!(story.solar(&["report", "edge"]).contains(crashed));
     story.until_installed_is("Target", "edge", "Installing");
