@@ -41,7 +41,7 @@ pub struct Attempt {
     pub approved: BTreeSet<usize>,
     pub skipped: BTreeSet<String>,
     /// For each Target, how long it had run the revision at its last healthy report.
-    pub healthy_for: BTreeMap<String, u64>,
+    healthy_for: BTreeMap<String, u64>,
     /// The Targets that have been in their stages from the start.
     founders: BTreeMap<String, usize>,
     /// The stages that had Targets before a later one got the revision.
@@ -69,6 +69,12 @@ impl Attempt {
         !self.handed.is_empty()
     }
 
+    /// The Target `name` has reported the revision as healthy, `age` seconds after it first ran it.
+    pub fn note_healthy(&mut self, name: &str, age: u64) {
+        self.healthy_for.insert(name.to_owned(), age);
+        self.failed.remove(name);
+    }
+
     /// Takes note of the stages and the failures of the Targets.
     pub fn watch(&mut self, facts: Facts<'_>, is_current: bool) {
         let Facts { plan, sites, now, .. } = facts;
@@ -87,9 +93,7 @@ impl Attempt {
             } else {
                 self.failing.remove(name);
             }
-            let is_healthy =
-                site.heard.is_some_and(|it| it.revision == self.revision && it.outcome == Outcome::Healthy);
-            if is_healthy || !plan.stages[site.stage.get()].needs_reports {
+            if !plan.stages[site.stage.get()].needs_reports {
                 self.failed.remove(name);
             }
         }

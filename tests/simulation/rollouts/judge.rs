@@ -124,7 +124,7 @@ impl Judge {
     /// A report of the Target `name` has reached the API server.
     pub fn heard(&mut self, name: &str, news: News) {
         if news.outcome == Outcome::Healthy {
-            self.attempt(news.revision).healthy_for.insert(name.to_owned(), news.age);
+            self.attempt(news.revision).note_healthy(name, news.age);
         }
     }
 

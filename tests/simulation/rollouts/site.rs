@@ -46,6 +46,11 @@ impl Site {
         self.stage.sure(now).filter(|_| !self.given.may_be(None, now))
     }
 
+    /// Returns whether its Target expects reports more often than its agent sends them.
+    pub fn has_short_interval(&self) -> bool {
+        !self.target["spec"]["reportInterval"].is_null()
+    }
+
     /// Returns whether nothing has kept it from getting new charts lately.
     pub fn is_free(&self, now: Moment) -> bool {
         self.is_bound.sure(now) == Some(true) && self.is_suspended.sure(now) == Some(false)

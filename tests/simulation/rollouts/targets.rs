@@ -87,7 +87,7 @@ impl World {
     pub async fn repair(&mut self, name: &str) {
         self.note(format!("repair {name}"));
         self.site(name).cluster.repair();
-        if self.site(name).target["spec"]["reportInterval"] == "10s" {
+        if self.site(name).has_short_interval() {
             self.sim.patch("targets", "fleet", name, json!({ "spec": { "reportInterval": null } })).await;
         }
     }

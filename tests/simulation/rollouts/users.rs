@@ -154,8 +154,7 @@ impl World {
     pub async fn repair_all(&mut self) {
         self.unsuspend_all().await;
         let troubled = self.sites.iter().filter(|(_, site)| {
-            let has_short_interval = site.target["spec"]["reportInterval"] == "10s";
-            site.cluster.trouble.is_some() || !site.cluster.is_responsive() || has_short_interval
+            site.cluster.trouble.is_some() || !site.cluster.is_responsive() || site.has_short_interval()
         });
         for name in troubled.map(|(name, _)| name.clone()).collect::<Vec<_>>() {
             self.repair(&name).await;

@@ -307,7 +307,7 @@ impl World {
     fn run_clusters(&mut self) {
         let mut heard = Vec::new();
         for (name, site) in &mut self.sites {
-            site.is_responsive.set(site.cluster.is_responsive(), self.now);
+            site.is_responsive.set(site.cluster.is_responsive() && !site.has_short_interval(), self.now);
             let sent = site.cluster.run(&site.target, &self.qualities, self.epoch, self.second);
             let Some((news, report)) = sent.filter(|_| !self.loses_reports) else { continue };
             let mut report = json!(TargetReport::new(name, report));
