@@ -16,11 +16,12 @@ mod program;
 #[allow(dead_code, reason = "tests use all of it")]
 mod test_cluster;
 
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::{Value, json};
-use solar_api::{TargetReport, TargetReportSpec};
+use solar_api::TargetReportSpec;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 
 use crate::program::Program;
@@ -182,13 +183,7 @@ fn fleet(targets: usize) {
     };
     let report = || {
         for target in server.objects("Target") {
-            let mut edge = SimulatedCluster::default();
-            edge.install(target["status"]["chartURL"].as_str().unwrap(), &StoredCharts(vec![&cluster.store]));
-            let (observed_at, target_uid) =
-                (Some(Time(server.now())), target["metadata"]["uid"].as_str().map(Into::into));
-            let report =
-                TargetReport::new("", TargetReportSpec { observed_at, target_uid, ..edge.report(false) });
-            install("TargetReport", target["metadata"]["name"].as_str().unwrap(), json!(report.spec));
+            send_report(&cluster, &target, false);
         }
         until("solar_targets_installed", "UpToDate", all);
     };
@@ -217,6 +212,19 @@ fn fleet(targets: usize) {
     println!("a change with reports: {:.2} writes per Target", (idle().1 - after_heartbeats) / all);
     plan(&cluster);
     stages(&cluster, &program, all);
+    soaks(&cluster, &program, all);
+}
+
+/// Reports that the cluster of `target` has its newest charts, or fails with them.
+fn send_report(cluster: &TestCluster, target: &Value, is_failing: bool) {
+    let (server, mut edge) = (cluster.embedded_server().unwrap(), SimulatedCluster::default());
+    edge.install(target["status"]["chartURL"].as_str().unwrap(), &StoredCharts(vec![&cluster.store]));
+    let (observed_at, target_uid) =
+        (Some(Time(server.now())), target["metadata"]["uid"].as_str().map(Into::into));
+    let spec = TargetReportSpec { observed_at, target_uid, ..edge.report(is_failing) };
+    server
+        .install(object(cluster, "TargetReport", target["metadata"]["name"].as_str().unwrap(), json!(spec)))
+        .unwrap();
 }
 
 fn plan(cluster: &TestCluster) {
@@ -273,4 +281,44 @@ fn stages(cluster: &TestCluster, program: &Program, targets: f64) {
     println!("from the last push of a stage to the start of the next: {:.1?}", opened.elapsed());
     until("phase", "Complete");
     println!("requests per Target for a change: {plain:.2} without stages, {:.2} in five stages", cost());
+}
+
+/// Compares five stages with and without soaks, for clusters that report. Then all Targets fail.
+fn soaks(cluster: &TestCluster, program: &Program, targets: f64) {
+    let (server, path) = (cluster.embedded_server().unwrap(), cluster.fleet("releases/one"));
+    let status = || cluster.get(&path).unwrap()["status"].take();
+    let requests = || metric(program, "solar_api_requests_total", "");
+    let mut answered = BTreeMap::new();
+    let mut roll_out = |soaks: [Option<&str>; 5], is_over: &dyn Fn(&Value) -> bool| {
+        let stage = |(ring, soak): (usize, Option<&str>)| json!({ "name": format!("s{ring}"), "targetSelector": { "matchLabels": { "ring": ring.to_string() } }, "soak": soak });
+        let rollout = json!({ "gate": "Installed", "stages": soaks.into_iter().enumerate().map(stage).collect::<Vec<_>>() });
+        let (before, old) = (requests(), status()["rollout"]["revision"].take());
+        cluster.patch(&path, &json!({ "spec": { "values": { "a": soaks }, "rollout": rollout } }));
+        while Some(&status()["rollout"]).is_none_or(|state| state["revision"] == old || !is_over(state)) {
+            for target in server.objects("Target") {
+                let news = json!([target["status"]["chartURL"], target["status"]["reportRequestTime"]]);
+                if answered.insert(target["metadata"]["name"].to_string(), news.clone()) != Some(news) {
+                    send_report(cluster, &target, false);
+                }
+            }
+            cluster.pause(Duration::from_secs(2));
+        }
+        cluster.pause(IDLE_TIME);
+        (requests() - before) / targets
+    };
+    // The first change also brings the reports up to date.
+    let costs = [[None, None, None, None, Some("1s")], [None; 5], [Some("1s"); 5]];
+    let [_, plain, soaked] = costs.map(|soaks| roll_out(soaks, &|state| state["phase"] == "Complete"));
+    println!(
+        "requests per Target in five stages with reports: {plain:.2} without soaks, {soaked:.2} with soaks"
+    );
+
+    roll_out([None, None, None, None, Some("1h")], &|state| state["soakTime"].is_string());
+    for target in server.objects("Target") {
+        send_report(cluster, &target, true);
+    }
+    while status()["targets"]["failed"].as_f64() < Some(targets) {
+        cluster.pause(Duration::from_secs(1));
+    }
+    println!("the status of the Release when all Targets fail: {} bytes", status().to_string().len());
 }
