@@ -156,7 +156,7 @@ impl Cluster {
         self.objects.values().filter_map(|object| Some(&object.deployed()?.workload))
     }
 
-    /// Returns all running workloads, also those that were handed over or installed with [`Self::install_plain`].
+    /// Returns all running workloads, including workloads that were handed over or installed with [`Self::install_plain`].
     pub fn helm_releases(&self) -> impl Iterator<Item = (&HelmName, &Workload)> {
         let managed = self.objects.values().filter_map(HelmRelease::deployed);
         managed.map(|deployed| (&deployed.name, &deployed.workload)).chain(&self.plain)

@@ -40,19 +40,17 @@ impl Source {
         };
         let refusals =
             ListParams::default().fields(&format!("reason={STATUS_NOT_WRITTEN}")).limit(MAX_EVENTS);
-        let (leases, named) =
-            (Api::all(client.clone()), ListParams::default().fields(&format!("metadata.name={LEASE}")));
-        let (leases, events, crds) = tokio::join!(
+        let (renewal, events, crds) = tokio::join!(
             biased;
-            timeout(TIMEOUT, leases.list(&named)),
+            timeout(TIMEOUT, Renewal::last(client)),
             timeout(TIMEOUT, events.list(&refusals)),
             outdated_crds(client),
         );
         // Watches only notice after minutes that packets are dropped.
-        let silence =
-            leases.is_err().then(|| "the API server does not respond, so this may be out of date".to_owned());
-        let leases = leases.into_iter().flatten().flatten();
-        let renewal = leases.filter_map(Renewal::of).max_by_key(|renewal| renewal.stored);
+        let silence = renewal
+            .is_err()
+            .then(|| "the API server does not respond, so this may be out of date".to_owned());
+        let renewal = renewal.ok().flatten();
         self.change(|snapshot| {
             snapshot.warning = silence.or_else(|| renewal.as_ref()?.expired(now));
             snapshot.notices =
@@ -60,6 +58,11 @@ impl Source {
             snapshot.unwritten = unwritten(events.into_iter().flatten().flatten().collect(), now);
         });
     }
+}
+
+/// Returns a notice if the clock of the controller differs from that of the API server.
+pub async fn wrong_clock(client: &Client) -> Option<Notice> {
+    timeout(TIMEOUT, Renewal::last(client)).await.ok()??.wrong_clock()
 }
 
 /// Returns when the API server has last stored a change of the field at `pointer`, if it tracks that.
@@ -80,6 +83,12 @@ struct Renewal {
 }
 
 impl Renewal {
+    async fn last(client: &Client) -> Option<Self> {
+        let named = ListParams::default().fields(&format!("metadata.name={LEASE}"));
+        let leases = Api::all(client.clone()).list(&named).await.ok()?;
+        leases.into_iter().filter_map(Self::of).max_by_key(|renewal| renewal.stored)
+    }
+
     fn of(lease: Lease) -> Option<Self> {
         let claimed = lease.spec?.renew_time?.0;
         let stored = stored_at(&lease.metadata, "/f:spec/f:renewTime").unwrap_or(claimed);

@@ -80,7 +80,7 @@ pub(super) async fn decide(
     }
     let decision = match advance(app, release, rollout, resolved, memory, state.clone()).await {
         Ok(decision) => decision,
-        // Nobody watches the Targets meanwhile, so a soak starts again.
+        // The Targets are not watched meanwhile, so a soak starts again.
         Err(Halt::Waits(reason, message)) => Decision {
             state: state.clone().map(|it| RolloutStatus { soak_time: None, report_request_time: None, ..it }),
             ..stays(reason, message)

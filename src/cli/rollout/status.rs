@@ -24,6 +24,10 @@ const UNFINISHED: u8 = 3;
 /// Prints the progress for at most `timeout`, and returns the exit code.
 pub(super) async fn follow(mut subject: Subject<'_>, timeout: Option<Duration>) -> Result<u8, String> {
     let (began, mut shown, mut failures) = (Instant::now(), String::new(), 0);
+    let clock = solar_fleet::wrong_clock(subject.client).await;
+    let remark = clock
+        .map(|it| format!("\nThese times follow the {}: {}", it.subject, it.message))
+        .unwrap_or_default();
     loop {
         let terminal = Terminal::of_stdout();
         let is_over = timeout.is_some_and(|timeout| began.elapsed() >= timeout);
@@ -41,7 +45,7 @@ pub(super) async fn follow(mut subject: Subject<'_>, timeout: Option<Duration>) 
             Some(condition) if STALLED.contains(&&*condition.reason) => Some(HAS_STALLED),
             _ => is_over.then_some(UNFINISHED),
         };
-        let text = text(&subject, terminal, terminal.is_screen || code.is_some());
+        let text = text(&subject, terminal, terminal.is_screen || code.is_some()) + &remark;
         if text != shown {
             // A screen that is redrawn cuts long lines, and the last message may name a cause.
             if terminal.is_screen && code.is_none() {

@@ -118,7 +118,7 @@ impl Roster {
         &self.handed
     }
 
-    /// Changes the Targets that may take `revision`. Those that are done have it in their charts, and are dropped.
+    /// Changes the Targets that may take `revision`. Finished Targets have it in their charts, and are dropped.
     pub fn hand_out(&mut self, cache: &Cache, revision: &str, handout: &Handout) {
         let (Handout::Add(names) | Handout::Only(names)) = handout;
         let old = &self.handed;

@@ -156,7 +156,7 @@ impl Evidence<'_> {
         compare(&self.report.bootstrap, self.bootstrap) == ChartState::Installed
     }
 
-    /// Returns whether the bootstrap chart is the last one that the cluster has installed.
+    /// Returns whether the cluster has installed this bootstrap chart last.
     pub fn has_bootstrap(&self) -> bool {
         self.bootstrap.is_some() && self.report.bootstrap.installed == self.bootstrap
     }

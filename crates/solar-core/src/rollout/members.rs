@@ -28,11 +28,11 @@ pub(crate) enum Position {
 #[derive(Debug, Default)]
 pub(crate) struct Members {
     pub(super) all: BTreeMap<ObjectName, Position>,
-    /// Those that need a batch.
+    /// The Targets that need a batch.
     pub(super) waiting: BTreeSet<ObjectName>,
-    /// Those that are neither done nor simply waiting.
+    /// The Targets that are neither done nor simply waiting.
     pub(super) open: BTreeSet<ObjectName>,
-    /// Those that are done, the oldest report first.
+    /// The Targets that are done, the oldest report first.
     pub(super) done: BTreeSet<(Option<Timestamp>, ObjectName)>,
 }
 

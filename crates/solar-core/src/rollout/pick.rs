@@ -34,8 +34,8 @@ pub struct CachedRollout {
 
 /// The Targets that may take a revision, because their batch has started.
 ///
-/// It only exists in memory. A Target records the revision in its bootstrap chart, and one that has not done so before a
-/// restart waits for another batch. So nothing but the start of a batch hands out a revision.
+/// It only exists in memory. A Target records the revision in its bootstrap chart, and if a restart comes first,
+/// it waits for another batch. So nothing but the start of a batch hands out a revision.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Handed {
     pub(crate) revision: String,
@@ -204,7 +204,7 @@ pub fn is_published(cache: &Cache, release: &ObjectName, handed: &Arc<Handed>) -
     cache.handed.get(release).map_or(handed.targets.is_empty(), |shown| Arc::ptr_eq(shown, handed))
 }
 
-/// Lets the Targets see who may take the revision of `release`. Returns those that get another revision.
+/// Lets the Targets see who may take the revision of `release`. Returns the Targets that get another revision.
 pub fn publish(cache: &mut Cache, release: &ObjectName, handed: &Arc<Handed>) -> Affected {
     let old = if handed.targets.is_empty() {
         cache.handed.remove(release)

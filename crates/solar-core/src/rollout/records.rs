@@ -39,7 +39,7 @@ impl Failures {
         }
     }
 
-    /// Writes as many failures as fit to `records`. Those that `is_shown` by a delivery come last, because they are found
+    /// Writes as many failures as fit to `records`. Failures that a delivery shows come last, because they are found
     /// again after a restart.
     pub(super) fn store(
         &self,

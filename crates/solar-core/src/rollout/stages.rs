@@ -181,7 +181,7 @@ impl Stages {
         skips.map(|skip| target_name(&skip.target, &release.namespace)).collect()
     }
 
-    /// Returns the position of the stage with this name. The first stage inherits the failures of one that was removed.
+    /// Returns the position of the stage with this name. The first stage inherits the failures of a removed stage.
     pub(super) fn named(&self, name: &str) -> usize {
         self.list.iter().position(|stage| stage.name == name).unwrap_or_default()
     }

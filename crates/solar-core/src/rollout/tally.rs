@@ -17,13 +17,13 @@ const STALE_FAILURE: SignedDuration = SignedDuration::from_secs(10);
 /// The most Targets that a message names.
 const MAX_NAMED: usize = 5;
 
-/// The Targets of a stage. Those that are skipped or wait for their batch only count in `total`.
+/// The Targets of a stage. Skipped and waiting Targets only count in `total`.
 #[derive(Default)]
 pub(super) struct Tally<'a> {
     pub total: usize,
     pub done: usize,
     pub pending: BTreeSet<&'a ObjectName>,
-    /// They include those that have left the stage since.
+    /// They include Targets that have left the stage since.
     pub failed: Vec<ObjectName>,
     pub silent: Vec<(&'a ObjectName, &'static str)>,
 }
