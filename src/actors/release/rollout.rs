@@ -100,7 +100,7 @@ pub(super) async fn decide(
         && !is_stored(app, release, &state.stable)
     {
         let lost = format!(
-            ". The stable revision {} is missing, so its Targets get no chart until their stage",
+            ". The stable revision {} is missing, so its Targets get no chart until their stage: set the Release back to its content, which stores it again",
             state.stable
         );
         decision.condition.message.push_str(&lost);
@@ -148,7 +148,10 @@ async fn advance(
     let Some(version) = version.filter(|_| matches!(resolved, Resolved::Found { .. })) else {
         return Err(Halt::Waits(
             PROGRESSING,
-            format!("Waits for ComponentVersion {}", release.content.component_version),
+            format!(
+                "Waits for ComponentVersion {}: create or grant it, or correct spec.componentVersionRef",
+                release.content.component_version
+            ),
         ));
     };
     let wanted = release.content.id(&version);

@@ -102,6 +102,7 @@ pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Pla
     }
     let after = world.outcome(now);
     warnings.extend(manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)));
+    warnings.extend(after.open_rollouts(&before, &manifests));
     let groups = changes::between(&before, &after);
     let text = match args.output {
         Output::Text => print::text(&groups, Terminal::of_stdout()),

@@ -210,7 +210,13 @@ impl World {
         }
         let Some(Ok(stages)) = release.spec.rollout.as_ref().map(Stages::parse) else { return Vec::new() };
         let empty = stages.empty(labels.into_iter()).into_iter();
-        empty.map(|stage| format!("stage {stage} of Release {name} has no Target, and is skipped")).collect()
+        empty
+            .map(|stage| {
+                format!(
+                    "stage {stage} of Release {name} has no Target, so it is skipped or stalls the rollout"
+                )
+            })
+            .collect()
     }
 }
 
@@ -229,5 +235,38 @@ fn bind(cache: &mut Cache, target: &ObjectName, step: BindingStep, now: Timestam
             cache.remove::<CachedReleaseBinding>(&binding.name);
         }
         BindingStep::Adopt { .. } => {}
+    }
+}
+
+impl Outcome {
+    /// Returns a warning for each rollout that keeps Targets from what `self` shows, if `manifests` or the step from `before`
+    /// concern its Release.
+    pub(super) fn open_rollouts(&self, before: &Self, manifests: &[Manifest]) -> Vec<String> {
+        let edited = self.targets.iter().filter(|(name, new)| {
+            before
+                .targets
+                .get(*name)
+                .is_none_or(|old| (&old.target.labels, &old.bound) != (&new.target.labels, &new.bound))
+        });
+        let named = manifests.iter().filter(|it| it.kind == "Release").map(|it| &it.name);
+        let concerned: BTreeSet<_> = edited.flat_map(|(_, it)| &it.bound).chain(named).collect();
+        let warning = |name: &ObjectName| {
+            let state = before.releases.get(name)?.status.as_ref()?.rollout.as_ref()?;
+            let mut wanted = self.targets.values().flat_map(|it| &it.wanted).filter(|it| it.release == *name);
+            if let Some(it) = wanted.next().and_then(|it| rollout::withdrawal(state, &it.revision)) {
+                return Some(format!(
+                    "revision {} of Release {name} is withdrawn, and waits for `rollout resume`",
+                    it.revision
+                ));
+            }
+            (state.phase == api::RolloutPhase::Staged).then(|| {
+                format!(
+                    "Release {name} is rolling out revision {}, and this plan assumes that all Targets have it. Until \
+                     their batch, they keep their revision, and new ones get {}",
+                    state.revision, state.stable
+                )
+            })
+        };
+        concerned.into_iter().filter_map(warning).collect()
     }
 }

@@ -179,6 +179,11 @@ async fn staged(client: &Client, name: &ObjectName) -> Result<Release, String> {
     if release.spec.rollout.is_none() {
         return Err(format!("Release {name} has no spec.rollout, so its changes reach all Targets at once"));
     }
+    if release.metadata.deletion_timestamp.is_some() {
+        return Err(format!(
+            "Release {name} is being deleted, so its rollout has ended: its condition DeletionBlocked says what keeps it"
+        ));
+    }
     Ok(release)
 }
 
@@ -268,6 +273,9 @@ impl Subject<'_> {
             .state()
             .ok()
             .and_then(|state| rollout::withdrawal(state, wanted.as_ref().unwrap_or(&state.revision)));
+        if withdrawn.is_none() && self.release.spec.rollout.as_ref().is_some_and(|it| !it.paused) {
+            return Ok(format!("The rollout of Release {} is not paused.", self.name));
+        }
         let request = withdrawn.map(|it| self.request(Action::Resume, &it.revision, None));
         self.set([("/spec/rollout/paused", false.into())].into_iter().chain(request)).await?;
         let again = withdrawn

@@ -2,7 +2,7 @@
 
 use kube::api::{Api, ListParams};
 use serde_json::json;
-use solar_api::{ReleaseBinding, RenderTask, RolloutPhase, TargetSkip};
+use solar_api::{ReleaseBinding, RenderTask, RolloutPhase, StagePhase, TargetSkip};
 use solar_core::object::ObjectName;
 use solar_core::render_task::CachedRenderTask;
 use solar_core::rollout::{self, target_name};
@@ -34,7 +34,23 @@ impl Subject<'_> {
         }
         self.set([("/spec/rollout/skips", json!(skips))]).await?;
         let targets: Vec<_> = targets.iter().map(ToString::to_string).collect();
-        Ok(format!("Revision {} goes on without {}.", state.revision, targets.join(", ")))
+        let is_skipped = |target: &String| {
+            skips.iter().any(|it| target_name(&it.target, &name.namespace).to_string() == *target)
+        };
+        let open = state.records.iter().filter(|it| it.phase != StagePhase::Passed && !it.targets.is_empty());
+        let emptied = open.filter(|it| it.targets.iter().all(is_skipped));
+        let warnings = emptied.map(|it| {
+            format!(
+                " If stage {} has no other Target, it passes without evidence and without a soak.",
+                it.name
+            )
+        });
+        Ok(format!(
+            "Revision {} goes on without {}.{}",
+            state.revision,
+            targets.join(", "),
+            warnings.collect::<String>()
+        ))
     }
 
     /// Returns whether the Release is bound to `target`, or is still in its charts.

@@ -53,7 +53,11 @@ fn destination<'a>(
 }
 
 fn targets(count: i32) -> String {
-    format!("{count} Target{}", if count == 1 { "" } else { "s" })
+    match count {
+        0 => "no Target".to_owned(),
+        1 => "1 Target".to_owned(),
+        _ => format!("{count} Targets"),
+    }
 }
 
 impl Subject<'_> {
@@ -94,7 +98,7 @@ impl Subject<'_> {
             targets(state.revisions.iter().filter(|it| counts(&it.revision)).map(|it| it.targets).sum())
         };
         let mut said = Vec::new();
-        if withdraws {
+        if withdraws && rollout::withdrawal(state, undone).is_none() {
             said.push(format!("Revision {undone} is withdrawn from {}.", count(&|it| it == undone)));
         }
         let others = count(&|it| it != id && !(withdraws && it == undone));
@@ -104,7 +108,7 @@ impl Subject<'_> {
                 format!("Release {name} is set to revision {id}, which was withdrawn: `rollout resume` rolls it out.")
             }
             None if now || id == state.stable => {
-                format!("Release {name} is set to revision {id}. That changes {} at once.", count(&|it| it != id))
+                format!("Release {name} is set to revision {id}. That changes {}, without stages.", count(&|it| it != id))
             }
             None => format!("Release {name} is set to revision {id}. It goes through the stages, which changes {others}."),
         });

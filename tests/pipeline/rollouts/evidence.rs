@@ -8,6 +8,7 @@ use solar_api::names::{SIMULATE_LABEL, SUSPEND_ANNOTATION};
 use super::fleet::{
     MOMENT, broken, command, edit, join, label, lose_status, message, release, replicas, stages,
 };
+use super::plan;
 use super::stages::{expect, manual, staged};
 use crate::scene::{HERE, kill_and_start, object, pass};
 use crate::support::{Simulation, on_paused_time, options};
@@ -66,7 +67,7 @@ fn a_soak_asks_for_a_report_and_does_not_end_without_it() {
 }
 
 #[test]
-fn the_failure_of_a_deleted_canary_survives_a_restore_until_it_is_skipped() {
+fn the_failure_of_a_deleted_canary_survives_a_lost_status_until_it_is_skipped() {
     on_paused_time(|| async {
         let mut sim = staged(json!({ "minTargets": 1 }), json!({})).await;
         label(&sim, "c-1", SIMULATE_LABEL, "failing").await;
@@ -77,7 +78,7 @@ fn the_failure_of_a_deleted_canary_survives_a_restore_until_it_is_skipped() {
         lose_status(&sim).await;
         kill_and_start(&mut sim, "controller", "controller-2", options());
         join(&sim, "c-2");
-        pass(Duration::from_mins(6)).await;
+        pass(MOMENT).await;
         expect(&sim, "BudgetExceeded", &[1, 1, 1]);
         let refusal = command(&sim, &["skip", "c-1", "c-9"]).await.unwrap_err();
         assert!(refusal.starts_with("Target fleet/c-9 is not in the rollout"), "{refusal}");
@@ -87,6 +88,8 @@ fn the_failure_of_a_deleted_canary_survives_a_restore_until_it_is_skipped() {
         assert!(message(&sim).contains("skips has no effect for fleet/c-9"), "{}", message(&sim));
         command(&sim, &["skip", "c-1"]).await.unwrap();
         expect(&sim, "Complete", &[2, 2, 2]);
+        sim.delete(&format!("{HERE}/releases/web")).await;
+        assert!(command(&sim, &["undo"]).await.unwrap_err().contains("is being deleted"));
     });
 }
 
@@ -137,6 +140,14 @@ fn targets_leave_a_withdrawn_revision_and_it_returns_without_its_approval() {
         expect(&sim, "AwaitingApproval", &[3, 2, 1]);
         suspend(&sim, "r-1", "false").await;
         expect(&sim, "AwaitingApproval", &[3, 1, 1]);
+        for (count, warning) in
+            [(2, "is withdrawn, and waits"), (4, "this plan assumes that all Targets have it")]
+        {
+            let mut manifest = object("Release", "fleet", "web", release(&sim)["spec"].take());
+            manifest["spec"]["values"]["replicaCount"] = count.into();
+            let said = plan::run(&sim, manifest.to_string(), &[]).await.unwrap().warnings.concat();
+            assert!(said.contains(warning), "{said}");
+        }
         edit(&sim, replicas(2)).await;
         expect(&sim, "Paused", &[3, 1, 1]);
         command(&sim, &["resume"]).await.unwrap();

@@ -248,6 +248,7 @@ impl Roster {
         Some(match delivery.before(gate, wanted) {
             Some(state) => Position::Open(state, delivery.since),
             None if is_stale && gate == Gate::Installed => Position::Open(State::Installing, None),
+            None if matches!(delivery.state, State::Failed(_) | State::Unhealthy(_)) => Position::DoneAnyway,
             None => {
                 let evidence = report.filter(|_| !is_stale && delivery.state == State::Installed);
                 Position::Done(evidence.and_then(|it| Some(it.observation.as_ref()?.covers())))

@@ -238,7 +238,12 @@ impl<'a> Run<'a> {
     fn staged(&mut self, awaited: Option<usize>) -> Flow {
         let restored = self.state.restore_time.clone();
         if let Some(end) = restored.and_then(|time| self.until(time.0, AFTER_RESTORE)) {
-            return self.waits(PROGRESSING, &format!("was restored, and waits until {end} for its Targets"));
+            return self.waits(
+                PROGRESSING,
+                &format!(
+                    "was restored, and waits until {end} for its Targets; `rollout undo` works meanwhile"
+                ),
+            );
         }
         self.state.restore_time = None;
         self.check_failures()?;

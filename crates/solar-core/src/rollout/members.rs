@@ -22,6 +22,8 @@ pub(crate) enum Position {
     Open(State, Option<Timestamp>),
     /// It has passed the gate. With the time that its report covers, if that shows the revision as healthy.
     Done(Option<Timestamp>),
+    /// It has passed the gate `Rendered`, although its report shows a problem.
+    DoneAnyway,
 }
 
 /// The Targets of one stage.
@@ -41,12 +43,14 @@ impl Members {
     pub(crate) fn set(&mut self, name: &ObjectName, position: Option<Position>) {
         match self.all.remove(name) {
             Some(Position::Done(time)) => drop(self.done.remove(&(time, name.clone()))),
+            Some(Position::DoneAnyway) => drop(self.done.remove(&(None, name.clone()))),
             Some(_) => drop((self.waiting.remove(name), self.open.remove(name))),
             None => {}
         }
         let Some(position) = position else { return };
         match position {
             Position::Done(time) => self.done.insert((time, name.clone())),
+            Position::DoneAnyway => self.done.insert((None, name.clone())),
             Position::Waiting(_) => self.waiting.insert(name.clone()),
             Position::Suspended => self.waiting.insert(name.clone()) && self.open.insert(name.clone()),
             Position::Unheard | Position::Unbound | Position::Open(..) => self.open.insert(name.clone()),
@@ -61,7 +65,7 @@ impl Members {
 
     /// Returns whether it has this Target, and that has passed the gate.
     pub(crate) fn is_done(&self, name: &ObjectName) -> bool {
-        matches!(self.all.get(name), Some(Position::Done(_)))
+        matches!(self.all.get(name), Some(Position::Done(_) | Position::DoneAnyway))
     }
 
     /// Returns the Targets that are neither done nor simply waiting.

@@ -56,8 +56,6 @@ pub fn durable(state: &RolloutStatus) -> String {
         soak_time: None,
         report_request_time: None,
         stall_time: None,
-        release_uid: None,
-        restore_time: None,
         awaits_approval: None,
         progress: None,
         stages: Vec::new(),
@@ -97,14 +95,15 @@ impl CachedRollout {
         let metadata = &release.metadata;
         let stored = release.status.as_ref().and_then(|status| status.rollout.clone());
         let copy = || serde_json::from_str(&annotation(metadata, ROLLOUT_ANNOTATION)?).ok();
-        let is_restored = stored.as_ref().is_none_or(|stored| stored.release_uid != metadata.uid);
         // A copy under another name has none of the revisions, and begins with a first installation.
         let is_own = |state: &RolloutStatus| {
             state.release.as_ref().is_none_or(|name| *name == Meta::of(metadata).name.to_string())
         };
         let request =
             annotation(metadata, ROLLOUT_REQUEST_ANNOTATION).and_then(|it| serde_json::from_str(&it).ok());
-        Some(Self { stages, is_restored, state: stored.or_else(copy).filter(is_own), request })
+        let state = stored.or_else(copy).filter(is_own);
+        let is_restored = state.as_ref().is_some_and(|state| state.release_uid != metadata.uid);
+        Some(Self { stages, state, is_restored, request })
     }
 
     /// Returns the id of the revision for `target`. It keeps the revision that it `has` until its batch starts, unless that

@@ -71,7 +71,10 @@ impl<'a> Run<'a> {
         // `(others)` has no approval and no soak, and a new Target passes through it until it gets its labels.
         let may_be_lost = stage.name == OTHERS && self.members.iter().any(|it| !it.all.is_empty());
         let why = if members.is_empty() && !lost.is_empty() && !may_be_lost {
-            format!("has lost all its Targets: add one, or run `rollout skip` for {}", listed(&lost))
+            format!(
+                "has lost all its Targets: add one, correct its selector, or run `rollout skip` for {}",
+                listed(&lost)
+            )
         } else if size < stage.min_targets {
             format!(
                 "has {size} Targets (minTargets: {}): add some, or correct its selector",

@@ -32,7 +32,7 @@ fn open(stages: &Stages) -> RolloutStatus {
 }
 
 /// Returns the Targets `a`, `b`, … of both stages, from a letter for each: waiting, pending, blocked, failed, silent,
-/// unbound, suspended (z), not heard of (?), done, done by an old report, or `-` for none.
+/// unbound, suspended (z), not heard of (?), done, done by an old report, rendered (r), rendered and failing (x), or `-` for none.
 fn roster(fleet: &str, now: Timestamp) -> Roster {
     let letters = fleet.split(' ').enumerate().flat_map(|(stage, it)| it.chars().map(move |it| (stage, it)));
     let mut roster = Roster::default();
@@ -50,6 +50,8 @@ fn roster(fleet: &str, now: Timestamp) -> Roster {
             'z' => Position::Suspended,
             '?' => Position::Unheard,
             'd' => Position::Done(Some(now)),
+            'r' => Position::Done(None),
+            'x' => Position::DoneAnyway,
             'o' => Position::Done(Some(at(0))),
             _ => continue,
         };
@@ -199,11 +201,17 @@ fn a_failure_stays_until_its_target_is_healthy_or_skipped() {
     let stages = plain(json!({}), json!({}));
     let failed =
         check(&stages, &[(0, "wd w", "Progressing canary +a"), (1, "fd w", "BudgetExceeded canary")]);
-    for fleet in ["-d w", "zd w", "sd w", "?d w", "pd w", "ud w", "jd w"] {
+    for fleet in ["-d w", "zd w", "sd w", "?d w", "pd w", "ud w", "jd w", "rd w"] {
         let stalled = go_on(&stages, failed.clone(), &[(2, fleet, "BudgetExceeded canary")]);
         go_on(&stages, stalled, &[(3, "dd w", "Progressing rest +c")]);
     }
     go_on(&stages, failed.clone(), &[(2, "wd w", "BudgetExceeded canary +a")]);
+    let rendered = plain(json!({ "gate": "Rendered" }), json!({}));
+    go_on(
+        &rendered,
+        failed.clone(),
+        &[(2, "xd w", "BudgetExceeded canary"), (3, "rd w", "Progressing rest +c")],
+    );
     go_on(&skipping(json!({}), &["b"]), failed.clone(), &[(2, "-d w", "BudgetExceeded canary")]);
     go_on(&skipping(json!({}), &["a"]), failed.clone(), &[(2, "-d w", "Progressing rest +c")]);
 
