@@ -50,7 +50,12 @@ pub(super) fn page(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page
     let phase = if obstacles.is_empty() { phase } else { Phase::Failed };
     let unconfirmed = rows.iter().filter(|(_, state)| state.is_unconfirmed()).count();
     let rollouts = snapshot.cache.releases.by(&IndexKey::Staged).filter(|it| {
-        release::is_rolling(it) && filter.get("release").is_none_or(|name| is_named(&it.meta.name, name))
+        let mut bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(it.meta.name.clone()));
+        release::is_rolling(it)
+            && filter
+                .get("namespace")
+                .is_none_or(|namespace| bindings.any(|it| *it.target.namespace == *namespace))
+            && filter.get("release").is_none_or(|name| is_named(&it.meta.name, name))
     });
     let rollouts: Vec<_> = rollouts.collect();
     let below = html! {
