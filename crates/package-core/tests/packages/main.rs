@@ -18,7 +18,7 @@ use solar_core::cache::Cache;
 use solar_core::condition::MAX_MESSAGE;
 use solar_core::package_revision::revisions::{LabelStep, Numbers, Sibling, label_step};
 use solar_core::package_revision::source::{self, SourceError};
-use solar_core::package_revision::status::Progress;
+use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, Owners, RenderedContent, RequestedContent,
     Started, Step, View, adoption, content_hash, content_patch, content_patch_beside_porch, fit_conflicts,
@@ -115,8 +115,8 @@ fn requested(request: &str, generation: i64) -> Value {
     })
 }
 
-fn failure(request: &str) -> Progress {
-    Progress::RenderFailed { request: request.into(), cause: "no way".into() }
+fn failure(request: &str) -> PackageProgress {
+    PackageProgress::RenderFailed { request: request.into(), cause: "no way".into() }
 }
 
 #[test]
@@ -148,7 +148,7 @@ fn a_draft_gets_content_then_requests_then_renderings() {
     });
     for (what, patch, content, expected) in [
         ("a source and no files", json!({ "spec": { "source": init } }), None, Step::MakeContent),
-        ("no source and no files", json!({}), None, Step::Report(Progress::NoContent)),
+        ("no source and no files", json!({}), None, Step::Report(PackageProgress::NoContent)),
         (
             "files that were there, or a crash before the status",
             json!({ "spec": { "source": init } }),
@@ -191,7 +191,7 @@ fn a_draft_gets_content_then_requests_then_renderings() {
             "files that were deleted later",
             json!({ "spec": { "source": init }, "status": created }),
             None,
-            Step::Report(Progress::NoContent),
+            Step::Report(PackageProgress::NoContent),
         ),
         ("files of a user", json!({}), Some(ContentMeta { rendered: None, ..rendered("") }), request("7", 3)),
         ("an edit", json!({ "status": answered }), Some(edited()), request("9", 4)),
@@ -229,7 +229,7 @@ fn a_draft_gets_content_then_requests_then_renderings() {
             "a result with a status",
             json!({ "metadata": { "annotations": requested("5", 2) }, "status": answered }),
             Some(rendered("5")),
-            Step::Report(Progress::Settled),
+            Step::Report(PackageProgress::Settled),
         ),
         (
             "a result that a client has saved without annotations",
@@ -335,12 +335,14 @@ fn beside_porch_only_drafts_with_a_new_request_or_new_files_are_rendered() {
         let [rendered] = &status.conditions[..] else { panic!("{status:?}") };
         format!("{} {}/{} {}", rendered.type_, rendered.status, rendered.reason, rendered.message)
     };
-    let retrying = Progress::Retrying("no connection".into()).update_beside_porch(&stored, 1, at(1)).unwrap();
+    let retrying =
+        PackageProgress::Retrying("no connection".into()).update_beside_porch(&stored, 1, at(1)).unwrap();
     assert_eq!(shown(&retrying), "Rendered Unknown/TransientRetry no connection");
     let request = || "9".to_owned();
-    let again = Progress::Rendering { request: request() }.update_beside_porch(&retrying, 1, at(2)).unwrap();
+    let again =
+        PackageProgress::Rendering { request: request() }.update_beside_porch(&retrying, 1, at(2)).unwrap();
     assert_eq!(shown(&again), shown(&retrying), "the cause stays until the retry has ended");
-    let rendered = Progress::Rendered { request: request(), warning: String::new() };
+    let rendered = PackageProgress::Rendered { request: request(), warning: String::new() };
     let rendered = rendered.update_beside_porch(&again, 1, at(3)).unwrap();
     assert_eq!(shown(&rendered), "Rendered True/Rendered ");
     let patch = content_patch_beside_porch(&edited(), &files(&[("a", "1")]));
@@ -356,7 +358,7 @@ fn files_are_deleted_together_with_their_revision_and_never_used_by_the_next_one
         let patch = || json!({ "spec": { "lifecycle": lifecycle } });
         assert_eq!(step(patch(), owned_by(Owners::None)), Step::Adopt);
         assert_eq!(step(patch(), owned_by(Owners::Others)), Step::Adopt);
-        assert_eq!(step(patch(), owned_by(of("earlier"))), Step::Report(Progress::Replacing));
+        assert_eq!(step(patch(), owned_by(of("earlier"))), Step::Report(PackageProgress::Replacing));
         assert_ne!(step(patch(), owned_by(of("u1"))), Step::Adopt);
     }
 
@@ -388,7 +390,7 @@ fn files_are_deleted_together_with_their_revision_and_never_used_by_the_next_one
 
 #[test]
 fn only_rendered_files_are_proposed_and_published() {
-    let too_early = |reason: &str| Step::Report(Progress::TooEarly(reason.into()));
+    let too_early = |reason: &str| Step::Report(PackageProgress::TooEarly(reason.into()));
     let answered =
         json!({ "observedPrrResourceVersion": "5", "conditions": [condition("Rendered", "True", "")] });
     let with = |more: Value| {
@@ -405,7 +407,8 @@ fn only_rendered_files_are_proposed_and_published() {
     let failed =
         "the files cannot be rendered: set `spec.lifecycle` to Draft and correct them; the error is: no way";
     for lifecycle in ["Proposed", "Published"] {
-        let done = if lifecycle == "Published" { Step::Publish } else { Step::Report(Progress::Settled) };
+        let done =
+            if lifecycle == "Published" { Step::Publish } else { Step::Report(PackageProgress::Settled) };
         for (what, status, content, expected) in [
             ("rendered", answered.clone(), rendered("5"), done.clone()),
             ("edited", answered.clone(), edited(), not_rendered()),
@@ -413,7 +416,7 @@ fn only_rendered_files_are_proposed_and_published() {
                 "failed",
                 with(json!({ "conditions": [condition("Rendered", "False", "no way")] })),
                 rendered("5"),
-                Step::Report(Progress::Refused(failed.into())),
+                Step::Report(PackageProgress::Refused(failed.into())),
             ),
             (
                 "edited after a failure",
@@ -450,7 +453,7 @@ fn only_rendered_files_are_proposed_and_published() {
     }
     let proposed = revision(json!({ "spec": { "lifecycle": "Proposed" }, "status": answered }));
     let busy = View { revision: &proposed, content: Some(&edited()), is_rendering: true, conflict: None };
-    assert_eq!(next(&busy), Step::Report(Progress::Busy));
+    assert_eq!(next(&busy), Step::Report(PackageProgress::Busy));
     let partial = {
         let mut content = rendered("5");
         content.rendered.as_mut().unwrap().complete = false;
@@ -500,9 +503,9 @@ fn a_published_revision_stays_published() {
     for name in ["Published", "DeletionProposed"] {
         assert_eq!(
             step(lifecycle(name, recorded.clone()), Some(published(3))),
-            Step::Report(Progress::Settled)
+            Step::Report(PackageProgress::Settled)
         );
-        assert_eq!(step(lifecycle(name, recorded.clone()), None), Step::Report(Progress::LostContent));
+        assert_eq!(step(lifecycle(name, recorded.clone()), None), Step::Report(PackageProgress::LostContent));
         // These may be other files, or the published ones without their annotation.
         for content in [rendered("5"), copied()] {
             assert_eq!(step(lifecycle(name, recorded.clone()), Some(content)), Step::FindPublished(3));
@@ -513,7 +516,7 @@ fn a_published_revision_stays_published() {
     assert!(matches!(draft, Step::Request(_)), "a draft with copied files is rendered: {draft:?}");
     for name in ["Draft", "Proposed"] {
         let step = step(lifecycle(name, recorded.clone()), Some(published(3)));
-        let Step::Report(Progress::Refused(reason)) = step else { panic!("{step:?}") };
+        let Step::Report(PackageProgress::Refused(reason)) = step else { panic!("{step:?}") };
         assert!(reason.starts_with("a published revision does not change any more: set"), "{reason}");
     }
 }
@@ -537,7 +540,7 @@ fn a_new_revision_does_not_take_the_number_of_files_that_another_owner_has_kept(
         assert_eq!(number, is_taken.then_some(1), "{lifecycle} {package}");
         match step(patch(), Some(files(package))) {
             Step::RecordRevision(1) => assert!(is_taken, "{lifecycle} {package}"),
-            Step::Report(Progress::Refused(cause)) => {
+            Step::Report(PackageProgress::Refused(cause)) => {
                 assert!(!is_taken && cause.contains("delete the PackageRevisionResources"), "{cause}");
             }
             step => panic!("{lifecycle} {package}: {step:?}"),
@@ -596,7 +599,7 @@ fn a_new_revision_is_a_draft_or_proposed() {
         ),
     ] {
         let patch = json!({ "spec": { "lifecycle": lifecycle, "source": { "init": {} } } });
-        assert_eq!(step(patch, None), Step::Report(Progress::Refused(expected.into())));
+        assert_eq!(step(patch, None), Step::Report(PackageProgress::Refused(expected.into())));
     }
 }
 
@@ -632,53 +635,53 @@ fn every_state_has_its_status() {
     // The conditions Ready and Rendered, and the requests that were answered and that run.
     for (progress, ready, rendered, requests) in [
         (
-            Progress::Created,
+            PackageProgress::Created,
             says("False", "Pending", "awaiting render"),
             says("Unknown", "Pending", "awaiting render"),
             (old, None),
         ),
         (
-            Progress::Rendering { request: request() },
+            PackageProgress::Rendering { request: request() },
             None,
             says("Unknown", "Pending", "rendering"),
             (old, new),
         ),
         (
-            Progress::Retrying(cause()),
+            PackageProgress::Retrying(cause()),
             says("False", "TransientRetry", "cause"),
             says("Unknown", "Pending", "awaiting content"),
             (old, None),
         ),
-        (Progress::Blocked(cause()), says("False", "TransientRetry", "cause"), None, (old, None)),
+        (PackageProgress::Blocked(cause()), says("False", "TransientRetry", "cause"), None, (old, None)),
         (
-            Progress::Rendered { request: request(), warning: cause() },
+            PackageProgress::Rendered { request: request(), warning: cause() },
             says("True", "Ready", ""),
             says("True", "Rendered", "cause"),
             (new, None),
         ),
         (
-            Progress::AwaitingSource(cause()),
+            PackageProgress::AwaitingSource(cause()),
             says("False", "Pending", "cause"),
             says("Unknown", "Pending", "cause"),
             (old, None),
         ),
         (
-            Progress::RenderFailed { request: request(), cause: cause() },
+            PackageProgress::RenderFailed { request: request(), cause: cause() },
             says("False", "RenderFailed", "cause"),
             says("False", "RenderFailed", "cause"),
             (new, None),
         ),
         (
-            Progress::SourceFailed { cause: cause(), is_missing: false },
+            PackageProgress::SourceFailed { cause: cause(), is_missing: false },
             says("False", "Failed", "cause"),
             says("False", "Failed", "cause"),
             (old, None),
         ),
-        (Progress::Busy, says("False", "Pending", "render in progress"), None, (old, Some("8"))),
-        (Progress::TooEarly(cause()), says("False", "Pending", "cause"), None, (old, None)),
-        (Progress::Refused(cause()), says("False", "Failed", "cause"), None, (old, None)),
+        (PackageProgress::Busy, says("False", "Pending", "render in progress"), None, (old, Some("8"))),
+        (PackageProgress::TooEarly(cause()), says("False", "Pending", "cause"), None, (old, None)),
+        (PackageProgress::Refused(cause()), says("False", "Failed", "cause"), None, (old, None)),
         (
-            Progress::LostContent,
+            PackageProgress::LostContent,
             says(
                 "False",
                 "Pending",
@@ -688,7 +691,7 @@ fn every_state_has_its_status() {
             None,
             (old, None),
         ),
-        (Progress::Settled, says("True", "Ready", ""), None, (old, None)),
+        (PackageProgress::Settled, says("True", "Ready", ""), None, (old, None)),
     ] {
         let status = progress.update(&before, 1, at(1)).unwrap();
         let shown = |type_: &str| {
@@ -703,30 +706,30 @@ fn every_state_has_its_status() {
         assert_eq!(found, requests, "{progress:?}");
         assert_eq!(progress.update(&status, 1, at(2)), None, "{progress:?} again says nothing new");
     }
-    let rendering = Progress::Rendering { request: request() }.update(&before, 1, at(1)).unwrap();
+    let rendering = PackageProgress::Rendering { request: request() }.update(&before, 1, at(1)).unwrap();
     for (progress, expected) in [
-        (Progress::Busy, "rendering"),
-        (Progress::TooEarly(cause()), "awaiting render"),
-        (Progress::NoContent, "awaiting render"),
+        (PackageProgress::Busy, "rendering"),
+        (PackageProgress::TooEarly(cause()), "awaiting render"),
+        (PackageProgress::NoContent, "awaiting render"),
     ] {
         let status = progress.update(&rendering, 1, at(1)).unwrap();
         let rendered = status.conditions.iter().find(|condition| condition.type_ == "Rendered").unwrap();
         assert_eq!((&*rendered.status, &*rendered.message), ("Unknown", expected), "{progress:?}");
     }
-    let missing = || Progress::SourceFailed { cause: cause(), is_missing: true };
+    let missing = || PackageProgress::SourceFailed { cause: cause(), is_missing: true };
     for (progress, expected) in [
-        (Progress::NoContent, "Pending awaiting render"),
+        (PackageProgress::NoContent, "Pending awaiting render"),
         (missing(), "Pending awaiting render"),
-        (Progress::Retrying(cause()), "TransientRetry cause"),
+        (PackageProgress::Retrying(cause()), "TransientRetry cause"),
         (failure("5"), "RenderFailed no way"),
-        (Progress::Settled, "Ready "),
+        (PackageProgress::Settled, "Ready "),
     ] {
         let status = progress.update(&before, 1, at(1)).unwrap();
-        let status = Progress::Rendering { request: request() }.update(&status, 1, at(1)).unwrap();
+        let status = PackageProgress::Rendering { request: request() }.update(&status, 1, at(1)).unwrap();
         let ready = status.conditions.iter().find(|condition| condition.type_ == "Ready").unwrap();
         assert_eq!(format!("{} {}", ready.reason, ready.message), expected, "{progress:?}, then rendering");
     }
-    let long = Progress::RenderFailed { request: request(), cause: "ä".repeat(40_000) };
+    let long = PackageProgress::RenderFailed { request: request(), cause: "ä".repeat(40_000) };
     for condition in long.update(&before, 1, at(1)).unwrap().conditions {
         assert!(condition.message.len() <= MAX_MESSAGE && condition.message.ends_with("ä..."));
     }
@@ -1031,10 +1034,14 @@ fn a_source_that_cannot_be_used_says_why() {
         text,
         "the sources form a cycle: a needs b needs c needs a; delete one of them, and create it again with another source"
     );
-    let progress = |name: &str| Progress::from(source::check(&all[name], |name| all.get(name)).unwrap_err());
-    assert!(matches!(progress("of-early"), Progress::AwaitingSource(_)), "it may have a number at any time");
+    let progress =
+        |name: &str| PackageProgress::from(source::check(&all[name], |name| all.get(name)).unwrap_err());
+    assert!(
+        matches!(progress("of-early"), PackageProgress::AwaitingSource(_)),
+        "it may have a number at any time"
+    );
     for (name, expected) in [("of-draft", true), ("of-nothing", true), ("of-other", false)] {
-        let Progress::SourceFailed { is_missing, .. } = progress(name) else { panic!("{name}") };
+        let PackageProgress::SourceFailed { is_missing, .. } = progress(name) else { panic!("{name}") };
         assert_eq!(is_missing, expected, "{name}");
     }
 }
@@ -1080,13 +1087,13 @@ fn the_earlier_of_two_revisions_keeps_their_workspace_name() {
         let revision = revision(patch);
         let content = content.as_ref();
         let view = View { revision: &revision, content, is_rendering: false, conflict: Some("taken") };
-        assert_eq!(next(&view), Step::Report(Progress::Refused("taken".into())));
+        assert_eq!(next(&view), Step::Report(PackageProgress::Refused("taken".into())));
     }
     let numbered = revision(json!({ "spec": { "lifecycle": "Published" }, "status": { "revision": 3 } }));
     let content = published(3);
     let view =
         View { revision: &numbered, content: Some(&content), is_rendering: false, conflict: Some("taken") };
-    assert_eq!(next(&view), Step::Report(Progress::Settled), "it stays published");
+    assert_eq!(next(&view), Step::Report(PackageProgress::Settled), "it stays published");
 }
 
 #[test]
