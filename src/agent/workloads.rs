@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use kube::api::{ApiResource, GroupVersionKind};
 use solar_api::TargetReportSpec;
 use solar_report::{
@@ -13,6 +13,9 @@ use tokio::sync::watch::Sender;
 use super::follow::Store;
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Problem;
+
+/// How long a refusal must last if the kind could be read before. An API server that has just started may refuse for a moment.
+const LASTING_REFUSAL: SignedDuration = SignedDuration::from_mins(2);
 
 pub(super) fn resource(kind: WorkloadKind) -> ApiResource {
     ApiResource::from_gvk(&GroupVersionKind::gvk("apps", "v1", kind.as_str()))
@@ -42,6 +45,8 @@ enum Sight {
 pub(super) struct Watched {
     workloads: Workloads,
     sights: BTreeMap<WorkloadKind, Sight>,
+    /// The kinds that could be read, with the time of the first refusal since.
+    was_read: BTreeMap<WorkloadKind, Option<Timestamp>>,
 }
 
 impl Watched {
@@ -76,6 +81,7 @@ impl Store for OfKind<'_> {
         self.to.send_modify(|watched| {
             watched.workloads.list(self.kind, objects, self.clock.wall());
             watched.sights.insert(self.kind, Sight::Current);
+            watched.was_read.insert(self.kind, None);
         });
     }
 
@@ -84,8 +90,15 @@ impl Store for OfKind<'_> {
     }
 
     fn lose(&self, problem: Problem) {
-        let sight = if is_refusal(&problem) { Sight::Refused } else { Sight::Lost };
-        self.to.send_if_modified(|watched| watched.sights.insert(self.kind, sight) != Some(sight));
+        let now = self.clock.wall();
+        self.to.send_if_modified(|watched| {
+            let lasts = |since: &mut Option<Timestamp>| {
+                now.duration_since(*since.get_or_insert(now)) >= LASTING_REFUSAL
+            };
+            let is_refused = is_refusal(&problem) && watched.was_read.get_mut(&self.kind).is_none_or(lasts);
+            let sight = if is_refused { Sight::Refused } else { Sight::Lost };
+            watched.sights.insert(self.kind, sight) != Some(sight)
+        });
     }
 
     fn excuse(problem: &Problem) -> Option<&'static str> {

@@ -280,6 +280,8 @@ fn a_request_is_answered_once_the_workloads_are_known_or_refused() {
         pass(Duration::from_mins(10)).await;
         assert_eq!(scene.report()["requestedAt"], first);
         fail(Fault::status(403, "Forbidden", "no role")).await;
+        assert_eq!(scene.report()["requestedAt"], first, "a short refusal is no proof of health");
+        pass(Duration::from_mins(4)).await;
         assert_eq!([&scene.report()["requestedAt"], &scene.health()], [&json!(second), &Value::Null]);
     });
 }

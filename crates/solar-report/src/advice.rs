@@ -9,6 +9,7 @@ pub(crate) fn message(release: &HelmRelease, failed: &Condition) -> String {
     let advice = if !release.is_workload {
         return cause;
     } else if let Some(object) = foreign_object(&failed.message) {
+        let object = if release.has_secret_values { "An object" } else { object };
         format!("{object} has another owner: rename it in the values, or set spec.helm.takeOwnership")
     } else if release.failed_hook.is_some() {
         format!(

@@ -122,7 +122,14 @@ impl Examination<'_> {
         };
         let deletion = |id: &Id| (self.deleted.get(id).map(|(_, at)| *at), format!("{id} was deleted"));
         let mut problems: Vec<_> = missing.into_iter().map(deletion).collect();
-        for (id, pods, trouble) in self.suspects.get(&**name).into_iter().flatten() {
+        // Helm never deletes what a failed upgrade has added, or what it was told to keep.
+        let is_leftover = |id: &Id| {
+            let is_unlisted = inner.inventory.as_ref().is_some_and(|inventory| !inventory.contains(id));
+            is_unlisted && self.objects.get(id).is_some_and(|object| !object.has_owner)
+        };
+        for (id, pods, trouble) in
+            self.suspects.get(&**name).into_iter().flatten().filter(|it| !is_leftover(it.0))
+        {
             let verdict = trouble.verdict(*pods, inner.timeout, self.now);
             self.until = self.until.into_iter().chain(verdict.until).min();
             if let Some((since, Pods { available, wanted, .. })) = verdict.unhealthy {

@@ -67,7 +67,9 @@ impl Trouble {
         if pods.are_healthy() {
             self.scale_up = None;
         } else if let Some(before) = before.filter(|it| it.wanted < pods.wanted && it.are_healthy()) {
-            self.scale_up = Some(ScaleUp { from: before.wanted, at: now });
+            // Scaling a crashed workload to zero and back is a restart, and proves nothing.
+            let is_restart = before.wanted == 0 && self.outage.is_some_and(|it| it.is_recent(now));
+            self.scale_up = (!is_restart).then_some(ScaleUp { from: before.wanted, at: now });
         }
         let is_excused = self.scale_up.is_some_and(|it| pods.are_half_of(it.from));
         self.outage = match self.outage {

@@ -126,6 +126,7 @@ fn a_scale_up_gets_time_and_a_relapse_must_prove_its_end() {
             (9, stateful(2, 9), "9 has 2 of 9"),
         ],
         vec![(0, stateful(0, 0), ""), (1, stateful(0, 3), "")],
+        vec![(0, down(), "0 has 0 of 2"), (1, stateful(0, 0), ""), (2, down(), "2 has 0 of 2")],
         vec![(0, deployment(2, 2, "True"), ""), (1, deployment(2, 4, "False"), "")],
         vec![
             (50, deployment(2, 3, "False"), "40 has 2 of 3"),
@@ -192,5 +193,19 @@ fn a_deleted_workload_is_unhealthy_unless_helm_or_an_operator_has_deleted_it() {
         cluster.release = Some(release.clone());
         assert_eq!(cluster.health(100).0, expected, "{object} {second} {release}");
         assert_eq!(cluster.set(101, &stateful(1, 1)), "");
+    }
+}
+
+#[test]
+fn a_workload_that_has_left_the_inventory_only_counts_if_an_operator_owns_it() {
+    let owned =
+        with(stateful(0, 1), json!({ "metadata": { "ownerReferences": [{ "kind": "Prometheus" }] } }));
+    for (object, id, expected) in [
+        (stateful(0, 1), "web_app_apps_Deployment", "100 has 0 of 1"),
+        (stateful(0, 1), "web_app__ConfigMap", ""),
+        (owned, "web_app__ConfigMap", "100 has 0 of 1"),
+    ] {
+        let release = Some(json!({ "status": { "inventory": { "entries": [{ "id": id }] } } }));
+        assert_eq!(Cluster { release, ..Cluster::default() }.set(100, &object), expected, "{object} {id}");
     }
 }
