@@ -97,6 +97,7 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
             trial(many(most + 1), format!("{field}: Too many"), Some(many(most)))
         }
         ("minItems", Some(1)) => trial(json!([]), invalid, None),
+        ("minimum", _) if limit.as_f64() == Some(0.0) => trial(json!(-1), invalid, Some(json!(0))),
         ("minimum", _) => trial(json!(-2_147_483_649_i64), invalid, Some(json!(i32::MIN))),
         ("maximum", _) => trial(json!(2_147_483_648_i64), invalid, Some(json!(i32::MAX))),
         ("required", _) => {
