@@ -294,7 +294,11 @@ fn an_open_rollout_keeps_its_revisions_its_approval_and_its_place() {
         pass(Duration::from_mins(10)).await;
         let rendered_again = [json!([3, 1, 1, "two", null]), json!([2, 1, 1, "one", "large"])];
         assert_eq!(follow(&sim.server, &sim.store), rendered_again, "{}", sim.describe());
-        assert_eq!(rollout(&sim.server), before);
+        let mut after = rollout(&sim.server);
+        let [records, ..] = ["records", "release", "revisions"]
+            .map(|added| after[1].as_object_mut().unwrap().remove(added).unwrap());
+        assert_eq!(after, before);
+        assert_eq!([&records[0]["phase"], &records[1]["phase"]], ["Passed", "Waiting"]);
         let reason = || sim.condition("Release", NAMESPACE, "web", "RolledOut").unwrap().1;
         assert_eq!(reason(), "AwaitingApproval");
 
