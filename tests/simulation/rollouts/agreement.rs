@@ -8,7 +8,7 @@ use super::attempt::Verdict;
 use super::commands::COPY;
 use crate::support::Simulation;
 
-/// Checks a fleet whose Targets are all bound, and not suspended.
+/// Checks a fleet whose Targets are not suspended.
 pub fn check(sim: &Simulation) -> Verdict {
     let status = sim.server.get_object("Release", "fleet", "web").unwrap()["status"].take();
     let app = &sim.running.app;
@@ -17,6 +17,13 @@ pub fn check(sim: &Simulation) -> Verdict {
     let mut pushed = 0;
     for target in cache.targets.iter().filter(|target| &*target.meta.name.name != COPY) {
         let name = &target.meta.name.name;
+        // A backup can bring back a Target that was being deleted.
+        if sim.server.objects("ReleaseBinding").all(|binding| binding["spec"]["targetRef"]["name"] != **name)
+        {
+            continue;
+        }
+        let reported =
+            cache.reports.get(&target.meta.name).and_then(|it| Some(it.observation.as_ref()?.version));
         let [delivery] = &deliveries(&cache, target, app.clock.wall())[..] else {
             return Err(format!("{name} does not have one delivery"));
         };
@@ -27,6 +34,10 @@ pub fn check(sim: &Simulation) -> Verdict {
         let expected: &[&str] = match (&delivery.state, delivery.contact) {
             (_, Contact::None) => &[""],
             (_, Contact::Lost(_)) => &["Silent"],
+            // The condition also covers the bootstrap chart.
+            (State::Installed, _) if reported != Some(target.status.get().bootstrap_version) => {
+                &["Installing"]
+            }
             (State::Installed, _) => &["UpToDate"],
             (State::Failed(_), _) => &["Failed", "Unhealthy"],
             _ => &["Installing"],

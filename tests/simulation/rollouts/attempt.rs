@@ -8,7 +8,7 @@ use super::recent::{Moment, REACTION, is_known};
 use super::site::{Site, Sites};
 
 /// An unhealthy Target counts as failed after so many seconds.
-const UNHEALTHY_FOR: u64 = 30;
+pub const UNHEALTHY_FOR: u64 = 30;
 
 /// `Err` says which promise is broken.
 pub type Verdict = Result<(), String>;
@@ -138,7 +138,8 @@ impl Attempt {
             let (name, is_proof) = (stage.name, |age: &u64| *age >= stage.soak);
             if stage.needs_reports && !stage.has_budget() {
                 let founders = self.founders.iter().filter(|(_, own)| **own == at).map(|(name, _)| name);
-                let mut founders = founders.filter(|it| !self.skipped.contains(*it));
+                let mut founders =
+                    founders.filter(|it| !self.skipped.contains(*it) && facts.sites.contains_key(*it));
                 if let Some(founder) = founders.find(|it| !self.healthy_for.get(*it).is_some_and(is_proof)) {
                     return Err(format!(
                         "{founder} has not reported it as healthy at the end of stage {name}"
@@ -165,7 +166,9 @@ impl Attempt {
                 return Err(format!("stage {name} had Targets, and none has had it there"));
             }
             let needs_proof = facts.plan.stages[..=at].iter().all(|it| it.needs_reports);
-            if needs_proof && !self.healthy_for.values().any(is_proof) {
+            // Within a budget, one cluster may begin a soak and a later one end it.
+            let is_shared = stage.has_budget() && self.healthy_for.len() > 1;
+            if needs_proof && !is_shared && !self.healthy_for.values().any(is_proof) {
                 return Err(format!("no cluster has reported it as healthy at the end of stage {name}"));
             }
         }

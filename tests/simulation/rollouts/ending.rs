@@ -86,7 +86,12 @@ impl World {
     fn copy_is_installed(&self) -> Verdict {
         let (mut cluster, target) = (Cluster::new(0), self.sim.server.get_object("Target", "fleet", COPY));
         cluster.follow(&target.unwrap_or_default(), &StoredCharts(vec![&self.sim.store]), 0);
-        if cluster.offered() == self.copied {
+        // A Target whose first chart a restart has interrupted looks restored, and waits for the delay of removals.
+        let waits = self
+            .sim
+            .condition("Target", "fleet", COPY, "BootstrapReady")
+            .is_some_and(|it| it.2.contains("an earlier Target"));
+        if cluster.offered() == self.copied || waits {
             return Ok(());
         }
         Err(format!("the Target of the copy has {:?} instead of {:?}", cluster.offered(), self.copied))

@@ -8,7 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::attempt::{Attempt, Facts, Verdict};
+use super::attempt::{Attempt, Facts, UNHEALTHY_FOR, Verdict};
 use super::cluster::{News, Outcome, Revision};
 use super::commands::Undo;
 use super::plan::UNDO_AFTER;
@@ -204,7 +204,9 @@ impl Judge {
         let runs = self.is_open() && !self.is_paused.get() && !self.is_withdrawn(content);
         let is_stalled = runs && self.attempts[&content].is_within_budget(facts.plan).is_err();
         self.is_stalled.set(is_stalled, now);
-        if is_stalled && facts.plan.undoes_by_itself && is_known(self.is_stalled.since() + UNDO_AFTER, now) {
+        // After a restart, the controller counts the time without health again.
+        let due = self.is_stalled.since() + UNHEALTHY_FOR + UNDO_AFTER;
+        if is_stalled && facts.plan.undoes_by_itself && is_known(due, now) {
             return Err(format!("failures have stalled {content} for longer than undoAfter"));
         }
         Ok(())
