@@ -41,7 +41,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The seeds that always run as tests. Seeds that once found a bug stay here.
 const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
-const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41];
+const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41, 2148];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 

@@ -21,6 +21,8 @@ pub struct Facts<'a> {
     pub now: Moment,
     /// The seconds since the story began.
     pub second: u64,
+    /// The second in which the controller last started.
+    pub started: u64,
     /// Whether the controller works without delay.
     pub is_calm: bool,
 }
@@ -104,11 +106,11 @@ impl Attempt {
         self.manned.extend(stages.filter(|stage| *stage >= self.furthest));
     }
 
-    fn fails_on(&self, site: &Site, Facts { plan, second, .. }: Facts<'_>) -> bool {
+    fn fails_on(&self, site: &Site, Facts { plan, second, started, .. }: Facts<'_>) -> bool {
         let has_failed = match site.heard.filter(|it| it.revision == self.revision).map(|it| it.outcome) {
             Some(Outcome::Failed) => true,
             Some(Outcome::Unhealthy(since)) => {
-                since + UNHEALTHY_FOR <= second && site.cluster.is_responsive()
+                since.max(started) + UNHEALTHY_FOR <= second && site.cluster.is_responsive()
             }
             Some(Outcome::Healthy) | None => false,
         };
@@ -214,7 +216,8 @@ impl Attempt {
     /// Checks that the Target `name` may get the revision in a stage that it has been in lately, and notes that it has.
     pub fn hand_out(&mut self, name: &str, facts: Facts<'_>) -> Verdict {
         let site = &facts.sites[name];
-        let stages: Vec<_> = site.stage.possible(facts.now).collect();
+        // A chart that was begun before a suspension is finished after it.
+        let stages: Vec<_> = site.stage.possible(site.is_suspended.may_be_since(true, facts.now)).collect();
         let verdicts: Vec<_> = stages.iter().map(|at| self.may_hand_out(name, *at, facts)).collect();
         let allowed = stages.iter().zip(&verdicts).filter(|(_, verdict)| verdict.is_ok());
         let Some(furthest) = allowed.map(|(at, _)| *at).max() else { return verdicts[0].clone() };
@@ -231,5 +234,6 @@ impl Attempt {
 /// Returns whether a Target that has just got a revision was put into its batch just now.
 fn is_prompt(site: &Site, facts: Facts<'_>) -> bool {
     let is_new = site.given.may_be(None, facts.now);
-    facts.is_calm && (is_new || site.is_bound.sure(facts.now) == Some(true))
+    // A first chart is late if a restart has interrupted it.
+    facts.is_calm && site.is_bound.sure(facts.now) == (!is_new).then_some(true)
 }

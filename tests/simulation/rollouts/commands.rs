@@ -106,7 +106,7 @@ impl World {
         let at = self.plan.stages.iter().position(|stage| *waiting == stage.name);
         let at = at.unwrap_or_else(|| self.rng.usize(0..self.plan.stages.len()));
         if self.command("approve", &["--revision", &id, "--stage", self.plan.stages[at].name]).await {
-            self.judge.attempt(revision).approved.insert(at);
+            self.judge.approved(revision, at);
         }
     }
 

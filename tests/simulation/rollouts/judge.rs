@@ -113,6 +113,14 @@ impl Judge {
         Ok(())
     }
 
+    /// A user has approved a stage.
+    pub fn approved(&mut self, revision: Revision, stage: usize) {
+        if self.disapproved.remove(&revision) {
+            self.attempt(revision).approved.clear();
+        }
+        self.attempt(revision).approved.insert(stage);
+    }
+
     /// A user has run `rollout resume`.
     pub fn resumed(&mut self, facts: Facts<'_>) {
         self.is_paused.set(false, facts.now);

@@ -51,6 +51,14 @@ impl<T: Copy + PartialEq> Recent<T> {
         std::iter::once(self.value).chain(earlier.map(|(value, _)| *value))
     }
 
+    /// Returns when the last `value` began, if it was replaced just now, or else `now`.
+    pub fn may_be_since(&self, value: T, now: Moment) -> Moment {
+        match &self.earlier[..] {
+            [.., (_, began), (last, until)] if *last == value && !is_known(*until, now) => *began,
+            _ => now,
+        }
+    }
+
     pub fn may_be(&self, value: T, now: Moment) -> bool {
         self.possible(now).any(|it| it == value)
     }

@@ -77,6 +77,8 @@ pub struct World {
     weather: Arc<Mutex<Weather>>,
     /// The second from which the controller works without delay again.
     calm_from: u64,
+    /// The second in which the controller last started.
+    started: u64,
     /// When the controller was last down or late.
     disturbed: Moment,
     controller: String,
@@ -108,6 +110,7 @@ impl World {
             sim: Simulation::over(server, store, options(seed)),
             log: vec![plan.spec().to_string()],
             judge: Judge::new(1),
+            started: 0,
             sites: Sites::new(),
             qualities: [(1, Quality::Good)].into(),
             ids: BTreeMap::new(),
@@ -157,8 +160,14 @@ impl World {
     /// Calls the judge with the facts.
     pub fn tell_judge<T>(&mut self, tell: impl FnOnce(&mut Judge, Facts<'_>) -> T) -> T {
         let is_calm = self.is_calm();
-        let facts =
-            Facts { plan: &self.plan, sites: &self.sites, now: self.now, second: self.second, is_calm };
+        let facts = Facts {
+            plan: &self.plan,
+            sites: &self.sites,
+            now: self.now,
+            second: self.second,
+            started: self.started,
+            is_calm,
+        };
         tell(&mut self.judge, facts)
     }
 
@@ -210,6 +219,7 @@ impl World {
 
     pub fn restart(&mut self) {
         self.note("the controller starts");
+        self.started = self.second;
         let delay = std::mem::take(&mut self.delay_after_restart);
         self.expect_delay(delay);
         self.weather.lock().unwrap().writes_left = None;

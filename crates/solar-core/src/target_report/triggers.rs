@@ -20,7 +20,12 @@ impl Triggers for CachedReport {
         // This actor wakes the Target if a heartbeat ends a silence.
         add(to, TARGET_REPORT, name);
         let is_heartbeat = old.zip(new).is_some_and(|(old, new)| old.is_repeated_by(new));
-        if !is_heartbeat {
+        // After a revert, only a later report shows that a cluster with an earlier bootstrap chart still runs the release.
+        let is_behind = || {
+            let reported = new.and_then(|it| Some(it.observation.as_ref()?.version));
+            cache.targets.get(name).is_some_and(|it| reported < Some(it.status.get().bootstrap_version))
+        };
+        if !is_heartbeat || is_behind() {
             add(to, TARGET, name);
         }
         wake_for_report(cache, name, to);
