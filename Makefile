@@ -59,7 +59,7 @@ image: ## Build the image and push it: make image IMAGE=registry.example.com/pla
 	$(CONTAINER_TOOL) build --file deploy/Dockerfile --tag '$(IMAGE)' .
 	$(CONTAINER_TOOL) push '$(IMAGE)'
 
-bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, ui, memory of the cache
+bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, hostile input, ui, memory of the cache
 	MIMALLOC_PURGE_DELAY=0 $(CARGO) bench --workspace --all-features
 	$(CARGO) test --workspace --all-features --test consumers -- with_an_agent --nocapture
 

@@ -137,7 +137,7 @@ spec:
                       maxLength: 1024
                       type: string
                     tag:
-                      description: Tag, or a digest that begins with `@` (`@sha256:...`).
+                      description: Tag, digest (`@sha256:...`), or both (`1.0@sha256:...`).
                       maxLength: 256
                       type: string
                   required:
@@ -166,7 +166,7 @@ spec:
             properties:
               conditions:
                 default: []
-                description: The conditions `Ready`, `Available` and `TagMoved`.
+                description: The conditions `Ready`, `Available`, `ChartAvailable` and `TagMoved`.
                 items:
                   properties:
                     lastTransitionTime:

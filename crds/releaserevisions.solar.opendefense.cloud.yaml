@@ -391,7 +391,7 @@ spec:
                       maxLength: 1024
                       type: string
                     tag:
-                      description: Tag, or a digest that begins with `@` (`@sha256:...`).
+                      description: Tag, digest (`@sha256:...`), or both (`1.0@sha256:...`).
                       maxLength: 256
                       type: string
                   required:

@@ -11,11 +11,11 @@
 //! | [`Root`](actors::root::Root) | 1 | `root`: Begin, Lead, KindSynced, CriticalPartDied, GetState, ShutDown | watches, render pool, registry actor |
 //! | [Watch](actors::watch) | 1 for each kind | `watch`: Start, Stop | the cache; actors of objects; KindSynced and CriticalPartDied to the root |
 //! | actor of a [Target](actors::target::TargetKind) | 1 for each object | `target`: BindAnswered, Unbound | RenderArtifacts, ReleaseBindings and Releases |
-//! | … of a [RenderTask](actors::render_task::RenderTaskKind) | 1 for each object | `render_task`: Admission, JobEnded | Reserve, Submit and Withdraw to the render pool |
-//! | … of a [RenderArtifact](actors::render_artifact::RenderArtifactKind) | 1 for each object, even before it exists | `render_artifact`: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed | answers to Targets and jobs |
+//! | … of a [RenderTask](actors::render_task::RenderTaskKind) | 1 for each object | `render_task`: Admission, JobEnded | Submit and Withdraw to the render pool |
+//! | … of a [RenderArtifact](actors::render_artifact::RenderArtifactKind) | 1 for each object, even before it exists | `render_artifact`: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed, Unfetched | answers to Targets and jobs |
 //! | … of the [status of a Registry](actors::registry::RegistryStatusKind) | 1 for each object | `registry`: CredentialsUsed | - |
 //! | … of a [Release](actors::release::ReleaseKind) | 1 for each object | `release`: Delivery | - |
-//! | … of a [TargetReport](actors::target_report::TargetReportKind) | 1 for each object | no messages | wakes its Target |
+//! | … of a [TargetReport](actors::target_report::TargetReportKind) | 1 for each object | no messages | wakes its Target; Unfetched to RenderArtifacts; hints to discovery |
 //! | … of a [ReleaseBinding or RegistryBinding](actors::binding::BindingKind) | 1 for each object | `release_binding`: Acceptance, only to ReleaseBindings | - |
 //! | … of a [Profile](actors::profile::ProfileKind) | 1 for each object | `profile`: BindingResult | - |
 //! | … of the [ReleaseBindings that Profiles make](actors::profile::ProfileBindingsKind) | 1 for each Target, while there is work | no messages | Profiles |
@@ -26,7 +26,7 @@
 //! | … of a [PackageRevision](actors::package_revision::PackageRevisionKind) | 1 for each object | `package_revision`: Admission, JobEnded, NotPublished | Submit and Withdraw to the render pool |
 //! | … of a [package](actors::package::PackageKind) | 1 for all revisions of a package | no messages | NotPublished to PackageRevisions |
 //! | [`RegistryActor`](actors::registry_actor::RegistryActor), which looks for component descriptors | 1 | `registry_actor`: CheckManifest, StopChecking | answers to ComponentVersions; CriticalPartDied to the root |
-//! | [`RenderPool`](actors::render_pool::RenderPool) | 1 | `render_pool`: Reserve, Submit, Withdraw, StopRendering | RenderTasks, RenderArtifacts, Registries and PackageRevisions, through its jobs; CriticalPartDied to the root |
+//! | [`RenderPool`](actors::render_pool::RenderPool) | 1 | `render_pool`: Submit, Withdraw, StopRendering | RenderTasks, RenderArtifacts, Registries and PackageRevisions, through its jobs; CriticalPartDied to the root |
 //!
 //! The actors of objects run on the engine [`object_actors`], which wakes them when an object changes or a timer
 //! expires. [`actors::kinds`] lists these actors. ReferenceGrants, RenderBindings and PackageRevisionResources only have a

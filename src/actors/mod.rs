@@ -14,6 +14,7 @@ pub mod error;
 pub mod explain;
 pub mod failures;
 pub mod finalizers;
+mod input;
 pub mod kinds;
 pub mod observed;
 pub mod package;

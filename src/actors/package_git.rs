@@ -2,33 +2,20 @@
 
 use std::sync::Arc;
 
-use git_folder::{Client, ErrorKind, Login, Source};
+use git_folder::{ErrorKind, Login, Source};
 use k8s_openapi::api::core::v1::Secret;
-use solar_api::GitPackage;
 use solar_api::names::GIT_CREDENTIALS_LABEL;
+use solar_api::{GitPackage, PackageRevision};
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::status::PackageProgress;
-use tokio::sync::Semaphore;
 
 use super::access::{self, AccessError};
 use super::app::App;
-
-/// The git client of the controller.
-#[derive(Debug)]
-pub struct Git {
-    client: Client,
-    /// Limits the downloads that are in memory.
-    downloads: Semaphore,
-}
-
-impl Git {
-    /// Wraps a client.
-    pub fn new(client: Client) -> Self {
-        Self { client, downloads: Semaphore::new(2) }
-    }
-}
+use super::input::Work;
+use crate::adapters::git::Downloader;
+use crate::adapters::memory::{Need, Reservation};
 
 /// The content of a folder in git.
 #[derive(Debug)]
@@ -90,7 +77,8 @@ fn login(name: &ObjectName, secret: &Secret) -> Result<Login, String> {
 
 pub(super) async fn fetch(app: Arc<App>, revision: ObjectName, git: GitPackage) -> Result<Fetched, Failure> {
     const ALLOW: &str = "an administrator can add its host to --git-allowed-hosts";
-    let Some(Git { client, downloads }) = &app.git else {
+    const HOSTS: &str = "An administrator lists them in --git-allowed-hosts";
+    let Some(client) = &app.git else {
         return Err(refused(format!("no git repository is allowed: {ALLOW}"), false));
     };
     let retrying = |cause| Failure { progress: PackageProgress::Retrying(cause), may_pass: true };
@@ -102,23 +90,29 @@ pub(super) async fn fetch(app: Arc<App>, revision: ObjectName, git: GitPackage) 
             Err(_) => return Err(refused(format!("Secret {name} does not exist: create it"), true)),
         });
     }
-    let _permit = downloads.acquire().await;
     let source = Source { url: git.repo, reference: git.ref_, directory: git.directory };
-    let folder = client.fetch(&source, credentials.as_ref()).await.map_err(|error| match error.kind {
-        ErrorKind::Unavailable => retrying(error.message),
-        ErrorKind::Unauthorized | ErrorKind::NotFound => refused(error.message, true),
-        ErrorKind::HostNotAllowed => refused(format!("{}; {ALLOW}", error.message), false),
-        ErrorKind::Invalid | ErrorKind::TooLarge => refused(error.message, false),
-    })?;
+    let (source, login, cpu) = (&source, credentials.as_ref(), app.cpu);
+    let download = |reservation: Reservation| async move {
+        Downloader { client, login, cpu, allowance: &reservation.allowance }.download(source).await
+    };
+    let work = Work { object: &revision, sort: "git", subject: "git", need: Need::Unknown };
+    let downloaded = work.run::<PackageRevision, _, _>(&app, download).await;
+    let folder =
+        downloaded.map_err(|halted| retrying(halted.message))?.map_err(|error| match error.kind {
+            ErrorKind::Unavailable => retrying(error.message),
+            ErrorKind::Unauthorized | ErrorKind::NotFound => refused(error.message, true),
+            ErrorKind::HostNotAllowed => refused(format!("{} {HOSTS}", error.message), false),
+            ErrorKind::Invalid | ErrorKind::TooLarge => refused(error.message, false),
+        })?;
     let (mut files, mut skipped) = (Files::new(), folder.skipped);
-    for (path, file) in folder.files {
-        match String::from_utf8(file.content) {
-            Ok(text) => drop(files.insert(path, text)),
+    for (path, content) in folder.package.files() {
+        match str::from_utf8(content) {
+            Ok(text) => drop(files.insert(path.to_owned(), text.to_owned())),
             // A package without this resource would be wrong.
-            Err(_) if krm::holds_resources(&path) => {
+            Err(_) if krm::holds_resources(path) => {
                 return Err(refused(format!("{path:?} is not UTF-8 text: save it as UTF-8"), false));
             }
-            Err(_) => skipped.push(path),
+            Err(_) => skipped.push(path.to_owned()),
         }
     }
     Ok(Fetched { commit: folder.commit, files, skipped })

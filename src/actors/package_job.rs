@@ -9,6 +9,7 @@ use kube::api::Patch;
 use package_core::outcome;
 use solar_api::{PackageRevision, PackageRevisionResources, RenderStatus};
 use solar_core::actor::ActorKey;
+use solar_core::interruption;
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, NUMBERED_BEFORE, PACKAGE_REVISION,
@@ -23,8 +24,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::app::App;
 use super::error::package_job_failed;
+use super::input::Work;
 use super::package_content::write_content_status;
 use crate::adapters::kubernetes::{ApiError, Problem, json_patch, persistently};
+use crate::adapters::memory::{Need, Reservation};
 use crate::messages::package_revision::PackageRevisionMessage;
 use crate::messages::render_pool::{Admission, RenderJob, Rendered, RunningJob, SlotGuard};
 
@@ -106,7 +109,25 @@ impl PackageJob {
         Ok(found)
     }
 
-    async fn render(&self, slot_guard: SlotGuard) -> Result<JobOutcome, JobOutcome> {
+    /// Renders within the memory budget, and alone if an earlier process has died during this request.
+    async fn render_within_budget(&self, slot_guard: SlotGuard) -> Result<JobOutcome, JobOutcome> {
+        let (revision, request) = (&self.revision.object, &*self.started.request);
+        let running =
+            revision.status.as_ref().and_then(|status| status.rendering_prr_resource_version.as_deref());
+        let is_suspect = running == Some(request) || interruption::count(&revision.metadata, request) > 0;
+        let need = if is_suspect { Need::Alone } else { Need::Unknown };
+        let work = Work { object: &self.submitter.object, sort: "functions", subject: request, need };
+        work.run::<PackageRevision, _, _>(&self.app, |reservation| {
+            self.render(reservation, slot_guard.clone())
+        })
+        .await?
+    }
+
+    async fn render(
+        &self,
+        reservation: Reservation,
+        slot_guard: SlotGuard,
+    ) -> Result<JobOutcome, JobOutcome> {
         let (app, name) = (&self.app, &self.submitter.object);
         let read = self.read().await?;
         if !app.has_porch() && is_numbered_before(&read) {
@@ -120,8 +141,11 @@ impl PackageJob {
             && (is_answer || is_rendered_already(&self.revision.object, &meta, &hash));
         // The conflicts of an upgrade no longer apply after an edit.
         let conflicts = meta.annotation_for(&hash).map(|it| it.conflicts.clone()).unwrap_or_default();
-        let ran =
-            if is_rendered { None } else { Some(self.run_functions(&conflicts, files, slot_guard).await?) };
+        let ran = if is_rendered {
+            None
+        } else {
+            Some(self.run_functions(&conflicts, files, &reservation, slot_guard).await?)
+        };
         let now = app.api.get_persistently::<PackageRevision>(name).await.map_err(package_job_failed)?;
         let Some(now) = now.filter(|now| !self.started.is_stale(now)) else {
             return Err(JobOutcome::Stale);
@@ -235,6 +259,7 @@ impl PackageJob {
         &self,
         conflicts: &[String],
         files: &Files,
+        reservation: &Reservation,
         slot_guard: SlotGuard,
     ) -> Result<Ran, JobOutcome> {
         let refused = |cause: String| Ran {
@@ -251,6 +276,7 @@ impl PackageJob {
         let unwanted = self.unwanted.child_token();
         let _cancels = unwanted.clone().drop_guard();
         let runner = self.app.functions.clone().map(|runner| Cancellable(runner, unwanted.clone()));
+        let (held, makes_charts) = (reservation.clone(), !self.app.has_porch());
         let render = move || {
             let options = krm::Options {
                 name: &name,
@@ -260,28 +286,37 @@ impl PackageJob {
                 keep_kptfiles: true,
                 observer: &mut |_| {},
             };
-            let rendering = krm::render_until(package, options, &|| unwanted.is_cancelled());
-            drop(slot_guard);
-            rendering
+            let rendering =
+                krm::render_within(package, options, &|| unwanted.is_cancelled(), &held.allowance);
+            let files = package_core::files::files(&rendering.package);
+            let is_checked = makes_charts && rendering.error.is_none();
+            let obstacles = if is_checked { package_core::chart::obstacles(&files) } else { Vec::new() };
+            drop((held, slot_guard));
+            (rendering.steps, rendering.error, files, obstacles)
         };
         let began = Instant::now();
         let rendering = self.app.cpu.run(render).await;
+        if reservation.outgrown().is_some() {
+            // The next attempt has more memory.
+            return Err(JobOutcome::Stale);
+        }
         metrics::histogram!("solar_render_duration_seconds", "kind" => PACKAGE_REVISION.0)
             .record(began.elapsed());
         if self.unwanted.is_cancelled() {
             return Err(JobOutcome::Stale);
         }
-        let rendering = match rendering {
+        let (steps, error, files, obstacles) = match rendering {
             Ok(rendering) => rendering,
             Err(error) => return Ok(refused(format!("rendering failed: {error}"))),
         };
-        let cause = match rendering.error.as_ref().map(outcome::failure) {
+        let cause = match error.as_ref().map(outcome::failure) {
             Some(JobOutcome::Failed { fault: Fault::Input, message }) => Some(message),
             Some(outcome) => return Err(outcome),
             None => None,
         };
-        let results = outcome::render_status(conflicts, &rendering.steps, cause.as_deref());
-        Ok(Ran { files: package_core::files::files(&rendering.package), results, cause })
+        let mut results = outcome::render_status(conflicts, &steps, cause.as_deref());
+        outcome::add_obstacles(&mut results, &obstacles);
+        Ok(Ran { files, results, cause })
     }
 }
 
@@ -321,7 +356,9 @@ impl RenderJob for PackageJob {
     }
 
     fn run(self: Arc<Self>, _: Option<Rendered>, slot_guard: SlotGuard) -> RunningJob {
-        Box::pin(async move { (self.render(slot_guard).await.unwrap_or_else(|outcome| outcome), None) })
+        Box::pin(async move {
+            (self.render_within_budget(slot_guard).await.unwrap_or_else(|outcome| outcome), None)
+        })
     }
 
     fn admission(&self, admission: Admission) {

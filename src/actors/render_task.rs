@@ -25,10 +25,10 @@ use super::failures::log_change;
 use super::pending_writes::{ObjectMemory, catch_up, current, has_caught_up, write_status};
 use super::unreadable;
 use crate::adapters::kubernetes::{Expect, Regarding};
-use crate::messages::render_pool::{Admission, PoolMessage, RenderJob};
+use crate::messages::render_pool::{Admission, PoolMessage};
 use crate::messages::render_task::RenderTaskMessage;
 
-/// Maximum steps of one reconcile, which normally has a result, a count and a submission.
+/// Maximum steps of one reconcile, which normally has a result and a submission.
 const MAX_STEPS: usize = 8;
 
 /// The actors of RenderTasks.
@@ -70,8 +70,7 @@ impl Reconciler for RenderTaskKind {
             match step {
                 TaskStep::Wait(until) => return Ok(until.map(|until| until.duration_since(now)).into()),
                 TaskStep::WriteStatus(status, event) => save_status(ctx, &task, &status, event).await?,
-                TaskStep::Reserve => submit(ctx, &task, PoolMessage::Reserve),
-                TaskStep::Submit => submit(ctx, &task, PoolMessage::Submit),
+                TaskStep::Submit => submit(ctx, &task),
                 TaskStep::CheckOwner => {
                     check_owner(ctx, &task).await?;
                     return Ok(Action::await_change());
@@ -111,7 +110,6 @@ fn view<'a>(app: &App, cache: &'a Cache, task: &CachedRenderTask, fingerprint: &
     TaskView {
         artifact: cache.render_artifacts.get(task.artifact()).map(AsRef::as_ref),
         bound: is_bound(cache, task),
-        seen_created: task.seen_created,
         fingerprint,
         lost_grace: render_task::is_lost(cache, task).then(|| app.options.artifact.restore_grace()),
     }
@@ -147,7 +145,7 @@ fn handle_messages(ctx: &mut Context<RenderTaskKind>, task: Option<&CachedRender
             }
             RenderTaskMessage::Admission(Admission::Admitted) => ctx.memory().core.admitted(),
             // This message may have replaced one that said that the pool is full. Either way no job was admitted.
-            RenderTaskMessage::Admission(Admission::SlotFree) => ctx.memory().core.slot_reserved(),
+            RenderTaskMessage::Admission(Admission::SlotFree) => ctx.memory().core.left_pool(),
             RenderTaskMessage::JobEnded { uid, outcome } => match task.filter(|task| task.meta.uid == uid) {
                 Some(task) => {
                     let jitter = ctx.rng.f64();
@@ -162,14 +160,10 @@ fn handle_messages(ctx: &mut Context<RenderTaskKind>, task: Option<&CachedRender
     }
 }
 
-fn submit(
-    ctx: &Context<RenderTaskKind>,
-    task: &CachedRenderTask,
-    message: fn(Arc<dyn RenderJob>) -> PoolMessage,
-) {
+fn submit(ctx: &Context<RenderTaskKind>, task: &CachedRenderTask) {
     let job = Arc::new(ChartJob::new(ctx.app.clone(), task, &ctx.memory().core));
     let now = ctx.app.now();
-    let is_sent = ctx.app.tell_pool(message(job));
+    let is_sent = ctx.app.tell_pool(PoolMessage::Submit(job));
     let mut memory = ctx.memory();
     if is_sent {
         memory.core.submitted(now);
@@ -181,7 +175,7 @@ fn submit(
 fn withdraw(ctx: &Context<RenderTaskKind>) {
     let mut memory = ctx.memory();
     if memory.core.is_known_to_pool() && ctx.app.tell_pool(PoolMessage::Withdraw(ctx.key.clone())) {
-        memory.core.withdrawn();
+        memory.core.left_pool();
     }
 }
 
@@ -234,10 +228,9 @@ async fn save_status(
 fn task_step(step: &TaskStep, stored: &[Condition]) -> Option<String> {
     match step {
         TaskStep::WriteStatus(status, _) if condition::same(stored, &status.conditions) => {
-            Some("Count an attempt in the status.".to_owned())
+            Some("Record the render request in the status.".to_owned())
         }
         TaskStep::WriteStatus(status, _) => Some(status_change(stored, &status.conditions)),
-        TaskStep::Reserve => Some("Reserve a slot in the render pool.".to_owned()),
         TaskStep::Submit => Some("Submit a job to the render pool.".to_owned()),
         TaskStep::CheckOwner => Some("Delete the task if its Target does not exist.".to_owned()),
         TaskStep::Wait(_) => None,

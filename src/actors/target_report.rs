@@ -1,5 +1,5 @@
 //! The actor of a TargetReport: wakes the Target when its cluster falls silent or returns, and says why a report does not
-//! count. Heartbeats end here, so they cost the Target no reconcile.
+//! count. It has the charts checked that the cluster cannot fetch. Heartbeats end here, so they cost the Target no reconcile.
 
 use std::convert::Infallible;
 
@@ -8,14 +8,17 @@ use solar_api::{TargetReport, TargetReportStatus};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
+use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::target::TARGET;
-use solar_core::target_report::{self, TARGET_REPORT};
+use solar_core::target_report::{self, CachedReport, TARGET_REPORT, Unfetched};
 
 use super::app::App;
+use super::discovery;
 use super::error::ReconcileError;
 use super::explain::{Explain, status_change};
 use super::pending_writes::write_status;
 use crate::adapters::kubernetes::Expect;
+use crate::messages::render_artifact::ArtifactMessage;
 
 /// The actors of TargetReports.
 pub struct TargetReportKind;
@@ -24,7 +27,8 @@ impl Reconciler for TargetReportKind {
     const KIND: &'static str = TARGET_REPORT.0;
     type App = App;
     type Message = Infallible;
-    type Memory = ();
+    /// The version of the last report for which charts were checked.
+    type Memory = Option<i64>;
     type BackgroundResult = ();
     type Error = ReconcileError;
 
@@ -34,7 +38,11 @@ impl Reconciler for TargetReportKind {
             let cache = app.cache.read();
             (cache.reports.get(name).cloned(), cache.targets.get(name).cloned())
         };
-        let Some(report) = report else { return Ok(Action::await_change()) };
+        let Some(report) = report else {
+            *ctx.memory() = None;
+            return Ok(Action::await_change());
+        };
+        check_unfetched(ctx, &report);
         let plan = target_report::plan(&report, target.as_deref(), app.clock.wall());
         if plan.wakes_target {
             let key = ActorKey::new(TARGET, name.clone());
@@ -50,8 +58,26 @@ impl Reconciler for TargetReportKind {
         Ok(plan.silent_in.into())
     }
 
-    fn may_forget(_: &App, _: &ActorKey, (): &mut ()) -> bool {
-        true
+    fn may_forget(_: &App, _: &ActorKey, checked: &mut Option<i64>) -> bool {
+        checked.is_none()
+    }
+}
+
+/// Has the registry asked for the charts that the cluster cannot fetch, once for each new report.
+fn check_unfetched(ctx: &Context<TargetReportKind>, report: &CachedReport) {
+    let Some(observation) = &report.observation else { return };
+    let Unfetched { artifacts, copies } =
+        target_report::unfetched(&ctx.app.cache.read(), &ctx.key.object, observation);
+    let version = (!artifacts.is_empty() || !copies.is_empty()).then_some(report.version);
+    if std::mem::replace(&mut *ctx.memory(), version) == version {
+        return;
+    }
+    for artifact in artifacts {
+        // Sending fails during shutdown, or if another process runs these actors. Their regular check remains.
+        let _ = ctx.send(&ActorKey::new(RENDER_ARTIFACT, artifact), ArtifactMessage::Unfetched);
+    }
+    for version in copies {
+        discovery::look_again(&ctx.app, &version);
     }
 }
 

@@ -3,8 +3,10 @@
 pub mod bucket;
 pub mod clock;
 pub mod cpu;
+pub mod git;
 pub mod kubernetes;
 pub mod leader_only;
 pub mod leadership;
+pub mod memory;
 pub mod rng;
 pub mod traces;

@@ -55,6 +55,10 @@ pub struct ControllerArgs {
     /// Maximum number of charts and packages that are rendered at once; 0 means no limit
     #[arg(long, default_value_t = Options::default().max_concurrent_renders, value_name = "NUMBER")]
     pub max_concurrent_renders: usize,
+    /// Memory for foreign input: descriptors, templates, archives, git packs, functions and large values. One piece of work gets
+    /// at most nine sixteenths of it. Keep it at about half of the container's memory limit
+    #[arg(long, default_value = "256Mi", value_parser = memory, value_name = "SIZE")]
+    pub input_memory: usize,
     /// Time limit for rendering and pushing one chart, or for rendering one package
     #[arg(long, default_value = "5m", value_parser = more_than_zero, value_name = "DURATION")]
     pub render_timeout: Duration,
@@ -286,6 +290,7 @@ impl ControllerArgs {
         let mut options = Options {
             max_concurrent_reconciles: self.max_concurrent_reconciles,
             max_concurrent_renders: self.max_concurrent_renders,
+            input_memory: self.input_memory,
             render_timeout: self.render_timeout,
             render_requeue_delay: self.render_requeue_delay,
             actor_threads: self.actor_threads,
@@ -352,6 +357,17 @@ fn label_key(text: &str) -> Result<String, String> {
             "{text:?} is not the key of a label: write it like team or example.com/team, without a value"
         ))
     }
+}
+
+/// Parses an amount of memory as Kubernetes writes it.
+fn memory(text: &str) -> Result<usize, String> {
+    let units = [("Mi", 1_usize << 20), ("Gi", 1 << 30), ("M", 1_000_000), ("G", 1_000_000_000)];
+    let bytes = units
+        .into_iter()
+        .find_map(|(unit, factor)| text.strip_suffix(unit)?.parse::<usize>().ok()?.checked_mul(factor));
+    bytes
+        .filter(|bytes| *bytes >= 64 << 20)
+        .ok_or_else(|| format!("{text:?} is not a size of at least 64Mi, such as 256Mi or 1Gi"))
 }
 
 /// A higher number is a typo: no machine has as many cores.

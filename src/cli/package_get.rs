@@ -4,13 +4,16 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
+use allowance::Allowance;
 use clap::Args;
 use git_folder::{Client, Hosts, Login, Options, Source};
-use krm::{Package, Upstream};
+use krm::Upstream;
 use solar_core::escape;
 
 use super::package::{check_output, tell, write_files};
 use super::{connect, say};
+use crate::adapters::cpu::Cpu;
+use crate::adapters::git::Downloader;
 
 /// Flags of `package get`.
 #[derive(Args)]
@@ -45,10 +48,15 @@ fn source(address: &str) -> Source {
     let (path, reference) = path.split_once('@').unwrap_or((path, ""));
     let on_github =
         || path.match_indices('/').nth(2).filter(|_| origin.ends_with("://github.com")).map(|(at, _)| at);
+    let on_azure = || {
+        let name = path.find("/_git/")? + "/_git/".len();
+        Some(name + path[name..].find('/')?)
+    };
     let end = path
         .find("//")
         .or_else(|| path.find(".git/").map(|at| at + 4))
         .or_else(on_github)
+        .or_else(on_azure)
         .unwrap_or(path.len());
     Source {
         url: format!("{origin}{}", &path[..end]),
@@ -79,9 +87,11 @@ pub(super) fn get(args: &GetArgs) -> Result<(), String> {
         .folder
         .clone()
         .unwrap_or_else(|| place.rsplit('/').find(|it| !it.is_empty()).unwrap_or_default().into());
-    let fetched = connect::runtime()?
-        .block_on(async { Client::new(options)?.fetch(&source, login.as_ref()).await })
-        .map_err(|error| error.to_string())?;
+    let download = async {
+        let (client, allowance) = (&Client::new(options)?, &Allowance::default());
+        Downloader { client, login: login.as_ref(), cpu: Cpu::Threads, allowance }.download(&source).await
+    };
+    let fetched = connect::runtime()?.block_on(download).map_err(|error| error.to_string())?;
     check_output(&folder, Path::new("-"))?;
 
     let refuse = |error| format!("cannot write {}: {error}", folder.display());
@@ -91,10 +101,7 @@ pub(super) fn get(args: &GetArgs) -> Result<(), String> {
         .unwrap_or_default()
         .to_string_lossy()
         .into_owned();
-    let mut package = Package::new();
-    for (path, file) in &fetched.files {
-        package.insert(path, &*file.content).map_err(|error| escape::line(&error.to_string()))?;
-    }
+    let mut package = fetched.package;
     let reference = if source.reference.is_empty() { fetched.commit.clone() } else { source.reference };
     let upstream =
         Upstream { repo: source.url, directory: source.directory, reference, commit: fetched.commit.clone() };
@@ -102,8 +109,7 @@ pub(super) fn get(args: &GetArgs) -> Result<(), String> {
         .map_err(|error| escape::line(&error.to_string()))?;
     fs::create_dir_all(&folder).map_err(refuse)?;
     write_files(&folder, &folder, &package.files().collect::<Vec<_>>(), &[])?;
-    for path in fetched.files.iter().filter(|(_, file)| file.is_executable).map(|(path, _)| folder.join(path))
-    {
+    for path in fetched.executables.iter().map(|path| folder.join(path)) {
         let mode = fs::metadata(&path).map_err(refuse)?.permissions().mode();
         fs::set_permissions(&path, fs::Permissions::from_mode(mode | (mode & 0o444) >> 2)).map_err(refuse)?;
     }
@@ -128,6 +134,7 @@ mod tests {
             ("https://h.example/a/b.git@main", "https://h.example/a/b.git / main"),
             ("https://h.example:1/a/b//c/", "https://h.example:1/a/b /c "),
             ("https://github.com/a/b/c@v1", "https://github.com/a/b /c v1"),
+            ("https://h.example/a/_git/b/c@v1", "https://h.example/a/_git/b /c v1"),
             ("https://u:p@h.example/a", "https://u:p@h.example/a / "),
         ] {
             let source = super::source(address);

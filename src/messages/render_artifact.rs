@@ -8,7 +8,7 @@ use solar_core::render_artifact::{Owner, PushDecision, PushRequest, Written};
 use solar_core::render_binding::Replaced;
 use tokio::sync::oneshot;
 
-/// A message to the actor of a RenderArtifact, from actors of Targets, jobs and the render pool.
+/// A message to the actor of a RenderArtifact, from actors of Targets and reports, jobs and the render pool.
 ///
 /// Keep it small: the inbox of a shared chart may hold one for every Target.
 #[derive(Debug)]
@@ -60,6 +60,8 @@ pub enum ArtifactMessage {
         /// The ticket's id.
         ticket: u64,
     },
+    /// A cluster reports that it cannot fetch the chart. There is no answer.
+    Unfetched,
 }
 
 impl ArtifactMessage {

@@ -67,9 +67,6 @@ pub enum PoolMessage {
     /// Runs this job. [`RenderJob::admission`] reports immediately whether it was admitted, and [`RenderJob::ended`]
     /// when an admitted job has ended.
     Submit(Arc<dyn RenderJob>),
-    /// Reserves a slot for a second, in which the submitter prepares this job. [`RenderJob::admission`] reports
-    /// [`Admission::SlotFree`] or [`Admission::Full`].
-    Reserve(Arc<dyn RenderJob>),
     /// Withdraws the submitter's job. The job is aborted unless others share it.
     Withdraw(ActorKey),
 }

@@ -158,6 +158,12 @@ pub const FAMILIES: &[Family] = &[
         &["waits_for"],
         "Render jobs waiting for a free slot, or for a render with the same content.",
     ),
+    gauge("solar_input_memory_reserved_bytes", &[], "The part of --input-memory that is reserved."),
+    gauge(
+        "solar_input_memory_waiting",
+        &[],
+        "Downloads and renders that wait for a share of --input-memory.",
+    ),
     counter("solar_render_refusals_total", &[], "Render jobs that found no free render slot."),
     gauge("solar_render_slots_in_use", &[], "Render slots in use."),
     counter(

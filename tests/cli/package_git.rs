@@ -153,3 +153,60 @@ fn the_controller_clones_only_from_allowed_hosts_and_sends_only_labelled_secrets
     });
     assert!(dev.interrupt());
 }
+
+#[test]
+fn a_subpackage_is_downloaded_from_its_upstream_if_that_is_allowed_and_gets_no_other_hosts_login() {
+    let Some(((git, _), other)) = server().zip(GitServer::start()) else { return };
+    let kptfile = "apiVersion: kpt.dev/v1\nkind: Kptfile\nmetadata:\n  name: a\n";
+    let declared = |url: String, directory: &str| {
+        format!(
+            "{kptfile}upstream:\n  type: git\n  git: {{repo: '{url}', directory: {directory}, ref: main}}\n  updateStrategy: fast-forward\n"
+        )
+    };
+    let commit = other.commit(&[
+        ("db/Kptfile", &format!("{kptfile}info: {{description: theirs}}\n")),
+        ("db/map.yaml", MAP),
+        ("db/inner/Kptfile", &declared(git.url(), "/web")),
+    ]);
+    git.commit(&[
+        ("shop/data/Kptfile", &declared(other.url(), "/db")),
+        ("loop/again/Kptfile", &declared(git.url(), "/loop")),
+    ]);
+    git.require_login("user", PASSWORD);
+    fs::write(git.ca_file(), [git.ca_file(), other.ca_file()].map(|path| fs::read(path).unwrap()).concat())
+        .unwrap();
+    let folder = tempfile::tempdir().unwrap();
+    let get = |place: &str, hosts: &str| {
+        let mut command = program();
+        command.args([
+            "package",
+            "get",
+            &format!("{}/{place}@main", git.url()),
+            "--git-allowed-hosts",
+            hosts,
+            "--git-ca-file",
+        ]);
+        let command = command
+            .arg(git.ca_file())
+            .envs([("SOLAR_GIT_USERNAME", "user"), ("SOLAR_GIT_PASSWORD", PASSWORD)]);
+        text(&command.current_dir(folder.path()).output().unwrap().stderr)
+    };
+    let said = get("shop", &git.host());
+    assert!(
+        said.contains("Subpackage data:") && said.contains("not allowed") && other.requests().is_empty(),
+        "{said}"
+    );
+    assert!(get("loop", &git.host()).contains("cycle"));
+    let said = get("shop", &format!("{},{}", git.host(), other.host()));
+    assert!(
+        said.contains("data/inner/link is a link") && other.requests().iter().all(Option::is_none),
+        "{said}"
+    );
+    let read = |path: &str| fs::read_to_string(folder.path().join("shop/data").join(path)).unwrap();
+    let kptfile = read("Kptfile");
+    assert!(
+        ["name: data", "theirs", "fast-forward", &commit].iter().all(|it| kptfile.contains(it)),
+        "{kptfile}"
+    );
+    assert!(read("map.yaml").contains("ConfigMap") && read("inner/map.yaml").contains("ConfigMap"));
+}

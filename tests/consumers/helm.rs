@@ -165,3 +165,34 @@ async fn an_api_server_with_the_crds_of_flux_accepts_every_rendered_object() {
     // A release has three objects; a bootstrap chart has two per release.
     assert_eq!(accepted, 2 * (3 + 3 + 3 + 4));
 }
+
+#[test]
+fn ranges_and_versions_mean_what_they_mean_to_helm() {
+    use solar_core::discovery::{Range, version};
+    let Some(helm) = Helm::find() else { return };
+    let operators = ["", "=", "!=", ">", "<", ">=", "=>", "<=", "=<", "~", "~> ", "^"];
+    let bases = "* x-0 0 0.0 0.0.0 0.0.3 0.2 0.2.3 1 1.x 1.X-0 v1.2 1.2.* 1.2-0 1.x.3 1.2.3 01.02.3 1.2.3-rc.1 1.2.3+b";
+    let mut ranges: Vec<_> =
+        bases.split(' ').flat_map(|base| operators.map(|operator| format!("{operator}{base}"))).collect();
+    ranges.extend(
+        ["1 - 1.2", "0.2-0 - 1.2.3 || 2", ">=1.0-0, !=1.2", "> 0.2 <= 1.x", ">=0.0.0-0 <1.2.3 ~1.2"]
+            .map(String::from),
+    );
+    let versions = "0.0.0 0.0.3 0.0.4 0.1.0 0.2.0-a 0.2.3 0.2.9 0.3.0 1 1.0.0-0 v1.2 1.2.0-0 1.2.3-rc.1 1.2.3-rc.2 1.2.3 1.2.3+c 1.02.4 1.3.0-a 2.0.0";
+    let versions: Vec<_> = versions.split(' ').collect();
+    let chart = helm.folder.join("ranges");
+    std::fs::create_dir_all(chart.join("templates")).unwrap();
+    std::fs::write(chart.join("Chart.yaml"), "{apiVersion: v2, name: ranges, version: 1.0.0}").unwrap();
+    std::fs::write(chart.join("values.yaml"), json!({ "ranges": ranges, "versions": versions }).to_string())
+        .unwrap();
+    let template = "a: |{{ range $r := .Values.ranges }}\n  {{ $r }}:{{ range $.Values.versions }}{{ if semverCompare $r . }} {{ . }}{{ end }}{{ end }};{{ end }}";
+    std::fs::write(chart.join("templates/a.yaml"), template).unwrap();
+    let printed = helm.run(&["template", chart.to_str().unwrap()]);
+    let theirs: Vec<_> = printed.lines().filter_map(|line| line.strip_prefix("  ")).collect();
+    assert_eq!(theirs.len(), ranges.len());
+    for (text, theirs) in ranges.iter().zip(theirs) {
+        let range = Range::parse(text).unwrap();
+        let within = versions.iter().filter(|it| range.contains(&version(it).unwrap()));
+        assert_eq!(format!("{text}:{};", within.flat_map(|it| [" ", it]).collect::<String>()), theirs);
+    }
+}

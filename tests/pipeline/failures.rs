@@ -13,6 +13,7 @@ use crate::scene::{
 };
 use crate::support::{Simulation, on_paused_time, options};
 use solar_controller::actors::app::Options;
+use solar_core::interruption;
 
 const HOUR: Duration = Duration::from_secs(3_600);
 /// First and longest backoff, before up to a quarter of jitter is subtracted.
@@ -446,70 +447,97 @@ fn a_long_retry_after_of_the_api_server_ends_the_attempt_and_is_honoured() {
 
 // ---- attempts ----
 
-fn attempts(sim: &Simulation) -> i64 {
+/// The note about attempts of the task `by-hand` that have ended without a result.
+fn note(sim: &Simulation) -> Value {
     let task = sim.server.get_object("RenderTask", "fleet", "by-hand").unwrap();
-    task["status"]["attempts"].as_i64().unwrap_or_default()
+    task["metadata"]["annotations"][interruption::key("")].clone()
 }
 
 #[test]
-fn a_task_during_which_the_process_crashes_repeatedly_is_not_retried_until_a_render_request() {
+fn no_number_of_restarts_during_a_push_fails_a_task() {
     on_paused_time(|| async {
         let mut sim = simulation_with_task(|_| {}).await;
         let traffic = Traffic::with_faults(&sim, |_| Fault::Hang);
-        let reached = |actor: &str| traffic.seen().iter().any(|seen| seen.info.actor == actor);
-        sim.until("the job is under way", |_| reached("controller")).await;
-        assert_eq!(
-            attempts(&sim),
-            0,
-            "this process saw the task created, so no write is needed before the attempt"
-        );
         let mut incarnation = "controller".to_owned();
-        for restart in 1..=3 {
+        for restart in 1..=10 {
+            sim.until("the push is under way", |_| {
+                traffic.seen().iter().any(|seen| seen.info.actor == *incarnation)
+            })
+            .await;
+            assert_eq!((note(&sim), failure(&sim, "by-hand")), (Value::Null, None));
             let next = format!("controller-{restart}");
             kill_and_start(&mut sim, &incarnation, &next, options());
-            sim.until("the job is under way", |_| reached(&next)).await;
-            assert_eq!(attempts(&sim), restart, "counted before the attempt");
-            assert_eq!(failure(&sim, "by-hand"), None);
             incarnation = next;
         }
-        kill_and_start(&mut sim, &incarnation, "last", options());
-        let message = until_failed(&sim, "by-hand").await;
-        assert!(message.starts_with("3 attempts ended without a result"), "{message}");
-        assert!(message.contains("solar.opendefense.cloud/render-request"), "what to do: {message}");
-        pass(HOUR).await;
-        assert!(!reached("last"), "there are no retries");
         sim.store.clear_faults();
-        request_render(&sim, "again").await;
         sim.until("the chart is pushed", |sim| succeeded(sim, "by-hand")).await;
-        assert_eq!(attempts(&sim), 0);
         sim.shut_down().await;
     });
 }
 
-/// Otherwise four restarts during a rollout would make every waiting task fail for good.
 #[test]
-fn waiting_for_a_slot_does_not_count_as_an_attempt() {
+fn a_render_during_which_the_process_has_died_is_repeated_after_a_pause_and_at_last_only_on_request() {
     on_paused_time(|| async {
-        let narrow = || Options { max_concurrent_renders: 1, ..options() };
+        for count in ["3", "8"] {
+            let sim = Simulation::new();
+            install_platform(&sim);
+            let mut noted = task("by-hand", |_| {});
+            noted["metadata"]["annotations"] = json!({ interruption::key(""): count });
+            sim.server.install(noted).unwrap();
+            let message = until_failed(&sim, "by-hand").await;
+            assert!(message.starts_with(&format!("{count} attempts ended without a result")), "{message}");
+            pass(Duration::from_mins(4)).await;
+            assert!(!succeeded(&sim, "by-hand"));
+            pass(3 * HOUR).await;
+            assert_eq!((succeeded(&sim, "by-hand"), note(&sim).is_null()), (count == "3", count == "3"));
+            request_render(&sim, "again").await;
+            sim.until("the chart is pushed", |sim| succeeded(sim, "by-hand")).await;
+            sim.shut_down().await;
+        }
+    });
+}
+
+#[test]
+fn a_render_after_a_restart_is_noted_while_it_runs() {
+    on_paused_time(|| async {
         let mut sim = simulation_with_task(|_| {}).await;
-        for name in ["second", "third", "fourth"] {
-            sim.server.install(task(name, |task| task["spec"]["repository"] = json!(name))).unwrap();
-        }
         sim.store.set_faults(|_| Fault::Hang);
-        let attempts = |sim: &Simulation| {
-            let tasks = sim.server.objects("RenderTask");
-            tasks.filter_map(|task| task["status"]["attempts"].as_i64()).sum::<i64>()
-        };
-        let mut incarnation = "controller".to_owned();
-        for restart in 1..=3 {
-            let next = format!("controller-{restart}");
-            kill_and_start(&mut sim, &incarnation, &next, narrow());
-            sim.until("a job is under way", |sim| attempts(sim) == restart).await;
-            pass(Duration::from_secs(5)).await;
-            assert_eq!(attempts(&sim), restart, "the others wait for the only slot");
-            incarnation = next;
+        pass(Duration::from_secs(1)).await;
+        // The first read is that of the note, and the second that of the render.
+        let reads = std::sync::atomic::AtomicUsize::new(0);
+        sim.server.set_faults(FaultPlan::new().decide(move |request| {
+            let is_read = request.verb == Verb::Get && &*request.resource == "rendertasks";
+            let hangs = is_read && reads.fetch_add(1, std::sync::atomic::Ordering::Relaxed) % 2 == 1;
+            if hangs { ApiFault::Hang } else { ApiFault::None }
+        }));
+        for (old, new, count) in [("controller", "second", "1"), ("second", "third", "2")] {
+            kill_and_start(&mut sim, old, new, options());
+            pass(Duration::from_secs(3)).await;
+            assert_eq!(note(&sim).as_str().unwrap().split(' ').next(), Some(count));
         }
-        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn values_that_need_more_memory_than_the_budget_has_are_refused_and_the_chart_stays() {
+    on_paused_time(|| async {
+        let mut sim = ready().await;
+        kill_and_start(&mut sim, "controller", "second", Options { input_memory: 8 << 20, ..options() });
+        for (maps, is_refused) in [(1_000, false), (2_000, true)] {
+            let before = sim.tags();
+            let values = json!({ "list": vec![json!({ "a": 0 }); maps] });
+            sim.patch("releases", "fleet", "web", json!({ "spec": { "values": values } })).await;
+            pass(Duration::from_secs(10)).await;
+            let message = sim.condition("Target", "fleet", "one", "Ready").unwrap().2;
+            assert_eq!(
+                (
+                    message.contains("raise --input-memory"),
+                    sim.tags().is_superset(&before) && sim.tags().len() == before.len()
+                ),
+                (is_refused, is_refused),
+                "{message}"
+            );
+        }
     });
 }
 

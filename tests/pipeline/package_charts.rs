@@ -216,3 +216,32 @@ fn the_stable_revision_of_a_rollout_keeps_its_chart_and_a_users_version_keeps_it
         assert_eq!((tags(&sim).len(), has_version(&sim, "shop-v1")), (2, true), "{}", sim.describe());
     });
 }
+
+#[test]
+fn a_draft_says_what_keeps_it_from_becoming_a_chart() {
+    on_paused_time(|| async {
+        let sim = start(None);
+        let kptfile = "apiVersion: kpt.dev/v1\nkind: Kptfile\nmetadata: {name: a}\n";
+        let declared = format!(
+            "{kptfile}upstream: {{type: git, git: {{repo: 'https://a.example', directory: /, ref: a}}}}\n"
+        );
+        for (name, path, text, expected) in [
+            (
+                "a",
+                "kustomization.yaml",
+                "kind: Kustomization\n",
+                "cannot become a chart: kustomization.yaml: a resource needs",
+            ),
+            ("b", "db/Kptfile", &declared, "the subpackage db has an upstream that was never downloaded"),
+        ] {
+            let metadata = json!({ "name": name, "namespace": "fleet" });
+            let spec = json!({ "repository": "git", "packageName": name, "workspaceName": name });
+            sim.server.install(json!({ "apiVersion": "porch.kpt.dev/v1alpha2", "kind": "PackageRevision", "metadata": metadata, "spec": spec })).unwrap();
+            let spec = json!({ "resources": { "Kptfile": kptfile, path: text } });
+            sim.server.install(json!({ "apiVersion": "porch.kpt.dev/v1alpha1", "kind": "PackageRevisionResources", "metadata": metadata, "spec": spec })).unwrap();
+            pass(Duration::from_secs(5)).await;
+            let (status, _, message) = sim.condition("PackageRevision", "fleet", name, "Rendered").unwrap();
+            assert!(status == "True" && message.contains(expected), "{message}");
+        }
+    });
+}

@@ -1281,7 +1281,8 @@ fn a_package_that_is_too_large_after_its_functions_fails_once() {
             })
             .await;
         tokio::time::sleep(Duration::from_secs(3_600)).await;
-        assert_eq!(scene.functions.runs.load(Ordering::Relaxed), before + 1);
+        // The first run outgrows its share of the memory.
+        assert_eq!(scene.functions.runs.load(Ordering::Relaxed), before + 2);
         assert!(scene.file("web-v1", "service.yaml").contains("small"));
         scene.edit("web-v1", "service.yaml", SERVICE).await;
         scene.until("the next edit is rendered", |scene| scene.is_rendered("web-v1")).await;

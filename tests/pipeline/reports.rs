@@ -574,3 +574,35 @@ fn a_failure_stays_visible_after_a_newer_edit() {
         );
     });
 }
+
+#[test]
+fn a_chart_that_a_cluster_cannot_fetch_is_checked_and_pushed_again_at_once() {
+    on_paused_time(|| async {
+        for lost in ["bootstrap-one", "release-web"] {
+            let sim = crate::scene::ready_checking_tags_every(Duration::from_hours(6)).await;
+            let (mut report, tags) = (install(&sim, "one"), sim.tags());
+            send(&sim, "one", &report).await;
+            let (repository, tag) =
+                tags.iter().find(|it| it.contains(lost)).unwrap().split_once(':').unwrap();
+            let login =
+                oci_registry::Credentials::Basic { username: "solar".into(), password: "solar-dev".into() };
+            let endpoint =
+                oci_registry::Endpoint::anonymous(crate::support::REGISTRY, true).with_credentials(login);
+            sim.store
+                .client("user")
+                .delete(&endpoint, repository, &oci_registry::Reference::tag(tag))
+                .await
+                .unwrap();
+            pass(MOMENT).await;
+            assert_ne!(sim.tags(), tags);
+            let chart = if lost == "release-web" {
+                &mut report.releases[0]
+            } else {
+                report.bootstrap.as_mut().unwrap()
+            };
+            chart.state = ChartState::FetchFailed;
+            send(&sim, "one", &report).await;
+            assert_eq!(sim.tags(), tags, "{lost}");
+        }
+    });
+}

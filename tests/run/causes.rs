@@ -104,10 +104,11 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
 }
 
 /// The modules of `solar_api::conditions`, with an object that has the condition.
-const CONDITIONS: [(&str, &str, &str); 19] = [
+const CONDITIONS: [(&str, &str, &str); 20] = [
     ("accepted", "ReleaseBinding", "Accepted"),
     ("available", "ComponentVersion", "Available"),
     ("bootstrap_ready", "Target", "BootstrapReady"),
+    ("chart_available", "ComponentVersion", "ChartAvailable"),
     ("component_version_resolved", "Release", "ComponentVersionResolved"),
     ("discovered", "Component", "Discovered"),
     ("installed", "Target", "Installed"),

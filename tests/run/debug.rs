@@ -493,7 +493,7 @@ fn explain_lists_the_next_steps_of_every_actor() {
             ),
             ("TargetReport/fleet/none", write),
             ("RenderArtifact/fleet/new", "Add the finalizer."),
-            ("RenderTask/fleet/new", "Reserve a slot in the render pool."),
+            ("RenderTask/fleet/new", "Submit a job to the render pool."),
             ("PackageRevision/fleet/new", write),
             ("Package/fleet/shop/web", "None: the object waits for a change."),
             ("Registry/platform/charts", write),

@@ -471,7 +471,7 @@ fn causes(world: &World, target: &Value) -> Vec<Cause> {
     if !missing.is_empty() {
         return only(&["MissingDependencies"], missing);
     }
-    // After three kills during the same task, the controller does not try again until a user requests it.
+    // After three kills during the same task, the controller pauses.
     let given_up = "attempts ended without a result".to_owned();
     let mut causes = only(&["ReleaseFailed", "Failed"], vec![given_up]);
     causes.extend(held_back(world));

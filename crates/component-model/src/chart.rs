@@ -1,8 +1,9 @@
 //! Helm charts in component versions.
 
+use allowance::Allowance;
 use serde_json::Value;
 
-use crate::{Invalid, archive, document, invalid, items, text};
+use crate::{Invalid, archive, document, document_within, invalid, items, text};
 
 /// The largest local blob with a chart, in bytes.
 pub const MAX_CHART: usize = 16 << 20;
@@ -56,13 +57,19 @@ pub struct PackagedChart {
 impl PackagedChart {
     /// Reads a local blob: a packaged chart, or an archive with the OCI artifact of one.
     pub fn of_blob(blob: &[u8]) -> Result<Self, Invalid> {
+        Self::of_blob_within(blob, &Allowance::default())
+    }
+
+    /// Like [`Self::of_blob`], within `allowance`.
+    pub fn of_blob_within(blob: &[u8], allowance: &Allowance) -> Result<Self, Invalid> {
         let is_part = |path: &str| path.starts_with("blobs/") && !is_chart_yaml(path);
         let is_artifact = |path: &str| ["index.json", "artifact-descriptor.json"].contains(&path);
-        if archive::files(blob, MAX_UNPACKED, is_artifact)?.is_empty() {
-            return Self::of_package(blob);
+        if archive::files(blob, MAX_UNPACKED, allowance, is_artifact)?.is_empty() {
+            return Self::of_package(blob, allowance);
         }
-        let parts = archive::files(blob, 2 * MAX_CHART, is_part)?;
-        let manifests = parts.iter().filter_map(|(_, bytes)| serde_json::from_slice::<Value>(bytes).ok());
+        let parts = archive::files(blob, 2 * MAX_CHART, allowance, is_part)?;
+        let manifests = parts.iter().filter(|(_, bytes)| bytes.trim_ascii_start().starts_with(b"{"));
+        let manifests = manifests.filter_map(|(_, bytes)| document_within("a part", bytes, allowance).ok());
         let layers = manifests.flat_map(|manifest| items(&manifest["layers"]).to_vec());
         let digest = layers
             .filter(|layer| layer["mediaType"] == CHART_LAYER || layer["mediaType"] == OLD_CHART_LAYER)
@@ -72,12 +79,14 @@ impl PackagedChart {
             let digest: oci_names::Digest = digest.parse().ok()?;
             parts.iter().find(|(_, bytes)| digest.is_of(bytes))
         });
-        package
-            .map_or_else(|| invalid("the archive contains no Helm chart"), |(_, tgz)| Self::of_package(tgz))
+        package.map_or_else(
+            || invalid("the archive contains no Helm chart"),
+            |(_, tgz)| Self::of_package(tgz, allowance),
+        )
     }
 
-    fn of_package(tgz: &[u8]) -> Result<Self, Invalid> {
-        let files = archive::files(tgz, MAX_UNPACKED, is_chart_yaml)?;
+    fn of_package(tgz: &[u8], allowance: &Allowance) -> Result<Self, Invalid> {
+        let files = archive::files(tgz, MAX_UNPACKED, allowance, is_chart_yaml)?;
         let Some((_, chart)) = files.first().filter(|(_, chart)| chart.len() <= crate::locate::MAX_CONFIG)
         else {
             return invalid("the archive has no Chart.yaml of at most 1 MiB");
@@ -85,7 +94,8 @@ impl PackagedChart {
         if !tgz.starts_with(&[0x1f, 0x8b]) {
             return invalid("the chart is not compressed: use `helm package`");
         }
-        let chart = document("Chart.yaml", chart)?;
+        allowance.take(tgz.len())?;
+        let chart = document_within("Chart.yaml", chart, allowance)?;
         let metadata = ChartMetadata::of(&chart)?;
         let config = serde_json::json!({
             "apiVersion": text(&chart["apiVersion"]),

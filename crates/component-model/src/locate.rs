@@ -49,6 +49,19 @@ pub fn layer(config: &[u8]) -> Result<Digest, Invalid> {
         .or_else(|_| invalid("the config names no componentDescriptorLayer"))
 }
 
+/// Returns the manifests in an index that may be Helm charts, or `None` if `manifest` is no index.
+pub fn charts_in_index(manifest: &[u8]) -> Option<Vec<Digest>> {
+    let index = document("the manifest", manifest).ok()?;
+    let may_be_chart = |entry: &&Value| match entry["artifactType"].as_str() {
+        Some(kind) => kind == CHART_CONFIG,
+        // Images and their attestations have one.
+        None => entry["platform"].is_null(),
+    };
+    Some(
+        index["manifests"].as_array()?.iter().filter(may_be_chart).filter_map(|it| digest(it).ok()).collect(),
+    )
+}
+
 /// Returns the config blob of a Helm chart, for [`ChartMetadata::parse`](crate::ChartMetadata::parse).
 pub fn chart_config(manifest: &[u8]) -> Result<Digest, Invalid> {
     let manifest = document("the manifest", manifest)?;

@@ -62,6 +62,8 @@ fn a_broken_descriptor_is_refused_with_its_cause() {
         ("[".repeat(40_000).into(), "neither JSON nor YAML"),
         ("[".repeat(100_000).into(), "more than 50000 values"),
         (format!("a0: &a0 x\n{laughs}").into(), "neither JSON nor YAML"),
+        (format!("a: &a {}\nb: [{}]", "x".repeat(100_000), "*a,".repeat(60)).into(), "neither JSON nor YAML"),
+        (gzip(&tar(&"a/".repeat(100_000), 0, &[][..])), "header of more than 128 KiB"),
         (V2.replace("schemaVersion: v2", "schemaVersion: v9").into(), "neither the schema"),
         (V2.replace("name: acme.example/web", "name: []").into(), "no name"),
         (
@@ -78,6 +80,24 @@ fn a_broken_descriptor_is_refused_with_its_cause() {
     for (kind, count) in [("ociImage", "2 resources"), ("helmChart", "0 resources")] {
         let other = if kind == "helmChart" { "blob" } else { "helmChart" };
         assert!(read(V2.replace(kind, other).as_bytes()).unwrap().chart().unwrap_err().0.contains(count));
+    }
+}
+
+#[test]
+fn a_template_that_would_have_no_effect_is_named() {
+    let second = V2[V2.find("    - name: values").unwrap()..].replace("name: values", "name: more");
+    for (yaml, cause) in [
+        (format!("{V2}{second}"), None),
+        (format!("{V2}{}", second.replace("aaaa", "cccc")), Some("\"values\" and \"more\" are both")),
+        (V2.replace("value: chart", "value: cahrt"), Some("is for \"cahrt\", but the chart is \"chart\"")),
+    ] {
+        let descriptor = read(yaml.as_bytes()).unwrap();
+        let error = descriptor.check_templates(descriptor.chart().unwrap()).err();
+        assert_eq!(
+            error.as_ref().map(|it| it.0.contains(cause.unwrap_or_default())),
+            cause.map(|_| true),
+            "{error:?}"
+        );
     }
 }
 

@@ -82,3 +82,35 @@ fn a_template_is_stopped_with_its_cause() {
         assert!(error.contains(cause), "{template:.80}: {error}");
     }
 }
+
+#[test]
+fn the_pull_secret_is_that_of_the_longest_address_that_covers_the_image() {
+    let secrets = [("a.example", "a"), ("a.example/team", "team"), ("b.example:1/only", "b")];
+    let descriptor = Descriptor::of_layer(include_bytes!("data/v2.yaml"), "r.example").unwrap();
+    let descriptor = descriptor.with_pull_secrets(secrets.map(|(at, name)| (at.into(), name.into())).into());
+    for (asked, expected) in [
+        ("a.example", "a"),
+        ("A.example/teams/web", "a"),
+        ("oci://a.example/team:1", "team"),
+        ("a.example:1/web", ""),
+        ("b.example:1", "b"),
+        ("b.example:1/other", ""),
+    ] {
+        let template = format!("{{{{ pullSecretFor {asked:?} }}}}");
+        assert_eq!(render(template.as_bytes(), &descriptor, "", "").unwrap(), expected, "{asked}");
+    }
+}
+
+#[test]
+fn an_image_without_a_tag_gets_its_digest_into_the_result_once() {
+    let digest = format!("sha256:{}", "a".repeat(64));
+    let yaml = include_str!("data/v2.yaml").replace("web:v2", &format!("web@{digest}"));
+    let descriptor = Descriptor::of_layer(yaml.as_bytes(), "r.example").unwrap();
+    for fields in ["{{ . }}", "{{ .Tag }}", "{{ .Tag }}@{{ .Digest }}"] {
+        let template = format!("{{{{ with .OCIResources.image }}}}{fields}{{{{ end }}}}");
+        let result = render(template.as_bytes(), &descriptor, "", "").unwrap();
+        assert!(result.ends_with(&format!("v2@{digest}")) && result.matches('@').count() == 1, "{result}");
+    }
+    let apart = br#"{{ with .OCIResources.image }}{{ .Tag }} {{ .Digest | trimPrefix "sha256:" }}{{ end }}"#;
+    assert_eq!(render(apart, &descriptor, "", "").unwrap(), format!("v2 {}", "a".repeat(64)));
+}

@@ -4,7 +4,10 @@ use std::collections::BTreeMap;
 
 use crate::fair::FairQueue;
 
-/// A [`FairQueue`] that contains each key at most once. Within a flow, the order is first in, first out.
+/// The numbers of appended keys are above this one, and those of keys that were put in front are below it.
+const MIDDLE: u64 = u64::MAX / 2;
+
+/// A [`FairQueue`] that contains each key at most once. Within a flow, appended keys leave in the order of their arrival.
 #[derive(Debug)]
 pub struct UniqueQueue<K, G> {
     queue: FairQueue<G, K>,
@@ -31,10 +34,20 @@ impl<K: Ord + Clone, G: Ord + Clone> UniqueQueue<K, G> {
 
     /// Appends `key` to `flow`, unless the queue has it already.
     pub fn push_back(&mut self, flow: &[G], key: K) {
+        self.insert(flow, key, |count| MIDDLE + count);
+    }
+
+    /// Puts `key` in front of the others in `flow`, unless the queue has it already.
+    pub fn push_front(&mut self, flow: &[G], key: K) {
+        self.insert(flow, key, |count| MIDDLE - count);
+    }
+
+    fn insert(&mut self, flow: &[G], key: K, number: impl Fn(u64) -> u64) {
         if !self.places.contains_key(&key) {
             self.last_number += 1;
-            self.queue.insert(flow, self.last_number, key.clone());
-            self.places.insert(key, (flow.to_vec(), self.last_number));
+            let number = number(self.last_number);
+            self.queue.insert(flow, number, key.clone());
+            self.places.insert(key, (flow.to_vec(), number));
         }
     }
 

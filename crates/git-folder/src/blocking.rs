@@ -8,6 +8,11 @@ use crate::error::{Error, ErrorKind};
 pub(crate) struct Cancellation(Weak<()>);
 
 impl Cancellation {
+    /// Returns one that holds as long as `awaited` exists.
+    pub(crate) fn with(awaited: &Arc<()>) -> Self {
+        Self(Arc::downgrade(awaited))
+    }
+
     /// Fails once the future of [`run`] is dropped.
     pub(crate) fn check(&self) -> Result<(), Error> {
         if self.0.strong_count() == 0 { Err(cancelled()) } else { Ok(()) }
@@ -20,7 +25,7 @@ pub(crate) async fn run<T: Send + 'static>(
     work: impl FnOnce(&Cancellation) -> Result<T, Error> + Send + 'static,
 ) -> Result<T, Error> {
     let awaited = Arc::new(());
-    let cancellation = Cancellation(Arc::downgrade(&awaited));
+    let cancellation = Cancellation::with(&awaited);
     match tokio::task::spawn_blocking(move || work(&cancellation)).await {
         Ok(result) => result,
         Err(error) if error.is_panic() => Err(ErrorKind::Unavailable

@@ -45,6 +45,16 @@ impl Client {
         Ok(Self { access, http: Arc::new(TrustedClient::new(options.ca_file)?), limits: options.limits })
     }
 
+    /// Returns the limits of each fetch.
+    pub fn limits(&self) -> Limits {
+        self.limits
+    }
+
+    /// Returns a client with other limits, which shares the connections of this one.
+    pub fn with_limits(&self, limits: Limits) -> Self {
+        Self { limits, ..self.clone() }
+    }
+
     /// Downloads a folder. The login goes only to the origin of the source's URL.
     ///
     /// Requires a tokio runtime. Dropping the future stops the work.
@@ -53,8 +63,9 @@ impl Client {
         tokio::time::timeout(time, Box::pin(self.fetch_without_timeout(source, login))).await.map_err(
             |_| {
                 ErrorKind::Unavailable.because(format!(
-                "The download from git took longer than {time:?}. Try again, or choose a smaller directory."
-            ))
+                    "The download from git took longer than {} s. Try again, or choose a smaller directory.",
+                    time.as_secs_f32()
+                ))
             },
         )?
     }

@@ -2,7 +2,7 @@
 
 use reqwest::header::{ACCEPT, CONTENT_TYPE, LOCATION};
 use reqwest::{Response, StatusCode};
-use url::{Origin, Url};
+use url::Url;
 
 use crate::access::{Access, host_of};
 use crate::error::{Error, ErrorKind, amount, printable};
@@ -21,8 +21,8 @@ pub(crate) struct Endpoint<'a> {
     /// The URL of the repository. A redirect of the first request replaces it.
     url: Url,
     login: Option<&'a Login>,
-    /// The only origin that receives the login.
-    origin: Origin,
+    /// The URL that the user has given. Only its origin receives the login.
+    given: Url,
     limit: usize,
     downloaded: usize,
 }
@@ -35,7 +35,7 @@ impl<'a> Endpoint<'a> {
         login: Option<&'a Login>,
         limit: usize,
     ) -> Self {
-        Self { client, access, origin: url.origin(), url, login, limit, downloaded: 0 }
+        Self { client, access, given: url.clone(), url, login, limit, downloaded: 0 }
     }
 
     /// Requests the capabilities of the server. Protocol version 0 also lists all refs.
@@ -65,7 +65,12 @@ impl<'a> Endpoint<'a> {
 
     /// Returns the URL of the repository for a message.
     pub(crate) fn name(&self) -> String {
-        printable(&self.url[..url::Position::AfterPath])
+        printable(&self.shown(&self.url)[..url::Position::AfterPath])
+    }
+
+    /// Returns the URL that messages show for `url`. A server that has got a login could put it into a redirect.
+    fn shown<'u>(&'u self, url: &'u Url) -> &'u Url {
+        if self.login.is_some() { &self.given } else { url }
     }
 
     fn url_of(&self, suffix: &str) -> Url {
@@ -87,16 +92,19 @@ impl<'a> Endpoint<'a> {
             if is_v2 {
                 request = request.header("git-protocol", "version=2");
             }
-            request = match self.login.filter(|_| url.origin() == self.origin) {
+            request = match self.login.filter(|_| url.origin() == self.given.origin()) {
                 Some(login) if login.username.is_empty() => request.bearer_auth(&login.password),
                 Some(login) => request.basic_auth(&login.username, Some(&login.password)),
                 None => request,
             };
-            let response = request.send().await.map_err(|error| failure(&url, error))?;
+            let response = request.send().await.map_err(|error| failure(self.shown(&url), error))?;
             let status = response.status();
             match response.headers().get(LOCATION).and_then(|it| it.to_str().ok()) {
-                _ if status.is_success() => return Ok(response),
-                Some(location) if status.is_redirection() => url = self.access.redirect(&url, location)?,
+                // Azure DevOps sends its sign-in page with 203.
+                _ if status.is_success() && status != StatusCode::NON_AUTHORITATIVE_INFORMATION => {
+                    return Ok(response);
+                }
+                Some(location) if status.is_redirection() => url = self.redirect(&url, location)?,
                 _ => return Err(self.rejection(&url, status)),
             }
         }
@@ -106,9 +114,21 @@ impl<'a> Endpoint<'a> {
         )))
     }
 
+    fn redirect(&self, from: &Url, location: &str) -> Result<Url, Error> {
+        self.access.redirect(from, location).map_err(|error| match self.login {
+            None => error,
+            Some(_) => error.kind.because(format!(
+                "Git repository `{}` redirects to a URL that is not allowed. `git ls-remote` shows it. Use the final HTTPS URL, on an allowed host.",
+                self.name()
+            )),
+        })
+    }
+
     async fn read(&mut self, mut response: Response) -> Result<Reply, Error> {
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(|error| failure(&self.url, error))? {
+        while let Some(chunk) =
+            response.chunk().await.map_err(|error| failure(self.shown(&self.url), error))?
+        {
             self.downloaded = self.downloaded.saturating_add(chunk.len());
             if self.downloaded > self.limit {
                 return Err(ErrorKind::TooLarge.because(format!(
@@ -119,23 +139,26 @@ impl<'a> Endpoint<'a> {
             }
             body.extend_from_slice(&chunk);
         }
-        Ok(Reply::new(body, self.login.map(|login| login.password.clone())))
+        Ok(Reply::new(body, self.login.is_some()))
     }
 
     fn rejection(&self, url: &Url, status: StatusCode) -> Error {
-        let (name, host, code) = (self.name(), host_of(url), status.as_u16());
+        let (name, host, code) = (self.name(), host_of(self.shown(url)), status.as_u16());
         match code {
-            401 | 403 => ErrorKind::Unauthorized.because(match self.login {
+            203 | 401 | 403 => ErrorKind::Unauthorized.because(match self.login {
                 None => format!("Git repository `{name}` requires a login (HTTP {code}). Give one, or correct the URL."),
-                Some(_) if url.origin() == self.origin => format!(
+                Some(_) if url.origin() == self.given.origin() => format!(
                     "Git repository `{name}` rejects the login (HTTP {code}). Check the username, the password and their permissions."
                 ),
                 Some(_) => format!(
-                    "Git host `{host}` requires a login (HTTP {code}), but logins do not follow redirects. Use the final URL of the repository."
+                    "Git repository `{name}` redirects to a host that requires a login (HTTP {code}), but logins do not follow redirects. Use the final URL of the repository."
                 ),
             }),
             404 | 410 => ErrorKind::NotFound.because(format!(
                 "Git repository `{name}` not found. Correct the URL, or give a login that can read it."
+            )),
+            400..500 if ![408, 429].contains(&code) => ErrorKind::Unavailable.because(format!(
+                "Git host `{host}` refuses the request with HTTP {code}. Check the URL with `git clone`."
             )),
             _ => ErrorKind::Unavailable.because(format!("Git host `{host}` answers with HTTP {code}. Try again later.")),
         }

@@ -28,6 +28,8 @@ mod blocking;
 mod client;
 mod error;
 mod folder;
+#[cfg(fuzzing)]
+pub mod fuzzing;
 mod http;
 mod names;
 mod objects;

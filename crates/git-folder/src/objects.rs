@@ -41,6 +41,11 @@ impl Objects {
         self.by_id.get(&id).map(|(kind, content)| (*kind, content.as_slice()))
     }
 
+    #[cfg(fuzzing)]
+    pub(crate) fn ids(&self) -> impl Iterator<Item = ObjectId> {
+        self.by_id.keys().copied()
+    }
+
     /// Adds the objects of a pack. The pack must contain the bases of its deltas.
     pub(crate) fn unpack(&mut self, pack: &[u8], cancellation: &Cancellation) -> Result<(), Error> {
         let pack = File::from_data(pack, PathBuf::new(), HASH).map_err(corrupt)?;

@@ -21,13 +21,13 @@ pub(crate) fn line(text: &str) -> String {
 /// The body of a response.
 pub(crate) struct Reply {
     body: Vec<u8>,
-    /// Removed from the server's error texts.
-    password: Option<String>,
+    /// Whether the server has got a login. Its error texts may then repeat it, in any encoding.
+    has_login: bool,
 }
 
 impl Reply {
-    pub(crate) fn new(body: Vec<u8>, password: Option<String>) -> Self {
-        Self { body, password: password.filter(|it| !it.is_empty()) }
+    pub(crate) fn new(body: Vec<u8>, has_login: bool) -> Self {
+        Self { body, has_login }
     }
 
     /// Calls `visit` with each line that is valid UTF-8, without its line break.
@@ -72,16 +72,19 @@ impl Reply {
     }
 
     fn refusal(&self, text: &str) -> Error {
-        let text =
-            printable(&self.password.as_ref().map_or_else(|| text.into(), |it| text.replace(it, "***")));
+        let quoted = if self.has_login {
+            ", in words that are left out because they may repeat the login".to_owned()
+        } else {
+            format!(": `{}`", printable(text))
+        };
         // The words of git and of JGit for an object that they do not have.
         if text.contains("not our ref") || (text.contains("want ") && text.contains("not valid")) {
             return ErrorKind::NotFound.because(format!(
-                "The git server does not have the commit: `{text}`. Correct the ref, or use a branch or a tag."
+                "The git server does not have the commit{quoted}. Correct the ref, or use a branch or a tag."
             ));
         }
         ErrorKind::Unavailable.because(format!(
-            "The git server reports an error: `{text}`. Try again, or check the repository with `git clone`."
+            "The git server reports an error{quoted}. Try again, or check the repository with `git clone`."
         ))
     }
 }
@@ -91,21 +94,32 @@ mod tests {
     use super::*;
     use crate::blocking;
 
-    async fn error_of(body: String) -> Error {
-        let reply = Reply::new(body.into(), Some("s3cret".into()));
+    async fn error_of(body: String, has_login: bool) -> Error {
+        let reply = Reply::new(body.into(), has_login);
         blocking::run(move |cancellation| reply.into_pack(cancellation)).await.unwrap_err()
     }
 
     #[tokio::test]
-    async fn error_texts_are_shortened_and_lose_passwords_and_control_characters() {
-        let message = error_of(line(&format!("ERR no\n\x1b[0m s3cret {}", "x".repeat(999)))).await.message;
-        assert!(message.contains("no  [0m *** xxx") && message.len() < 400, "{message}");
+    async fn error_texts_are_shortened_and_lose_control_characters() {
+        let message = error_of(line(&format!("ERR no\n\x1b[0m {}", "x".repeat(999))), false).await.message;
+        assert!(message.contains("no  [0m xxx") && message.len() < 400, "{message}");
+    }
+
+    #[tokio::test]
+    async fn a_server_that_has_got_a_login_is_understood_but_never_quoted() {
+        for (text, kind) in [
+            ("ERR Basic bWU6czNjcmV0", ErrorKind::Unavailable),
+            ("\x03not our ref 7333637265", ErrorKind::NotFound),
+        ] {
+            let error = error_of(line(text), true).await;
+            assert!(error.kind == kind && !error.message.contains(&text[text.len() - 8..]), "{error}");
+        }
     }
 
     #[tokio::test]
     async fn truncated_responses_are_errors() {
         for body in [String::new(), line("packfile"), "00ffshort".into(), "<html>".into()] {
-            assert_eq!(error_of(body).await.kind, ErrorKind::Unavailable);
+            assert_eq!(error_of(body, false).await.kind, ErrorKind::Unavailable);
         }
     }
 }

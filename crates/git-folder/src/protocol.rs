@@ -10,8 +10,17 @@ use crate::http::Endpoint;
 use crate::packets::{DELIMITER, FLUSH, Reply, line};
 
 /// The capabilities that affect requests.
-const KNOWN: [&str; 7] =
-    ["shallow", "filter", "side-band-64k", "side-band", "ofs-delta", "no-progress", "object-format=sha256"];
+const KNOWN: [&str; 9] = [
+    "multi_ack_detailed",
+    "multi_ack",
+    "shallow",
+    "filter",
+    "side-band-64k",
+    "side-band",
+    "ofs-delta",
+    "no-progress",
+    "object-format=sha256",
+];
 
 /// An object to fetch, with the objects that it refers to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,7 +120,9 @@ impl<'a> Remote<'a> {
                 ErrorKind::Invalid.because("The git server lacks the capability `side-band`. Upgrade it.")
             })?;
             let others = ["shallow", "ofs-delta", "no-progress"].into_iter().filter(is_offered);
-            let selected: Vec<_> = std::iter::once(band).chain(others).collect();
+            // Nothing is negotiated, but Azure DevOps refuses a client without either.
+            let acknowledgments = ["multi_ack_detailed", "multi_ack"].into_iter().find(is_offered);
+            let selected: Vec<_> = acknowledgments.into_iter().chain([band]).chain(others).collect();
             let want = line(&format!("want {id} {}", selected.join(" ")));
             [want, deepen.map(line).unwrap_or_default(), FLUSH.into(), line("done")].concat()
         };

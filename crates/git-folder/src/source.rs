@@ -32,6 +32,12 @@ pub struct Login {
 }
 
 impl Source {
+    /// Returns whether both repositories have the same scheme, host and port, so that one login may be for both.
+    pub fn has_origin_of(&self, other: &Self) -> bool {
+        let origin = |source: &Self| url::Url::parse(&source.url).ok().map(|url| url.origin());
+        origin(self).is_some() && origin(self) == origin(other)
+    }
+
     /// Returns the components of the directory.
     pub(crate) fn path(&self) -> Result<Vec<String>, Error> {
         let names = self.directory.split('/').filter(|name| !matches!(*name, "" | "."));

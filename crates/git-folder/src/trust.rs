@@ -10,6 +10,8 @@ use crate::error::{Error, ErrorKind};
 use crate::http::cause_of;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// While git prepares a pack, it sends a sign of life every 5 s.
+const READ_TIMEOUT: Duration = Duration::from_secs(20);
 /// Some servers offer the git protocol only to user agents that start with `git/`.
 const USER_AGENT: &str = concat!("git/2.0 (solar-controller/", env!("CARGO_PKG_VERSION"), ")");
 
@@ -63,6 +65,7 @@ fn build(ca_file: Option<(&Path, &[u8])>) -> Result<reqwest::Client, Error> {
         .redirect(reqwest::redirect::Policy::none())
         .proxy(ProxyRules::from_env().for_reqwest())
         .connect_timeout(CONNECT_TIMEOUT)
+        .read_timeout(READ_TIMEOUT)
         .user_agent(USER_AGENT)
         .tls_certs_merge(ca_file.map(parse).transpose()?.unwrap_or_default())
         .build()

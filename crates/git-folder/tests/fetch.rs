@@ -180,13 +180,16 @@ async fn redirects_reach_only_allowed_hosts_and_carry_no_login() {
     let (source, login) = (source(&first.url(), "", "pkg"), login("me", "s3cret"));
 
     let result = Client::new(options(&first)).unwrap().fetch(&source, Some(&login)).await;
+    assert!(!result.as_ref().unwrap_err().message.contains(&second.host()), "it may contain the login");
+    assert_fails(result, ErrorKind::HostNotAllowed, "git ls-remote");
+    let result = Client::new(options(&first)).unwrap().fetch(&source, None).await;
     assert_fails(result, ErrorKind::HostNotAllowed, &second.host());
     assert_eq!(second.requests(), []);
 
     let hosts = Hosts::Only(vec![first.host(), second.host()]);
     let client = Client::new(Options { hosts, ..options(&first) }).unwrap();
     assert_eq!(client.fetch(&source, Some(&login)).await.unwrap().commit, commit);
-    assert!(first.requests().iter().all(Option::is_some) && second.requests().iter().all(Option::is_none));
+    assert!(first.requests().last().unwrap().is_some() && second.requests().iter().all(Option::is_none));
 
     second.redirect_to(&first.url());
     assert_fails(client.fetch(&source, None).await, ErrorKind::Unavailable, "more than 5 times");
@@ -278,7 +281,7 @@ async fn a_silent_server_exceeds_the_time_limit() {
     let client =
         Client::new(Options { hosts: Hosts::Any, allows_http: true, ca_file: None, limits }).unwrap();
     let result = tokio::time::timeout(Duration::from_secs(10), send(client.fetch(&source, None))).await;
-    assert_fails(result.unwrap(), ErrorKind::Unavailable, "longer than 50ms");
+    assert_fails(result.unwrap(), ErrorKind::Unavailable, "longer than 0.05 s");
 }
 
 #[tokio::test]

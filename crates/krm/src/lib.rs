@@ -43,6 +43,7 @@ mod functions;
 mod glob;
 mod init;
 mod kptfile;
+mod memory;
 pub mod package;
 mod pipeline;
 mod resource;
@@ -60,10 +61,14 @@ pub use error::{Invalid, RenderError};
 pub use functions::names as built_in_functions;
 pub use init::{PackageInfo, init};
 pub use kptfile::{Function, FunctionConfig, Kptfile, Selector};
+pub use memory::take_memory;
 pub use package::Package;
-pub use pipeline::{CATALOG, Event, Options, Rendering, evaluate, render, render_until};
+pub use pipeline::{CATALOG, Event, Options, Rendering, evaluate, render, render_until, render_within};
 pub use resource::holds_resources;
 pub use resource_list::run_function;
 pub use results::{Field, File, FunctionResult, ResourceRef, ResultItem, Severity};
 pub use runner::{FunctionError, FunctionOutput, FunctionRequest, FunctionRunner};
-pub use upgrade::{Conflict, Strategy, UnknownStrategy, Upgrade, Upstream, set_upstream, upgrade};
+pub use upgrade::{
+    Conflict, Strategy, UnknownStrategy, Upgrade, Upstream, fill_subpackage, missing_subpackages,
+    set_upstream, upgrade,
+};

@@ -1,4 +1,4 @@
-//! A rendering that is no longer wanted ends early and changes nothing.
+//! A rendering ends early if it is no longer wanted, or lacks memory.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
@@ -46,4 +46,48 @@ fn a_cancellation_interrupts_a_starlark_program() {
     let mutators = "[{image: starlark, configMap: {source: 'while True: pass'}}]";
     let rendering = cancelled(mutators, &mut |_| {}, &|| checks.fetch_add(1, Relaxed) >= 10);
     assert_eq!(rendering.steps[0].results[0].message, "the rendering was cancelled");
+}
+
+#[test]
+fn a_rendering_ends_before_it_uses_more_memory_than_it_is_allowed() {
+    let starlark =
+        |source: &str| format!("{{image: 'starlark:v0.5.0', configMap: {{source: \"{source}\"}}}}");
+    let replace = format!(
+        "{{image: 'search-replace:v0.2.0', configMap: {{by-value: x, put-value: {}}}}}",
+        "y".repeat(9_000)
+    );
+    for (mutator, data, fits) in [
+        (starlark("pass"), String::new(), true),
+        (starlark("a = ['x' * 100000 for i in range(99)]"), String::new(), false),
+        (starlark("while True: pass"), String::new(), false),
+        (starlark("ctx.resource_list['items'][0]['a'] = [{'a': 0}] * 9000"), String::new(), false),
+        (starlark("pass"), format!("a: [{}]", "0,".repeat(9_000)), false),
+        (starlark("pass"), format!("a: &a {}\nb: [{}]", "x".repeat(9_000), "*a,".repeat(200)), false),
+        (replace, format!("a: [{}]", "x,".repeat(200)), false),
+    ] {
+        let mut package = Package::new();
+        let head = |kind: &str| format!("apiVersion: kpt.dev/v1\nkind: {kind}\nmetadata: {{name: a}}\n");
+        package
+            .insert("Kptfile", format!("{}pipeline: {{mutators: [{mutator}]}}\n", head("Kptfile")))
+            .unwrap();
+        package.insert("a.yaml", head("Data") + &data).unwrap();
+        let observer = &mut |_: Event<'_>| {};
+        let options = Options {
+            name: "a",
+            image_prefix: CATALOG,
+            runner: None,
+            attribution: false,
+            keep_kptfiles: true,
+            observer,
+        };
+        let allowance = allowance::Allowance::new(2 << 20, "shrink it");
+        let error =
+            krm::render_within(package, options, &|| false, &allowance).error.map(|it| it.to_string());
+        assert_eq!(allowance.wanted().is_none(), fits, "{mutator:.80}: {error:?}");
+        assert_eq!(
+            error.as_ref().map(|it| it.contains("more than 2 MiB of memory: shrink it")),
+            (!fits).then_some(true),
+            "{error:?}"
+        );
+    }
 }

@@ -20,6 +20,9 @@ use super::{Digest, Reference};
 /// Maximum size of a manifest in bytes. Registries accept no larger ones.
 pub const MANIFEST_LIMIT: usize = 4 * 1024 * 1024;
 
+/// Maximum size of all pages of a list of tags or repositories. 100,000 of the longest tags fit.
+pub const LIST_LIMIT: usize = 16 * 1024 * 1024;
+
 const DIGEST_HEADER: &str = "docker-content-digest";
 const MANIFEST_ACCEPT: &str = "application/vnd.oci.image.manifest.v1+json, \
     application/vnd.oci.image.index.v1+json, \
@@ -39,6 +42,8 @@ pub struct RegistryClient {
     pub(super) comparisons: Arc<Comparisons>,
     /// The permission that tokens for reads are requested with.
     pub(super) read_access: Access,
+    /// The most bytes of all pages of a list.
+    pub(super) list_limit: usize,
 }
 
 impl RegistryClient {
@@ -52,6 +57,7 @@ impl RegistryClient {
             jitter: None,
             comparisons: Arc::new(Comparisons::new()),
             read_access: Access::Pull,
+            list_limit: LIST_LIMIT,
         }
     }
 
@@ -62,6 +68,11 @@ impl RegistryClient {
     pub fn with_retries(mut self, jitter: fastrand::Rng) -> Self {
         self.jitter = Some(Arc::new(Jitter::new(jitter)));
         self
+    }
+
+    /// Returns a client whose lists of tags and repositories fail above `bytes`, if that is less than [`LIST_LIMIT`].
+    pub fn with_list_limit(&self, bytes: usize) -> Self {
+        Self { list_limit: bytes.min(LIST_LIMIT), ..self.clone() }
     }
 
     /// Returns a client without retries, for callers that schedule their own.

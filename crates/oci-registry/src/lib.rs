@@ -48,7 +48,7 @@ pub use artifact::{
     Artifact, Blob, CHART_CONFIG_MEDIA_TYPE, CHART_LAYER_MEDIA_TYPE, MANIFEST_MEDIA_TYPE, MARKER_ANNOTATION,
     chart_layer, is_placeholder_manifest, manifest_bytes,
 };
-pub use client::{MANIFEST_LIMIT, RegistryClient};
+pub use client::{LIST_LIMIT, MANIFEST_LIMIT, RegistryClient};
 pub use contents::{Contents, Descriptor, Parts};
 pub use download::BlobStream;
 pub use error::{OciError, OciErrorKind, Operation};

@@ -14,8 +14,6 @@ use super::types::Endpoint;
 const TAGS_PAGE: usize = 1000;
 const MAX_TAG_PAGES: usize = 100;
 const TAGS_BODY: usize = 1024 * 1024;
-/// The size of all pages together: 100,000 of the longest tags fit.
-const LIST_BYTES: usize = 16 * 1024 * 1024;
 
 /// The repositories of a registry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -54,18 +52,24 @@ impl RegistryClient {
         for _ in 0..MAX_TAG_PAGES {
             let response = self.call(call, &Message::new(Method::GET, url.clone())).await?;
             match response.status().as_u16() {
-                404 if is_tags => return Ok(()),
+                404 if is_tags && bytes == 0 => return Ok(()),
                 200..=299 => {}
                 _ => return Err(call.status_error(&response)),
             }
+            bytes += response.body().len();
+            if bytes > self.list_limit {
+                return Err(call.error(OciErrorKind::TooLarge { limit: self.list_limit }));
+            }
             let page = name_page(response.body())
                 .ok_or_else(|| call.protocol_error(format!("the response is not a {}", call.operation)))?;
-            let next = next_page(call, (&base, &url), response.headers(), &page);
+            let next = next_page(&base, response.headers(), &page);
             names.extend(page);
-            let Some(next) = next? else { return Ok(()) };
-            (url, bytes) = (next, bytes + response.body().len());
-            if bytes > LIST_BYTES {
-                return Err(call.error(OciErrorKind::TooLarge { limit: LIST_BYTES }));
+            match next {
+                None => return Ok(()),
+                Some(next) if next == url => {
+                    return Err(call.protocol_error("the next page is the same page"));
+                }
+                Some(next) => url = next,
             }
         }
         let advice = if is_tags { "delete old tags, or check" } else { "check" };
@@ -85,35 +89,45 @@ fn name_page(body: &[u8]) -> Option<Vec<String>> {
 }
 
 /// Returns the next page: the one in `Link`, or the one after the last tag if this page is full.
-fn next_page(
-    call: &Call<'_>,
-    (base, url): (&Url, &Url),
-    headers: &HeaderMap,
-    page: &[String],
-) -> Result<Option<Url>, OciError> {
-    if let Some(link) = headers.get(header::LINK).and_then(|value| value.to_str().ok()) {
-        let target =
-            link.split_once('<').and_then(|(_, rest)| rest.split_once('>')).map(|(target, _)| target);
-        let target = target.filter(|_| link.contains("next")).and_then(|target| url.join(target).ok());
-        return match target {
-            Some(target) if target.origin() != url.origin() => {
-                Err(call.protocol_error("the next page is on another host"))
-            }
-            Some(target) if target == *url => Err(call.protocol_error("the next page is the same page")),
-            target => Ok(target),
-        };
-    }
-    let Some(last) = page.last().filter(|_| page.len() >= TAGS_PAGE) else {
-        return Ok(None);
-    };
+///
+/// Only the query of a link counts. Artifactory, Nexus and registries behind proxies name a wrong path or host.
+fn next_page(base: &Url, headers: &HeaderMap, page: &[String]) -> Option<Url> {
+    let links = headers.get_all(header::LINK).iter().filter_map(|value| value.to_str().ok());
+    let mut links =
+        links.flat_map(|value| value.split('<')).filter_map(|link| link.split_once('>')).peekable();
     let mut next = base.clone();
-    next.query_pairs_mut().append_pair("n", &TAGS_PAGE.to_string()).append_pair("last", last);
-    if next == *url { Err(call.protocol_error("the next page is the same page")) } else { Ok(Some(next)) }
+    if links.peek().is_some() {
+        let (target, _) = links.find(|(_, parameters)| parameters.contains("next"))?;
+        next.set_query(target.split_once('?').map(|(_, query)| query));
+    } else {
+        let last = page.last().filter(|_| page.len() >= TAGS_PAGE)?;
+        next.query_pairs_mut().append_pair("n", &TAGS_PAGE.to_string()).append_pair("last", last);
+    }
+    Some(next)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_next_page_has_the_query_of_the_link_and_the_address_of_the_first_page() {
+        let base = Url::parse("https://r.example/v2/key/shop/tags/list").unwrap();
+        for (link, query) in [
+            ("</v2/shop/tags/list?last=a&n=9>; rel=\"next\"", Some("last=a&n=9")),
+            ("</repository/hosted/v2/key/shop/tags/list?last=a>; rel=next", Some("last=a")),
+            (
+                "<http://internal:5000/v2/key/shop/tags/list?next_page=a%2Fb>; rel=\"next\"",
+                Some("next_page=a%2Fb"),
+            ),
+            ("<?before=next>; rel=\"prev\", <?last=b>; rel=\"next\"", Some("last=b")),
+            ("<?before=next>; rel=\"prev\"", None),
+        ] {
+            let headers = HeaderMap::from_iter([(header::LINK, link.parse().unwrap())]);
+            let next = next_page(&base, &headers, &[]).map(String::from);
+            assert_eq!(next, query.map(|query| format!("{base}?{query}")), "{link}");
+        }
+    }
 
     #[test]
     fn a_null_list_of_tags_is_empty() {

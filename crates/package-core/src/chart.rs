@@ -15,6 +15,17 @@ pub fn render_first_format(name: &str, number: i64, files: &Files) -> Result<Ren
         .map_err(|error| error.to_string())
 }
 
+/// Returns what keeps `files` from becoming a chart, or from being complete in it.
+pub fn obstacles(files: &Files) -> Vec<String> {
+    let missing = crate::files::package(files).map(|it| krm::missing_subpackages(&it)).unwrap_or_default();
+    let missing = missing.into_iter().map(|(folder, _)| {
+        format!("the subpackage {folder} has an upstream that was never downloaded: add its files with `package get`")
+    });
+    let refusal =
+        render("draft", 1, files).err().map(|why| format!("the package cannot become a chart: {why}"));
+    refusal.into_iter().chain(missing).collect()
+}
+
 fn config(name: &str, number: i64) -> ChartConfig {
     ChartConfig { name: name.to_owned(), version: format!("{number}.0.0"), ..ChartConfig::default() }
 }

@@ -1,5 +1,6 @@
 //! Creates the first files of a PackageRevision.
 
+use allowance::Allowance;
 use krm::package::KPTFILE;
 use krm::{Conflict, Package, PackageInfo, Strategy, Upstream};
 use solar_api::{GitPackage, PackageRevision, UpgradeStrategy};
@@ -119,6 +120,12 @@ pub fn package(files: &Files) -> Result<Package, SourceError> {
         package.insert(path, text.as_str()).map_err(|error| SourceError::Refused(error.to_string()))?;
     }
     Ok(package)
+}
+
+/// Takes the memory that work on `files` needs.
+pub fn take_memory(files: &Files, allowance: &Allowance) -> Result<(), SourceError> {
+    let taken = krm::take_memory(&package(files)?, allowance);
+    taken.map_err(|exceeded| SourceError::Refused(format!("the package is too large: {exceeded}")))
 }
 
 /// Returns the files of a package. All of them are text, because sources contain nothing else.

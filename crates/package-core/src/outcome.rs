@@ -11,6 +11,7 @@ use solar_api::{
 };
 
 use solar_core::condition::{Wanted, fit_text};
+use solar_core::package_revision::fit_conflicts;
 use solar_core::package_revision::source::Files;
 use solar_core::render_task::{Fault, JobOutcome};
 use solar_core::summary::Summary;
@@ -23,6 +24,8 @@ const MAX_LOG: usize = 16 * 1024;
 
 /// The name of the upgrade in `status.renderStatus`, beside the images of functions.
 const UPGRADE: &str = "upgrade";
+/// The same for what keeps the files from becoming a chart.
+const CHART: &str = "chart";
 
 /// Returns how a job ends after this error. Only failures outside of the package are retried.
 pub fn failure(error: &RenderError) -> JobOutcome {
@@ -81,11 +84,14 @@ fn rendered(cause: Option<&str>, results: Option<&RenderStatus>) -> Wanted {
     }
 }
 
-/// Returns the errors that functions have reported without failing, for example about their configuration. Usually the
-/// text is empty.
+/// Returns the errors that functions have reported without failing, for example about their configuration, and what keeps
+/// the files from becoming a chart. Usually the text is empty.
 pub fn warning(results: Option<&RenderStatus>) -> String {
     let items = results.and_then(|results| results.result.as_ref()).map(|result| &*result.items);
     let warnings = items.unwrap_or_default().iter().filter(|item| item.exit_code == 0).filter_map(|item| {
+        if item.image == CHART {
+            return Some(item.results.iter().map(|it| &*it.message).collect::<Vec<_>>().join("; "));
+        }
         let error = item.results.iter().find(|result| result.severity == Severity::Error.as_str())?;
         Some(format!("{} reports an error, but has not failed: {}", item.image, error.message))
     });
@@ -96,7 +102,7 @@ pub fn warning(results: Option<&RenderStatus>) -> String {
 /// the files. Very long results are truncated.
 pub fn render_status(conflicts: &[String], steps: &[FunctionResult], cause: Option<&str>) -> RenderStatus {
     let mut left = MAX_RESULTS;
-    let upgrade = (!conflicts.is_empty()).then(|| upgrade_result(conflicts));
+    let upgrade = (!conflicts.is_empty()).then(|| warnings_of(UPGRADE, conflicts));
     let steps = steps.iter().map(|step| function_result(step, &mut left));
     let items: Vec<_> = upgrade.into_iter().chain(steps).collect();
     let exit_code = i32::from(cause.is_some() || items.iter().any(|item| item.exit_code != 0));
@@ -106,16 +112,23 @@ pub fn render_status(conflicts: &[String], steps: &[FunctionResult], cause: Opti
     }
 }
 
-/// Returns the warnings of an upgrade in the form of a function's results.
-fn upgrade_result(conflicts: &[String]) -> solar_api::FunctionResult {
-    let warning = |conflict: &String| FunctionMessage {
-        message: conflict.clone(),
+/// Adds the [obstacles](crate::chart::obstacles) of the rendered files to their `status`.
+pub fn add_obstacles(status: &mut RenderStatus, obstacles: &[String]) {
+    if let Some(results) = status.result.as_mut().filter(|_| !obstacles.is_empty()) {
+        results.items.push(warnings_of(CHART, &fit_conflicts(obstacles)));
+    }
+}
+
+/// Returns the warnings of the step `name` in the form of a function's results.
+fn warnings_of(name: &str, messages: &[String]) -> solar_api::FunctionResult {
+    let warning = |message: &String| FunctionMessage {
+        message: message.clone(),
         severity: Severity::Warning.as_str().into(),
         ..Default::default()
     };
     solar_api::FunctionResult {
-        image: UPGRADE.into(),
-        results: conflicts.iter().map(warning).collect(),
+        image: name.into(),
+        results: messages.iter().map(warning).collect(),
         ..Default::default()
     }
 }

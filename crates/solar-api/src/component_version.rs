@@ -77,7 +77,7 @@ pub struct ResourceAccess {
     /// Whether the registry uses plain HTTP.
     #[serde(default)]
     pub insecure: bool,
-    /// Tag, or a digest that begins with `@` (`@sha256:...`).
+    /// Tag, digest (`@sha256:...`), or both (`1.0@sha256:...`).
     #[schemars(length(max = 256))]
     pub tag: String,
     /// Present for Helm charts.
@@ -149,7 +149,7 @@ pub struct ComponentVersionStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The conditions `Ready`, `Available` and `TagMoved`.
+    /// The conditions `Ready`, `Available`, `ChartAvailable` and `TagMoved`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

@@ -475,6 +475,14 @@ pub mod discovered {
     pub const REGISTRY_NOT_CONFIGURED: &str = "RegistryNotConfigured";
 }
 
+/// `ChartAvailable` of a ComponentVersion whose chart discovery has copied. It is only present while it is False.
+pub mod chart_available {
+    /// The condition's type.
+    pub const TYPE: &str = "ChartAvailable";
+    /// The registry has lost the copy, and it has not been pushed again yet.
+    pub const COPY_LOST: &str = "CopyLost";
+}
+
 /// `TagMoved` of a discovered ComponentVersion. It is only present while it is True.
 pub mod tag_moved {
     /// The condition's type.

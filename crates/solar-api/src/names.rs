@@ -47,9 +47,11 @@ pub const ROLLOUT_ANNOTATION: &str = "solar.opendefense.cloud/rollout";
 pub const ROLLOUT_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/rollout-request";
 /// On a Registry: the last webhooks that replicas on standby have received. The controller sets it.
 pub const WEBHOOK_HINTS_ANNOTATION: &str = "solar.opendefense.cloud/webhook-hints";
+/// Followed by a hash, on the object of work that runs alone: the number of its attempts, and a time. The controller removes it afterwards.
+pub const INTERRUPTED_ANNOTATION_PREFIX: &str = "interrupted.solar.opendefense.cloud/";
 /// On a discovered ComponentVersion: the name of its Component, cut to 63 characters.
 pub const COMPONENT_LABEL: &str = "solar.opendefense.cloud/component";
-/// On a discovered ComponentVersion: 63 digits of its digest. SolAr's scans leave it empty.
+/// On a discovered ComponentVersion: 63 digits of the digest of its tag. SolAr's scans leave it empty.
 pub const DIGEST_LABEL: &str = "solar.opendefense.cloud/digest";
 /// On a discovered ComponentVersion: the digest of the values template before it was rendered.
 pub const VALUES_TEMPLATE_ANNOTATION: &str = "solar.opendefense.cloud/values-template-digest";

@@ -359,7 +359,7 @@ pub struct RenderTaskStatus {
     /// Digest of the pushed chart's manifest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
-    /// The number of attempts that a stop of the controller may have interrupted.
+    /// 3 after a failure that is final.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempts: Option<i32>,
     /// The last value of the render request annotation that was processed.

@@ -25,6 +25,8 @@ const MAX_CHART_NAME: usize = 250;
 pub const MAX_BOOTSTRAP_VERSION: i64 = (1 << 53) - 1;
 /// Replaces the slashes of a chart path in the flat layout. No name of a Kubernetes object contains it.
 const FLAT_SEPARATOR: &str = "_";
+/// The first segment of the repositories for Components.
+const COMPONENTS: &str = "solar.components";
 /// The beginning of every tag.
 const TAG_PREFIX: &str = "v0.0.";
 
@@ -57,7 +59,15 @@ pub fn arrange(layout: RepositoryLayout, chart_path: &str) -> String {
 /// Returns the path for the charts that the controller keeps for a Component in `namespace`. No Target can push to it:
 /// the first segment is no name of a namespace, and the last has neither of their prefixes.
 pub fn component_repository(namespace: &str, component: &str) -> String {
-    under(&format!("solar.components/{namespace}/"), &format!("chart-{component}"))
+    under(&format!("{COMPONENTS}/{namespace}/"), &format!("chart-{component}"))
+}
+
+/// Returns the namespace of a [`component_repository`], below any path and in any layout.
+pub fn component_namespace(repository: &str) -> Option<String> {
+    let path = chart_path(repository);
+    let mut segments = path.rsplit('/');
+    let (chart, namespace) = (segments.next()?, segments.next()?);
+    (chart.starts_with("chart-") && segments.next()? == COMPONENTS).then(|| namespace.to_owned())
 }
 
 /// Returns the chart path of a repository below any path and in any layout. A repository that no Target would push to

@@ -21,6 +21,7 @@
 //! | [`protection`] | finalizers that protect objects while others refer to them |
 //! | [`object`], [`names`], [`labels`], [`hash`], [`fit`] | names and metadata of objects |
 //! | [`unreadable`], [`payload`] | objects that cannot be parsed, and values that are too large for a chart |
+//! | [`footprint`], [`interruption`] | the memory of parsed values, and work that was running when the process died |
 //! | [`coordinates`], [`layout`], [`content`], [`host`], [`hostname`], [`oci_name`] | addresses and contents of charts |
 //! | [`grant`], [`pull_secret`], [`selector`], [`resolver`] | references between namespaces, and the releases of a Target |
 //! | [`condition`], [`summary`], [`binding`], [`event`], [`quota`], [`escape`] | conditions, events and foreign text |
@@ -47,12 +48,14 @@ pub mod duration;
 pub mod escape;
 pub mod event;
 pub mod fit;
+pub mod footprint;
 pub mod grant;
 pub mod hash;
 pub mod host;
 pub mod hostname;
 pub mod identity;
 pub mod interner;
+pub mod interruption;
 pub mod journal;
 pub mod labels;
 pub mod last_secrets;

@@ -7,8 +7,8 @@
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api::conditions::{
-    FAILED, HARMLESS, REQUIRED, STALLED, accepted, available, deletion_blocked, discovered, oci_cleanup,
-    ready, release_resolved, render_task, summary,
+    FAILED, HARMLESS, REQUIRED, STALLED, accepted, available, chart_available, deletion_blocked, discovered,
+    oci_cleanup, ready, release_resolved, render_task, summary,
 };
 
 use crate::condition::{self, Status, Wanted};
@@ -79,7 +79,9 @@ pub fn has_problem(conditions: &[Condition]) -> bool {
     let failed = ready.filter(|ready| ready.status == Status::False.as_str());
     failed.is_some_and(|ready| !is_harmless(&&*ready.reason))
         || condition::is_true(conditions, deletion_blocked::TYPE)
-        || condition::find(conditions, oci_cleanup::TYPE).is_some()
+        || [oci_cleanup::TYPE, chart_available::TYPE]
+            .iter()
+            .any(|it| condition::find(conditions, it).is_some())
         || condition::find(conditions, discovered::TYPE).is_some_and(|it| it.status == Status::False.as_str())
 }
 

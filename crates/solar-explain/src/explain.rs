@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{
-    STALLED, deletion_blocked, discovered, installed, oci_cleanup, registry_resolved, releases_rendered,
-    removing, render_task as task_reason, report_problem, summary,
+    STALLED, chart_available, deletion_blocked, discovered, installed, oci_cleanup, registry_resolved,
+    releases_rendered, removing, render_task as task_reason, report_problem, summary,
 };
 use solar_core::cache::Cache;
 use solar_core::condition;
@@ -104,10 +104,10 @@ fn reported(object: &Object, state: &str, cause: Cause, condition: &Condition) -
 fn unready(conditions: &[Condition]) -> Option<&Condition> {
     let mut wrong = conditions.iter().filter(|it| it.status != "True" && it.type_ != summary::READY);
     match condition::find(conditions, summary::READY) {
-        // A Registry is ready for charts although its scans fail.
-        Some(ready) if ready.status == "True" => {
-            wrong.find(|it| it.type_ == discovered::TYPE && it.status == "False")
-        }
+        // A Registry is ready for charts although its scans fail, and a version although its copy is lost.
+        Some(ready) if ready.status == "True" => wrong.find(|it| {
+            [discovered::TYPE, chart_available::TYPE].contains(&&*it.type_) && it.status == "False"
+        }),
         Some(ready) => wrong.find(|it| it.reason == ready.reason).or(Some(ready)),
         None => wrong.find(|it| it.type_ != installed::TYPE),
     }

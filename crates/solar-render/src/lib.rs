@@ -51,6 +51,7 @@ pub use package::{ChartFiles, unpack};
 pub use read::{BootstrapContent, ReleaseContent, read_bootstrap, read_release};
 pub use release::render_release;
 pub use resources::{render_package, render_resources};
+pub use values_template::check_values;
 
 /// Renders the chart for a RenderTask. All errors are caused by the input.
 pub fn render(spec: &RenderTaskSpec) -> Result<RenderedChart, RenderError> {

@@ -139,10 +139,10 @@ fn find<'a>(
     Ok(found)
 }
 
-/// Returns the key and the value for `ref` of an OCIRepository. A tag that starts with `@` is a digest.
+/// Returns the key and the value for `ref` of an OCIRepository. A digest after an `@` wins against a tag before it.
 fn reference<'a>(field: &str, tag: &'a str) -> Result<(&'static str, &'a str), RenderError> {
-    match tag.strip_prefix('@') {
-        Some(digest) => check::digest(field, digest).map(|()| ("digest", digest)),
+    match tag.split_once('@') {
+        Some((_, digest)) => check::digest(field, digest).map(|()| ("digest", digest)),
         None => check::tag(field, tag).map(|()| ("tag", tag)),
     }
 }

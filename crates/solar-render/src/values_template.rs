@@ -13,17 +13,23 @@ use crate::error::RenderError;
 
 /// Maximum nesting depth. Kubernetes reads no deeper JSON.
 const MAX_DEPTH: usize = 256;
+const SEVERAL_DOCUMENTS: &str =
+    "it has several YAML documents: remove each line `---` after the first values";
 
 /// Checks that Helm can read `text` as values. Errors contain the parser's message, but not the text.
 pub(crate) fn check(resource: &str, text: &str) -> Result<(), RenderError> {
-    let refused = |problem: String| {
+    check_values(text).map_err(|problem| {
         RenderError(format!(
             "helm.valuesTemplate of the resource {resource:?} cannot be read by Helm: {problem}; correct it in \
              spec.resources of the ComponentVersion"
         ))
-    };
+    })
+}
+
+/// Returns why Helm cannot read `text` as values, if it cannot.
+pub fn check_values(text: &str) -> Result<(), String> {
     if let Some(problem) = unread_by_helm(text).or_else(|| tab_in_front(text)) {
-        return Err(refused(problem));
+        return Err(problem);
     }
     let options = serde_saphyr::options! {
         budget: serde_saphyr::budget! { max_depth: MAX_DEPTH },
@@ -31,9 +37,11 @@ pub(crate) fn check(resource: &str, text: &str) -> Result<(), RenderError> {
         duplicate_keys: DuplicateKeyPolicy::LastWins,
         with_snippet: false,
     };
-    serde_saphyr::from_str_with_options::<Values>(text, options)
-        .map(drop)
-        .map_err(|error| refused(error.to_string()))
+    serde_saphyr::from_str_with_options::<Values>(text, options).map(drop).map_err(|error| {
+        let problem = error.to_string();
+        // The parser's advice is for programmers.
+        if problem.contains("multiple YAML documents") { SEVERAL_DOCUMENTS.to_owned() } else { problem }
+    })
 }
 
 /// Returns the error for input that is valid YAML 1.2 but that Helm's parser rejects.

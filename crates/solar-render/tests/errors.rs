@@ -212,7 +212,7 @@ fn errors_about_an_invalid_values_template_do_not_quote_it() {
             "{error}"
         );
         assert!(error.contains("line") || error.contains("a mapping"), "{error}");
-        assert!(!error.contains("hunter2"), "{error}");
+        assert!(!error.contains("hunter2") && !error.contains("from_str"), "{error}");
     }
 }
 

@@ -28,6 +28,7 @@ use super::render_pool::Jobs;
 use crate::adapters::clock::Clock;
 use crate::adapters::cpu::Cpu;
 use crate::adapters::kubernetes::{Api, EventSink, Payloads, SecretReads, SharedCache};
+use crate::adapters::memory::Budget;
 use crate::adapters::rng;
 use crate::adapters::traces;
 use crate::messages::registry_actor::CheckManifest;
@@ -53,12 +54,16 @@ pub struct App {
     pub descriptors: RegistryClient,
     /// The clock.
     pub clock: Clock,
+    /// When the process started, which tells it apart from earlier ones.
+    pub(super) created: jiff::Timestamp,
     /// The thread pool for CPU-bound work.
     pub cpu: Cpu,
+    /// The memory for foreign input.
+    pub memory: Budget,
     /// Runs package functions that are not built in.
     pub functions: Option<Arc<dyn FunctionRunner>>,
     /// Downloads packages; `None` if no host is allowed.
-    pub(super) git: Option<super::package_git::Git>,
+    pub(super) git: Option<git_folder::Client>,
     /// Starts and tracks tasks.
     pub spawner: Spawner,
     /// The objects that the watches have shown.
@@ -183,14 +188,16 @@ impl App {
         };
         Arc::new_cyclic(|app| Self {
             actors: Actors::new(app.clone(), kinds, settings, ports.spawner.clone(), arbiters),
+            memory: Budget::new(options.input_memory),
             options,
             api: ports.api,
             registry: ports.registry.for_push(),
             descriptors: ports.registry.without_retries(),
+            created: ports.clock.wall(),
             clock: ports.clock,
             cpu: ports.cpu,
             functions: ports.functions,
-            git: ports.git.map(super::package_git::Git::new),
+            git: ports.git,
             spawner: ports.spawner,
             cache: SharedCache::default(),
             payloads: Payloads::default(),

@@ -20,6 +20,8 @@ pub struct Options {
     pub max_concurrent_reconciles: usize,
     /// Maximum number of concurrent render jobs; 0 means no limit.
     pub max_concurrent_renders: usize,
+    /// The memory for foreign input, in bytes.
+    pub input_memory: usize,
     /// Time limit of a render job.
     pub render_timeout: Duration,
     /// Delay before a refused job is submitted again.
@@ -70,6 +72,7 @@ impl Default for Options {
             discovery: false,
             max_concurrent_reconciles: 50,
             max_concurrent_renders: 20,
+            input_memory: 256 << 20,
             render_timeout: Duration::from_secs(300),
             render_requeue_delay: Duration::from_secs(2),
             standby: false,

@@ -29,11 +29,16 @@ use tracing::{Instrument as _, Span};
 use self::push::Push;
 use super::app::App;
 use super::error::JobEnd;
+use super::input::Work;
 use crate::adapters::kubernetes::{ApiError, Problem, Regarding, persistently};
+use crate::adapters::memory::{Need, Reservation};
 use crate::adapters::traces::{self, TRACES_ONLY};
 use crate::messages::render_artifact::{ArtifactMessage, HeldTicket};
 use crate::messages::render_pool::{Admission, JobStep, RenderJob, Rendered, RunningJob, SlotGuard};
 use crate::messages::render_task::RenderTaskMessage;
+
+/// The largest chart that the pool keeps for later jobs. It keeps them outside the memory budget.
+const MAX_KEPT: usize = 1 << 20;
 
 /// A rendered chart, ready to push.
 #[derive(Debug)]
@@ -59,6 +64,10 @@ pub struct ChartJob {
     /// Whether the pool may have refused an earlier job of the task.
     was_refused: bool,
     content_key: String,
+    /// The memory that the render takes.
+    memory: usize,
+    /// Whether the render may have ended an earlier process.
+    is_suspect: bool,
     /// The open ticket.
     ticket: HeldTicket,
     /// The current step.
@@ -80,6 +89,8 @@ impl ChartJob {
             is_forced: memory.is_forced(),
             was_refused: memory.was_refused(),
             content_key: content_key(task),
+            memory: task.memory,
+            is_suspect: task.is_suspect(),
             ticket: HeldTicket::default(),
             doing: Mutex::default(),
             span: tracing::info_span!(target: TRACES_ONLY, "job", otel.status_description = Empty),
@@ -142,9 +153,10 @@ impl RenderJob for ChartJob {
                 let event = NewEvent { warning: true, reason: "LargeChart", note };
                 self.app.events.emit(Regarding::new(RENDER_TASK.0, &task.meta), event);
             }
+            let is_small = chart.chart.files.values().map(|file| file.len()).sum::<usize>() <= MAX_KEPT;
             let push = Push { job: self, task, chart: chart.clone() };
             let outcome = push.run().await.unwrap_or_else(JobOutcome::from);
-            (outcome, Some(chart as Rendered))
+            (outcome, is_small.then_some(chart as Rendered))
         };
         Box::pin(run.instrument(span))
     }
@@ -187,6 +199,28 @@ impl ChartJob {
         if let (Some(cached), Some(ready)) = (&cached, ready) {
             return Ok((cached.clone(), ready));
         }
+        app.memory
+            .admit(self.memory)
+            .map_err(|exceeded| JobEnd::Input(format!("the input of the chart is too large: {exceeded}")))?;
+        self.begins("waits for memory", false);
+        let need = if self.is_suspect { Need::Alone } else { Need::Bytes(self.memory) };
+        let work = Work {
+            object: name,
+            sort: "charts",
+            subject: self.render_request.as_deref().unwrap_or_default(),
+            need,
+        };
+        let rendered =
+            work.run::<RenderTask, _, _>(app, |reservation| self.render((reservation, slot_guard.clone())));
+        rendered.await.map_err(|halted| JobEnd::Outcome(halted.into()))?
+    }
+
+    /// Reads the task and renders its chart. `held` is kept until the render ends, even if the job is aborted.
+    async fn render(
+        &self,
+        held: (Reservation, SlotGuard),
+    ) -> Result<(Arc<CachedRenderTask>, Arc<ReadyChart>), JobEnd> {
+        let (app, name) = (&self.app, &self.submitter.object);
         self.begins("reads the RenderTask", false);
         let revision = Revision { uid: self.uid.clone(), generation: self.generation };
         let read = || app.payloads.get::<RenderTask>(&app.api, name, &revision);
@@ -218,7 +252,7 @@ impl ChartJob {
         let began = Instant::now();
         let render = move || {
             let rendered = solar_render::render(&task.spec);
-            drop(slot_guard);
+            drop(held);
             rendered
         };
         let rendered =

@@ -1,17 +1,18 @@
 //! Runs one job of a scan.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::{FutureExt as _, StreamExt as _, stream};
 use oci_registry::{Manifest, Reference};
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::discovery::{self, Done, Job, Origin, Outcome, Scope, Skip, Source};
+use solar_core::discovery::{self, Done, Job, Origin, Outcome, Scope, Skip, SkipReason, Source};
 use tokio::sync::OnceCell;
 
 use super::objects::{self, Found};
-use super::ocm;
 use super::source::Repository;
+use super::{copies, ocm};
 use crate::actors::app::App;
 
 /// The versions that one job reads at once.
@@ -22,7 +23,9 @@ const TAG_DELAY: Duration = Duration::from_millis(300);
 pub(super) async fn run(app: Arc<App>, scope: Scope, job: Job) -> Done {
     let done = match &job {
         Job::Catalog => catalog(&app, &scope).await,
-        Job::Tags { repository, has_deletions, .. } => tags(&app, &scope, repository, *has_deletions).await,
+        Job::Tags { repository, named, has_deletions } => {
+            tags(&app, &scope, repository, named.as_ref(), *has_deletions).await
+        }
         Job::Versions { repository, tags } => versions(&app, &scope, repository, tags).await,
     };
     done.unwrap_or_else(Done::Failed)
@@ -30,20 +33,51 @@ pub(super) async fn run(app: Arc<App>, scope: Scope, job: Job) -> Done {
 
 async fn catalog(app: &App, scope: &Scope) -> Result<Done, Skip> {
     let source = Repository::open(app, &scope.registry, &scope.registry.hostname.path).await?;
-    let catalog = source.client.catalog(&source.endpoint).await.map_err(|error| source.skip(&error))?;
-    Ok(Done::Listed(catalog.repositories, catalog.error.map(|error| source.skip(&error))))
+    let list = source.within_budget("catalog", |source| async move {
+        let catalog =
+            source.client.catalog(&source.endpoint).await.map_err(|error| source.unlisted(&error))?;
+        Ok(Done::Listed(catalog.repositories, catalog.error.map(|error| source.unlisted(&error))))
+    });
+    list.await
 }
 
-async fn tags(app: &App, scope: &Scope, repository: &str, has_deletions: bool) -> Result<Done, Skip> {
+async fn tags(
+    app: &App,
+    scope: &Scope,
+    repository: &str,
+    named: Option<&BTreeSet<String>>,
+    has_deletions: bool,
+) -> Result<Done, Skip> {
     let source = Repository::open(app, &scope.registry, repository).await?;
-    let tags = source.client.tags(&source.endpoint, repository).await.map_err(|error| source.skip(&error))?;
+    let list = source.within_budget("tags", |source| async move {
+        source.client.tags(&source.endpoint, repository).await.map_err(|error| source.unlisted(&error))
+    });
+    let tags = list.await?;
     if has_deletions {
         let deleted = discovery::deleted(&app.cache.read(), scope, repository, &tags);
         for version in deleted {
             objects::request_check(app, &version).await?;
         }
     }
+    look_after_earlier(scope, &source, named).await;
     Ok(Done::Listed(tags, None))
+}
+
+/// Looks for the copies of the versions that have left the range, or of the `named` ones. Releases may still use them.
+async fn look_after_earlier(scope: &Scope, source: &Repository<'_>, named: Option<&BTreeSet<String>>) {
+    let named: Option<BTreeSet<_>> = named.map(|tags| tags.iter().map(|tag| scope.version(tag)).collect());
+    let wanted = |it: &String| named.as_ref().is_none_or(|named| named.contains(it)) && scope.passes_over(it);
+    let versions = discovery::versions_at(&source.app.cache.read(), scope, source.name, wanted);
+    for version in versions.values() {
+        let Some(copy) = &version.copy else { continue };
+        // The version reports a copy that cannot be restored.
+        if copies::look_after(source, version, copy)
+            .await
+            .is_err_and(|skip| skip.reason == SkipReason::Unreachable)
+        {
+            return;
+        }
+    }
 }
 
 /// Reads the tags of one repository.
@@ -92,6 +126,9 @@ impl Reader<'_> {
         throttled.get().cloned().map_or(Ok(()), Err)?;
         if let Some(version) = existing {
             let Origin::Discovery(label) = &version.origin else { return Ok(Outcome::Known) };
+            if let Some(copy) = &version.copy {
+                copies::look_after(source, version, copy).await?;
+            }
             let Some(digest) = source.digest(tag).await? else { return Ok(Outcome::Unread) };
             return objects::update(source, version, label, &digest).await;
         }
@@ -101,6 +138,12 @@ impl Reader<'_> {
         {
             return Ok(last.clone());
         }
+        let created =
+            source.within_budget(tag, |source| async move { self.discover(&source, tag).await }).await;
+        created.map(|()| Outcome::Known).inspect_err(|_| objects::count("skipped"))
+    }
+
+    async fn discover(&self, source: &Repository<'_>, tag: &str) -> Result<(), Skip> {
         let reference = Reference::tag(tag);
         let manifest = if let Some(manifest) = source.find(&reference).await? {
             manifest
@@ -108,19 +151,18 @@ impl Reader<'_> {
             tokio::time::sleep(TAG_DELAY).await;
             source.manifest(&reference).await?
         };
-        self.create(&self.scope.version(tag), &manifest).await.map(|()| Outcome::Known).map_err(|skip| {
-            objects::count("skipped");
-            Skip { digest: (!skip.may_pass()).then(|| manifest.digest.to_string()), ..skip }
-        })
+        let created = self.create(source, &self.scope.version(tag), &manifest).await;
+        created
+            .map_err(|skip| Skip { digest: (!skip.may_pass()).then(|| manifest.digest.to_string()), ..skip })
     }
 
-    async fn create(&self, version: &str, manifest: &Manifest) -> Result<(), Skip> {
-        let Self { scope, source, component, .. } = self;
+    async fn create(&self, source: &Repository<'_>, version: &str, manifest: &Manifest) -> Result<(), Skip> {
+        let Self { scope, component, .. } = self;
         let (found, component) = match &scope.source {
             Source::Chart { component, .. } => {
-                let chart = source.chart(manifest).await?;
+                let (digest, chart) = source.chart(manifest).await?;
                 (
-                    Found::of_chart(&component.name, &source.endpoint, source.name, &manifest.digest, chart),
+                    Found::of_chart(&component.name, &source.endpoint, source.name, &digest, chart),
                     &*component.name,
                 )
             }

@@ -1,6 +1,7 @@
 //! The actors of discovery: one for each Registry with OCM components, and one for each Component with a range of chart
 //! versions. Each runs the jobs of its [`Scan`] in the background, and writes the result to its object's status.
 
+mod copies;
 mod job;
 mod objects;
 mod ocm;
@@ -19,11 +20,13 @@ use solar_api::conditions::discovered::TYPE;
 use solar_api::{Component, Registry};
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::cache::Cache;
+use solar_core::component_version::CachedComponentVersion;
 use solar_core::condition;
 use solar_core::discovery::{self, Done, Hint, Hints, Owner, Scan, Scope, Skip, SkipReason, State};
 use solar_core::event::NewEvent;
 use solar_core::moment::Moment;
 use solar_core::object::{Meta, ObjectName};
+use solar_core::registry::CachedRegistry;
 use tokio::sync::Semaphore;
 
 use super::app::App;
@@ -38,13 +41,11 @@ pub struct Shared {
     hints: Mutex<BTreeMap<ActorKey, Hints>>,
     /// Limits the writes to the API server, so that scans leave room for pushes.
     writes: Semaphore,
-    /// Limits the charts that are in memory.
-    copies: Semaphore,
 }
 
 impl Default for Shared {
     fn default() -> Self {
-        Self { hints: Mutex::default(), writes: Semaphore::new(4), copies: Semaphore::new(2) }
+        Self { hints: Mutex::default(), writes: Semaphore::new(4) }
     }
 }
 
@@ -62,6 +63,14 @@ pub fn deliver(app: &App, name: &ObjectName, hints: impl IntoIterator<Item = Hin
             app.discovery.hints().entry(key.clone()).or_default().add(hint.clone());
             app.actors.wake_for(&key, ReconcileReason::Message, Some("webhook".into()));
         }
+    }
+}
+
+/// Makes the scan that has found `version` read it again, and look for the copy of its chart.
+pub(super) fn look_again(app: &App, version: &CachedComponentVersion) {
+    let found = discovery::hint_for(&app.cache.read(), version).filter(|_| app.options.discovery);
+    if let Some((registry, hint)) = found {
+        deliver(app, &registry, [hint]);
     }
 }
 
@@ -152,14 +161,17 @@ fn advance<K: Scanned>(ctx: &mut Context<DiscoveryKind<K>>, scope: &Scope, state
         }
         let died = || Done::Failed(Skip::new(SkipReason::Unavailable, "the job has ended without a result"));
         scan.end(scope, found.unwrap_or_else(died), app.now());
-        if scan.takes_hints() {
-            scan.hint(scope, app.discovery.hints().remove(&ctx.key).unwrap_or_default());
-        }
+        scan.hint(scope, app.discovery.hints().remove(&ctx.key).unwrap_or_default());
         scan.next(scope, app.now(), jitter)
     };
-    // Checks of Registries and of tags use the host as their resource, and must not wait for scans.
-    let resource = format!("scans of {}", scope.registry.hostname.host);
+    let resource = resource_of(&scope.registry);
     next.map(|job| ctx.run_in_background(&resource, job::run(app, scope.clone(), job))).err().flatten()
+}
+
+/// Returns what limits the jobs for `registry`. They wait neither for another namespace nor for checks of tags, whose
+/// resource is the host.
+fn resource_of(registry: &CachedRegistry) -> String {
+    format!("scans of {} for {}", registry.hostname.host, registry.meta.name.namespace)
 }
 
 async fn report<K: Scanned>(ctx: &Context<DiscoveryKind<K>>, owner: &Owner) -> Result<(), ReconcileError> {

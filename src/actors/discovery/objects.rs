@@ -34,6 +34,8 @@ pub(super) struct Found {
     /// The host and the repository of the descriptor, if there is one.
     pub descriptor: Option<(String, String)>,
     pub annotation: Option<(&'static str, String)>,
+    /// The digest of a plain chart. It differs from that of its tag if that is an index.
+    pub digest: Option<Digest>,
 }
 
 impl Found {
@@ -58,6 +60,7 @@ impl Found {
             chart,
             descriptor: None,
             annotation: None,
+            digest: Some(digest.clone()),
         }
     }
 }
@@ -180,7 +183,7 @@ pub(super) async fn create_version(
         registry: found.descriptor.as_ref().map(|(host, _)| host.clone()),
         namespace: location.and_then(|it| it.prefix).map(Into::into),
         component_name: location.map(|it| it.name.to_owned()),
-        digest: Some(digest.to_string()),
+        digest: Some(found.digest.as_ref().unwrap_or(digest).to_string()),
     };
     let mut object = ComponentVersion::new("", spec.clone());
     let labels = [(COMPONENT_LABEL, label(&component.name)), (DIGEST_LABEL, digest_label(digest))];

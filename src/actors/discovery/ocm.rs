@@ -2,20 +2,19 @@
 
 use std::collections::BTreeMap;
 
+use allowance::Allowance;
 use component_model::locate::{self, Next};
 use component_model::template::{self, MAX_TEMPLATE};
-use component_model::{Access, ChartMetadata, Descriptor, ImageReference, Invalid, PackagedChart, Resource};
-use oci_registry::{Artifact, Digest, Manifest, Reference};
+use component_model::{Access, ChartMetadata, Descriptor, ImageReference, Invalid, Resource};
+use oci_registry::{Digest, Manifest, Reference};
 use solar_api::ResourceAccess;
 use solar_core::discovery::SkipReason::{InvalidChart, InvalidDescriptor, InvalidValuesTemplate};
-use solar_core::discovery::{Location, Scope, Skip, SkipReason, names};
+use solar_core::discovery::{Location, Scope, Skip, names};
 use solar_core::{host, layout, registry};
 
+use super::copies;
 use super::objects::{Found, helm};
 use super::source::{Repository, because};
-
-/// The most parts of a local blob.
-const MAX_CHUNKS: usize = 16;
 
 pub(super) async fn read(
     scope: &Scope,
@@ -37,51 +36,71 @@ pub(super) async fn read(
         resources.extend(
             resource
                 .address(&host, &repository)
-                .map(|it| (resource.name.clone(), access(scope, source, &it))),
+                .map(|it| (resource.name.clone(), access(scope, source, &complete(resource, it)))),
         );
     }
-    let (values, template_digest) = match descriptor.values_template(&chart).map(|it| it.access.clone()) {
-        None => (None, None),
-        Some(Access::Blobs { chunks, .. }) => {
-            let text = local_blob(source, &chunks, MAX_TEMPLATE, InvalidValuesTemplate).await?;
-            let digest = Digest::of(&text);
-            let render = move || template::render(&text, &descriptor, &host, &repository);
-            (Some(compute(source, InvalidValuesTemplate, render).await?), Some(digest))
+    let (values, template_digest) = values(source, descriptor, &chart).await?.unzip();
+    let (address, metadata) = match (&chart.access, chart.address(&host, &repository)) {
+        (Access::Blobs { chunks, .. }, _) => {
+            let path =
+                layout::component_repository(&scope.registry.meta.name.namespace, &names::sanitize(name, 63));
+            copies::push(source, chunks, &scope.registry.repository(&path)).await?
         }
-        Some(_) => return Err(Skip::new(InvalidValuesTemplate, "the values template is not a local blob")),
-    };
-    let (address, metadata) = match (&chart.access, chart.address(&source.endpoint.host, source.name)) {
-        (Access::Blobs { chunks, .. }, _) => copy(scope, source, name, chunks).await?,
         (_, Some(address)) => pin(scope, source, &chart, address).await?,
         (access, None) => {
-            return Err(Skip::new(
-                InvalidChart,
-                format!("the chart has the access {access:?}: store it as an OCI artifact or a local blob"),
-            ));
+            let kind = if let Access::Other(kind) = access { kind } else { "" };
+            let why = format!(
+                "the chart has the access type {kind:?}: store it as an OCI artifact or a local blob"
+            );
+            return Err(Skip::new(InvalidChart, why));
         }
     };
+    // Earlier controllers and SolAr read either a tag or a digest for a chart.
+    let address =
+        if address.digest.is_empty() { address } else { ImageReference { tag: String::new(), ..address } };
     let helm = Some(solar_api::HelmResource { values_template: values, ..helm(metadata) });
     resources.insert(chart.name.clone(), ResourceAccess { helm, ..access(scope, source, &address) });
     Ok(Found {
         name: name.to_owned(),
         resources,
         chart: chart.name,
+        digest: None,
         descriptor: Some((source.endpoint.host.clone(), source.name.to_owned())),
         annotation: template_digest
             .map(|digest| (solar_api::names::VALUES_TEMPLATE_ANNOTATION, digest.to_string())),
     })
 }
 
-/// Runs `work` where it does not block actors.
-async fn compute<T: Send + 'static>(
+/// The copies of the values while their ComponentVersion is created.
+const VALUES_COPIES: usize = 4;
+
+/// Returns the result of the values template of `chart`, and the digest of the template.
+async fn values(
     source: &Repository<'_>,
-    reason: SkipReason,
-    work: impl FnOnce() -> Result<T, Invalid> + Send + 'static,
-) -> Result<T, Skip> {
-    source.app.cpu.run(work).await.map_err(|panicked| Skip::new(reason, panicked))?.map_err(because(reason))
+    descriptor: Descriptor,
+    chart: &Resource,
+) -> Result<Option<(String, Digest)>, Skip> {
+    descriptor.check_templates(chart).map_err(because(InvalidValuesTemplate))?;
+    let Some(resource) = descriptor.values_template(chart) else { return Ok(None) };
+    let Access::Blobs { chunks, .. } = &resource.access else {
+        return Err(Skip::new(InvalidValuesTemplate, "the values template is not a local blob"));
+    };
+    let text = source.local_blob(chunks, MAX_TEMPLATE, InvalidValuesTemplate).await?;
+    let (host, repository) = (source.endpoint.host.clone(), source.name.to_owned());
+    let secrets = registry::pull_secrets(&source.app.cache.read(), &source.registry.meta.name.namespace);
+    let render = move |allowance: &Allowance| {
+        let descriptor = descriptor.with_pull_secrets(secrets);
+        let values = template::render_within(&text, &descriptor, (&host, &repository), allowance)?;
+        allowance.check(component_model::memory_for(values.as_bytes()))?;
+        allowance.take(values.len() * VALUES_COPIES)?;
+        solar_render::check_values(&values)
+            .map_err(|why| Invalid(format!("Helm cannot read the result as values: {why}")))?;
+        Ok(Some((values, Digest::of(&text))))
+    };
+    source.compute(InvalidValuesTemplate, render).await
 }
 
-async fn descriptor(source: &Repository<'_>, manifest: &Manifest) -> Result<Descriptor, Skip> {
+pub(super) async fn descriptor(source: &Repository<'_>, manifest: &Manifest) -> Result<Descriptor, Skip> {
     let invalid = because(InvalidDescriptor);
     let mut next = locate::next(&manifest.bytes).map_err(&invalid)?;
     if let Next::Manifest(digest) = next {
@@ -90,27 +109,22 @@ async fn descriptor(source: &Repository<'_>, manifest: &Manifest) -> Result<Desc
     let Next::Config(config) = next else {
         return Err(Skip::new(InvalidDescriptor, "the index leads to another index"));
     };
-    let layer = locate::layer(&source.blob(&config, locate::MAX_CONFIG, InvalidDescriptor).await?)
-        .map_err(invalid)?;
+    let layer = locate::layer(&source.config(&config, InvalidDescriptor).await?).map_err(invalid)?;
     let layer = source.blob(&layer, component_model::MAX_DESCRIPTOR, InvalidDescriptor).await?;
     let host = source.endpoint.host.clone();
-    compute(source, InvalidDescriptor, move || Descriptor::of_layer(&layer, &host)).await
+    source
+        .compute(InvalidDescriptor, move |allowance| Descriptor::of_layer_within(&layer, &host, allowance))
+        .await
 }
 
-async fn local_blob(
-    source: &Repository<'_>,
-    chunks: &[Digest],
-    limit: usize,
-    reason: SkipReason,
-) -> Result<Vec<u8>, Skip> {
-    if chunks.len() > MAX_CHUNKS {
-        return Err(Skip::new(reason, format!("a local blob has more than {MAX_CHUNKS} parts")));
+/// Returns the address of an artifact with both its tag and its digest, as far as the descriptor has a digest.
+fn complete(resource: &Resource, mut address: ImageReference) -> ImageReference {
+    if address.digest.is_empty() {
+        address.digest = resource.manifest_digest.as_ref().map(Digest::to_string).unwrap_or_default();
+    } else if address.tag.is_empty() {
+        address.tag = resource.nominal_tag();
     }
-    let mut blob = Vec::new();
-    for chunk in chunks {
-        blob.extend_from_slice(&source.blob(chunk, limit - blob.len(), reason).await?);
-    }
-    Ok(blob)
+    address
 }
 
 /// Returns the Registry of the same namespace for `address`. Discovery contacts no other host.
@@ -140,7 +154,7 @@ fn access(scope: &Scope, source: &Repository<'_>, address: &ImageReference) -> R
         tag: match (&**tag, &**digest) {
             ("", "") => "latest".to_owned(),
             (tag, "") => tag.to_owned(),
-            (_, digest) => format!("@{digest}"),
+            (tag, digest) => format!("{tag}@{digest}"),
         },
         helm: None,
     }
@@ -166,6 +180,7 @@ async fn pin(
         ));
     };
     let repository = Repository::open(source.app, &registry, &address.repository).await?;
+    let repository = Repository { reservation: source.reservation.clone(), ..repository };
     let tag = Reference::tag(if address.tag.is_empty() { "latest" } else { &address.tag });
     // A transfer between registries may rewrite the manifest, and leave the digest of the resource as it was.
     let manifest = match (written, stated) {
@@ -175,38 +190,6 @@ async fn pin(
         }
         (None, _) => repository.manifest(&tag).await?,
     };
-    let metadata = repository.chart(&manifest).await?;
-    Ok((ImageReference { digest: manifest.digest.to_string(), ..address.clone() }, metadata))
-}
-
-/// Pushes a chart that is a local blob, because Flux can only pull an artifact. Its tag is its digest, so none is overwritten.
-async fn copy(
-    scope: &Scope,
-    source: &Repository<'_>,
-    name: &str,
-    chunks: &[Digest],
-) -> Result<(ImageReference, ChartMetadata), Skip> {
-    let app = source.app;
-    let _permit = app.discovery.copies.acquire().await;
-    let blob = local_blob(source, chunks, component_model::MAX_CHART, InvalidChart).await?;
-    let PackagedChart { metadata, config, tgz } =
-        compute(source, InvalidChart, move || PackagedChart::of_blob(&blob)).await?;
-    let artifact = Artifact::chart(config, tgz, &BTreeMap::new());
-    let path = layout::component_repository(&scope.registry.meta.name.namespace, &names::sanitize(name, 63));
-    let repository = scope.registry.repository(&path);
-    let target = Repository::open(app, &scope.registry, &repository).await?;
-    let tag = format!("content-{}", artifact.digest().as_str().trim_start_matches("sha256:"));
-    let digest =
-        app.registry.push(&target.endpoint, &repository, &tag, &artifact).await.map_err(|error| {
-            let skip = target.skip(&error);
-            Skip {
-                message: format!("The chart is a local blob, and has to be copied: {}", skip.message),
-                ..skip
-            }
-        })?;
-    let host = target.endpoint.host;
-    Ok((
-        ImageReference { host, repository, digest: digest.to_string(), ..ImageReference::default() },
-        metadata,
-    ))
+    let (digest, metadata) = repository.chart(&manifest).await?;
+    Ok((ImageReference { digest: digest.to_string(), ..address.clone() }, metadata))
 }

@@ -12,7 +12,7 @@ use serde_json::json;
 use solar_api::conditions::discovered::TYPE;
 use solar_api::names::{PACKAGE_CHART_ANNOTATION, RENDER_ARTIFACT_FINALIZER};
 use solar_api::{
-    Component, ComponentVersion, LocalReference, PackageRevisionResources, RenderArtifact,
+    Component, ComponentVersion, LocalReference, PackageRevision, PackageRevisionResources, RenderArtifact,
     RenderArtifactSpec, RenderBinding, RenderBindingSpec,
 };
 use solar_core::actor::ActorKey;
@@ -34,7 +34,9 @@ use super::source::{Repository, unavailable};
 use crate::actors::app::App;
 use crate::actors::error::ReconcileError;
 use crate::actors::explain::Explain;
+use crate::actors::input::Work;
 use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, Problem};
+use crate::adapters::memory::{Need, Reservation};
 
 /// The actors that make the charts of packages.
 pub struct PackageChartsKind;
@@ -141,10 +143,7 @@ fn start_next(ctx: &mut Context<PackageChartsKind>, plan: &Plan) -> Option<Momen
     (attempt.count, attempt.retry_at) = (attempt.count + 1, Some(now + retry::LONGEST));
     drop(memory);
     let push = push(ctx.app.clone(), ctx.key.object.clone(), to.clone(), number, revision.name.clone());
-    ctx.run_in_background(
-        &format!("scans of {}", to.registry.hostname.host),
-        async move { (number, push.await) },
-    );
+    ctx.run_in_background(&super::resource_of(&to.registry), async move { (number, push.await) });
     None
 }
 
@@ -211,7 +210,7 @@ async fn delete_unused(
     Ok(since.values().map(due).filter(|due| *due > now).min())
 }
 
-/// Makes the chart and the ComponentVersion of one revision. Each step may be repeated.
+/// Makes the chart and the ComponentVersion of one revision, within the memory budget.
 async fn push(
     app: Arc<App>,
     component: ObjectName,
@@ -219,17 +218,34 @@ async fn push(
     number: i64,
     revision: ObjectName,
 ) -> Result<(), Skip> {
-    let _permit = app.discovery.copies.acquire().await;
-    let content = write(&app, app.api.get::<PackageRevisionResources>(&revision)).await?;
+    let work =
+        Work { object: &revision, sort: &to.registry.hostname.host, subject: "chart", need: Need::Unknown };
+    let attempt = |reservation| push_within(&app, (&component, &revision), &to, number, reservation);
+    work.run::<PackageRevision, _, _>(&app, attempt).await.map_err(|halted| unavailable(halted.message))?
+}
+
+/// Each step may be repeated.
+async fn push_within(
+    app: &App,
+    (component, revision): (&ObjectName, &ObjectName),
+    to: &Destination,
+    number: i64,
+    reservation: Reservation,
+) -> Result<(), Skip> {
+    let content = write(app, app.api.get::<PackageRevisionResources>(revision)).await?;
     let content =
         content.filter(|it| app.has_porch() || ContentMeta::of(&it.metadata).published_as() == Some(number));
     let files =
         content.ok_or_else(|| unavailable("its published files are missing: restore them"))?.spec.resources;
     let invalid = |why: String| Skip::new(SkipReason::InvalidChart, why);
-    let hash = move || (package::tag(number, &content_hash(&files)), files);
-    let (tag, files) = app.cpu.run(hash).await.map_err(|panicked| invalid(panicked.to_string()))?;
+    let hash = move || {
+        let fits = package_core::files::take_memory(&files, &reservation.allowance);
+        fits.map(|()| (package::tag(number, &content_hash(&files)), files))
+    };
+    let hashed = app.cpu.run(hash).await.map_err(|panicked| invalid(panicked.to_string()))?;
+    let (tag, files) = hashed.map_err(|error| invalid(error.to_string()))?;
 
-    let target = Repository::open(&app, &to.registry, &to.repository).await?;
+    let target = Repository::open(app, &to.registry, &to.repository).await?;
     let head = || async {
         app.registry
             .head(&target.endpoint, target.name, &Reference::tag(&tag))
@@ -237,7 +253,7 @@ async fn push(
             .map_err(|error| target.skip(&error))
     };
     let held = head().await?;
-    let known = package::known_digest(&app.cache.read(), &component, &tag);
+    let known = package::known_digest(&app.cache.read(), component, &tag);
     let known = known.or_else(|| held.as_ref().map(Digest::to_string));
     let name = discovery::names::sanitize(&component.name, 63);
     let rendered = app.cpu.run(move || render(&name, number, &files, known.as_deref())).await;
@@ -252,7 +268,7 @@ async fn push(
     };
     // Before the RenderArtifact exists, because it would delete the other chart in the end.
     refuse_other(held)?;
-    let record = bind(&app, (&component, &revision), &to, &tag).await?;
+    let record = bind(app, (component, revision), to, &tag).await?;
     refuse_other(head().await?)?;
     // Even if the tag has this chart, because the registry may have lost its layer.
     app.registry
@@ -269,12 +285,12 @@ async fn push(
         record.summarized(status, app.clock.wall()),
         Expect { uid: &record.meta.uid, resource_version: None },
     );
-    write(&app, app.api.write_status::<RenderArtifact, _>(&record.meta.name, expect, &stored, &status))
+    write(app, app.api.write_status::<RenderArtifact, _>(&record.meta.name, expect, &stored, &status))
         .await?;
 
     let found = Found::of_chart(&component.name, &target.endpoint, target.name, artifact.digest(), metadata);
     let found = Found { annotation: Some((PACKAGE_CHART_ANNOTATION, tag.clone())), ..found };
-    objects::create_version(&app, &component, &format!("v{number}"), artifact.digest(), found).await
+    objects::create_version(app, component, &format!("v{number}"), artifact.digest(), found).await
 }
 
 /// Renders the chart of a revision, in the first format if that has the `known` digest. Another digest would upgrade its workloads.

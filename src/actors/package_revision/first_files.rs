@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
+use allowance::Allowance;
 use object_actors::Action;
 use package_core::files::{Created, Published};
-use solar_api::PackageRevisionResources;
 use solar_api::names::RENDERED_CONTENT_ANNOTATION;
+use solar_api::{PackageRevision, PackageRevisionResources};
 use solar_core::event::NewEvent;
 use solar_core::package_revision::source::{self, SourceError};
 use solar_core::package_revision::status::PackageProgress;
@@ -13,12 +14,14 @@ use solar_core::package_revision::{
     CachedPackageRevision, PACKAGE_REVISION, RenderedContent, content_hash, fit_conflicts, new_content,
 };
 use solar_core::render_task::{Fault, JobOutcome};
-use solar_core::{condition, escape, labels};
+use solar_core::{condition, escape, labels, retry};
 
 use super::{Ctx, report};
 use crate::actors::error::{ReconcileError, package_job_failed};
+use crate::actors::input::Work;
 use crate::actors::package_git::{self, Download, Fetched};
 use crate::adapters::kubernetes::{ApiError, Problem, Regarding};
+use crate::adapters::memory::{Need, Reservation};
 
 /// The event when files of a git repository are left out.
 const SKIPPED_EVENT: &str = "FilesSkipped";
@@ -42,7 +45,8 @@ pub(super) async fn make(
                     revision.meta.uid.clone(),
                     package_git::fetch(ctx.app.clone(), ctx.key.object.clone(), git.clone()),
                 );
-                ctx.run_in_background("git", async move { (uid, fetch.await) });
+                let resource = format!("git for {}", ctx.key.object.namespace);
+                ctx.run_in_background(&resource, async move { (uid, fetch.await) });
             }
             // The cause of an earlier failure stays.
             (
@@ -55,6 +59,8 @@ pub(super) async fn make(
             )
         }
     };
+    let is_halted = matches!(problem, Some(PackageProgress::Retrying(_)));
+    let retry_at = retry_at.or(is_halted.then(|| now + retry::JOB.longest));
     if let Some(problem) = problem {
         report(ctx, revision, &problem, |_| {}).await?;
     }
@@ -67,13 +73,21 @@ async fn from_git(
     fetched: Fetched,
 ) -> Result<Option<PackageProgress>, ReconcileError> {
     let (Fetched { commit, files, skipped }, wanted) = (fetched, revision.clone());
-    let problem =
-        store(ctx, revision, move || package_core::files::from_git(&wanted.object, commit, &files)).await?;
+    let make = move |allowance: &Allowance| {
+        package_core::files::take_memory(&files, allowance)?;
+        package_core::files::from_git(&wanted.object, commit.clone(), &files)
+    };
+    let problem = store(ctx, revision, make).await?;
     if let Some(problem) = &problem {
-        ctx.memory().core.download = Download::Failed(problem.clone(), None);
+        let retry_at =
+            matches!(problem, PackageProgress::Retrying(_)).then(|| ctx.app.now() + retry::JOB.longest);
+        ctx.memory().core.download = Download::Failed(problem.clone(), retry_at);
     } else if !skipped.is_empty() {
-        let note =
-            format!("links, submodules and files that are not text are left out: {}", skipped.join(", "));
+        let note = format!(
+            "Links, submodules and files that are not text are left out, {} in all: {}",
+            skipped.len(),
+            skipped.join(", ")
+        );
         let event = NewEvent {
             warning: true,
             reason: SKIPPED_EVENT,
@@ -120,11 +134,12 @@ async fn from_cluster(
         sources.push((source, files));
     }
     let wanted = revision.clone();
-    let make = move || {
+    let make = move |allowance: &Allowance| {
         let sources: Vec<_> = sources
             .iter()
             .map(|(source, content)| Published { revision: &source.object, files: &content.spec.resources })
             .collect();
+        sources.iter().try_for_each(|source| package_core::files::take_memory(source.files, allowance))?;
         package_core::files::make(&wanted.object, &sources)
     };
     store(ctx, revision, make).await
@@ -134,10 +149,19 @@ async fn from_cluster(
 async fn store(
     ctx: &Ctx,
     revision: &CachedPackageRevision,
-    make: impl FnOnce() -> Result<Created, SourceError> + Send + 'static,
+    make: impl Fn(&Allowance) -> Result<Created, SourceError> + Send + Sync + 'static,
 ) -> Result<Option<PackageProgress>, ReconcileError> {
     let app = &ctx.app;
-    let made = app.cpu.run(make).await.unwrap_or_else(|error| Err(SourceError::Refused(error.to_string())));
+    let make = Arc::new(make);
+    let attempt = |reservation: Reservation| {
+        let make = make.clone();
+        app.cpu.run(move || (make(&reservation.allowance), reservation).0)
+    };
+    let work = Work { object: &ctx.key.object, sort: "functions", subject: "source", need: Need::Unknown };
+    let made = match work.run::<PackageRevision, _, _>(app, attempt).await {
+        Ok(made) => made.unwrap_or_else(|error| Err(SourceError::Refused(error.to_string()))),
+        Err(halted) => return Ok(Some(PackageProgress::Retrying(halted.message))),
+    };
     let created = match made {
         Ok(created) => created,
         Err(problem) => return Ok(Some(problem.into())),

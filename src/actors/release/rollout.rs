@@ -23,6 +23,7 @@ use crate::actors::error::ReconcileError;
 use crate::actors::pending_writes::keep;
 use crate::actors::references::controlled_by;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
+use crate::adapters::memory::{Need, Reservation};
 
 /// Why the cursor stays where it is.
 enum Halt {
@@ -156,6 +157,7 @@ async fn advance(
     };
     let wanted = release.content.id(&version);
     if !is_stored(app, release, &wanted) {
+        let _reservation = reserve(app, release).await?;
         store(app, release, live(app, release, &version).await?).await?;
     }
     let state = if let Some(state) = state {
@@ -194,6 +196,15 @@ fn awaited(id: &str) -> Halt {
 
 fn is_stored(app: &App, release: &CachedRelease, id: &str) -> bool {
     rollout::find(&app.cache.read(), &rollout::name(&release.meta.name, id)).is_some()
+}
+
+/// Waits for the memory that the values of `release` take.
+async fn reserve(app: &App, release: &CachedRelease) -> Result<Reservation, Halt> {
+    let memory = release.content.memory;
+    app.memory
+        .admit(memory)
+        .map_err(|exceeded| Halt::Waits(INVALID, format!("The Release is too large: {exceeded}")))?;
+    Ok(app.memory.reserve(&[release.meta.name.namespace.clone(), "values".into()], Need::Bytes(memory)).await)
 }
 
 /// Returns the revision of the current specs.
@@ -247,6 +258,7 @@ async fn first_stable(
         Running::Revision(id) => return Ok(id),
         Running::Charts(samples) => samples,
     };
+    let _reservation = reserve(app, release).await?;
     let mut tasks = Vec::new();
     for sample in &samples {
         let [own, bootstrap] = [&sample.release, &sample.bootstrap];

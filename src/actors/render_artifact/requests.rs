@@ -139,6 +139,13 @@ async fn serve(ctx: &mut Context<RenderArtifactKind>, request: Request) -> Resul
             close_ticket(ctx, *ticket);
             Ok(())
         }
+        ArtifactMessage::Unfetched => {
+            let (artifact, now) = (known(ctx), ctx.app.now());
+            let mut memory = ctx.memory();
+            memory.core.notice(artifact.as_deref(), now);
+            memory.core.unfetched(now);
+            Ok(())
+        }
     }
 }
 

@@ -122,20 +122,6 @@ impl RenderPool {
         }
     }
 
-    fn reserve(&mut self, job: Arc<dyn RenderJob>) {
-        if self.is_stopped {
-            return;
-        }
-        // A job of equal content waits for the running one without a slot.
-        let joins = self.lists().leaders.contains_key(job.content_key());
-        if joins || self.admissions.reserve(job.submitter(), &job.origin(), self.app.now()) {
-            self.lists().refused.remove(job.submitter());
-            job.admission(Admission::SlotFree);
-        } else {
-            self.refuse(job);
-        }
-    }
-
     /// Lets the submitter of `job` wait for a slot.
     fn refuse(&mut self, job: Arc<dyn RenderJob>) {
         let submitter = job.submitter().clone();
@@ -313,7 +299,6 @@ impl Handler<PoolMessage> for RenderPool {
 
     fn handle(&mut self, message: PoolMessage, ctx: &mut Context<Self>) {
         match message {
-            PoolMessage::Reserve(job) => self.guarded(ctx, "a reservation", |pool, _| pool.reserve(job)),
             PoolMessage::Submit(job) => self.guarded(ctx, "a submission", |pool, ctx| pool.submit(ctx, job)),
             PoolMessage::Withdraw(submitter) => {
                 self.guarded(ctx, "a withdrawal", |pool, _| pool.withdraw(&submitter));

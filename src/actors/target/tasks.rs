@@ -22,6 +22,7 @@ use crate::actors::app::App;
 use crate::actors::error::ReconcileError;
 use crate::actors::references::{adopt, controlled_by};
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
+use crate::adapters::memory::{Need, Reservation};
 use crate::adapters::traces;
 
 pub(super) async fn create_release_task(
@@ -37,6 +38,13 @@ pub(super) async fn create_release_task(
         if new_task.drops_secret {
             confirm_no_secret(app, &ctx.key.object, new_task).await?;
         }
+        let memory = {
+            let cache = app.cache.read();
+            let stored =
+                new_task.stored.as_ref().and_then(|it| Some(cache.revisions.get(&it.name)?.content.memory));
+            stored.or_else(|| Some(cache.releases.get(&new_task.release)?.content.memory)).unwrap_or_default()
+        };
+        let _reservation = reserve(ctx, &new_task.name, memory).await?;
         let (release, version) = input(app, new_task).await?;
         let plain_http = is_plain_http(app, &new_task.registry);
         let spec = target::release_task(target, new_task, &release, &version, plain_http);
@@ -44,6 +52,19 @@ pub(super) async fn create_release_task(
     }
     .await;
     note_created(ctx, &new_task.name, made)
+}
+
+/// Waits for the `memory` that the values of a new task take.
+async fn reserve(
+    ctx: &Context<TargetKind>,
+    task: &Arc<str>,
+    memory: usize,
+) -> Result<Reservation, ReconcileError> {
+    let (budget, target) = (&ctx.app.memory, &ctx.key.object);
+    let too_large =
+        |exceeded| invalid_task(target.sibling(task.clone()), format!("its input is too large: {exceeded}"));
+    budget.admit(memory).map_err(too_large)?;
+    Ok(budget.reserve(&[target.namespace.clone(), "values".into()], Need::Bytes(memory)).await)
 }
 
 /// Returns the objects with the values and the resources of a new task.
@@ -99,6 +120,7 @@ pub(super) async fn create_bootstrap_task(
         if new_task.releases.is_empty() || new_task.uninstalls {
             confirm_unbound(app, &ctx.key.object, new_task).await?;
         }
+        let _reservation = reserve(ctx, &new_task.name, target.memory).await?;
         ctx.memory().core.expect(new_task.installation.clone());
         let userdata = if target.has_userdata() {
             let revision = target.meta.revision();

@@ -6,7 +6,6 @@ mod cache;
 mod client;
 mod connect;
 mod events;
-mod footprint;
 mod kubeconfig;
 mod lease;
 mod login;

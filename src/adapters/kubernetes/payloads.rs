@@ -6,10 +6,10 @@ use std::sync::{Arc, Mutex};
 
 use kube::ResourceExt as _;
 use lru::LruCache;
+use solar_core::footprint::footprint;
 use solar_core::object::{ObjectName, Revision};
 
 use super::api::Api;
-use super::footprint::footprint;
 use super::{ApiError, Problem};
 use super::{Namespaced, kind_name};
 

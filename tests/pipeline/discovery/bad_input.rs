@@ -35,7 +35,7 @@ fn a_broken_version_is_skipped_with_its_reason_and_the_scan_goes_on() {
                 "1.0.6",
                 of("1.0.6", &[resource("chart", "helmChart", json!({ "type": "helm" }))]),
                 "InvalidChart",
-                "store it as an OCI artifact",
+                "the access type \"helm\": store it as an OCI artifact",
             ),
             ("1.0.7", of("1.0.7", &[at("1.0.0"), values(&template)]), "InvalidValuesTemplate", "\\u001b[2J"),
             (

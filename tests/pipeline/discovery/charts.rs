@@ -18,6 +18,7 @@ fn each_tag_in_the_range_gets_a_version_whose_chart_is_checked() {
         let digest = user.chart("1.1.0+b", "").await;
         user.chart("1.2.0-rc.1", "").await;
         user.chart("2.0.0", "").await;
+        user.chart("latest", "").await;
         let spec = json!({ "registry": "other.example", "repository": "charts/web", "semver": "1.x" });
         sim.server.install(object("Component", "fleet", "shop", spec)).unwrap();
         pass(Duration::from_secs(1)).await;
@@ -42,7 +43,7 @@ fn each_tag_in_the_range_gets_a_version_whose_chart_is_checked() {
         assert_eq!(reason(&sim, "ComponentVersion", "shop-1-1-0-b", "Available"), "DescriptorAvailable");
         assert_eq!(
             sim.condition("Component", "fleet", "shop", "Discovered").unwrap().2,
-            "Versions: 2 found, 0 skipped"
+            "Versions: 2 found, 0 skipped. Outside the range: 2.0.0, 1.2.0-rc.1. Not versions: latest"
         );
 
         user.chart("1.3.0", "").await;

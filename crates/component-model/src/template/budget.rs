@@ -5,13 +5,16 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use allowance::Allowance;
 use gotmpl::parse::{ActionNode, CommandNode, Expr, ListNode, Node, Number, PipeNode, Pos};
 use gotmpl::{Result, Template, TemplateError, Value};
 
 use super::data;
 
 /// The work of one template. A unit is a byte that a function reads or writes.
-pub(super) const MAX_WORK: usize = 64 << 20;
+const MAX_WORK: usize = 64 << 20;
+/// The memory for each byte of one value: escaping makes it six times as long, and the result is copied.
+const GROWTH: usize = 12;
 /// The work for an expression, or for an item of a list or map.
 const STEP: usize = 64;
 /// The steps for compiling a pattern.
@@ -19,6 +22,8 @@ const PATTERN_STEPS: i64 = 500;
 /// `printf` can repeat an argument for each verb, so both are limited.
 const MAX_VERBS: usize = 64;
 const MAX_PRINTED: usize = 1 << 20;
+/// The widest that a verb pads its argument.
+const MAX_WIDTH: usize = 1 << 16;
 
 /// Charges the expressions of a block.
 const BLOCK: &str = "_block";
@@ -31,17 +36,47 @@ const FORMAT: &str = "_format";
 /// Go's functions that print their arguments.
 const PRINTERS: [&str; 6] = ["print", "println", "printf", "html", "js", "urlquery"];
 
-#[derive(Default)]
-struct Budget(AtomicUsize);
+pub(super) struct Budget {
+    work: AtomicUsize,
+    allowance: Allowance,
+}
 
 pub(super) fn exceeded() -> TemplateError {
     TemplateError::Exec("the template takes too many steps or too much memory".to_owned())
 }
 
 impl Budget {
+    pub fn new(allowance: Allowance) -> Self {
+        Self { work: AtomicUsize::new(0), allowance }
+    }
+
+    /// Refuses a result of `count` times `size` bytes before it is built.
+    pub fn fits(&self, count: usize, size: usize) -> Result<()> {
+        match count.saturating_mul(size) {
+            bytes @ ..=MAX_WORK => self.has_room(2 * bytes),
+            _ => Err(exceeded()),
+        }
+    }
+
+    /// Asks for `bytes` beside the earlier results, all of which may still be in variables.
+    fn has_room(&self, bytes: usize) -> Result<()> {
+        let asked = self.allowance.check(self.work.load(Ordering::Relaxed) + bytes);
+        asked.map_err(|exceeded| TemplateError::Exec(exceeded.to_string()))
+    }
+
     fn charge(&self, work: usize) -> Result<usize> {
-        let earlier = self.0.fetch_add(work.min(MAX_WORK + 1), Ordering::Relaxed);
-        if earlier.saturating_add(work) > MAX_WORK { Err(exceeded()) } else { Ok(work) }
+        let earlier = self.work.fetch_add(work.min(MAX_WORK + 1), Ordering::Relaxed);
+        if earlier.saturating_add(work) > MAX_WORK {
+            Err(exceeded())
+        } else {
+            self.has_room(0).map(|()| work)
+        }
+    }
+
+    /// Charges a value that a function may get next.
+    fn charge_argument(&self, value: &Value) -> Result<usize> {
+        let size = self.charge_value(value, 0)?;
+        self.has_room(size * GROWTH).map(|()| size)
     }
 
     /// Charges the full size of `value`. Lists share their items, so a small value can print as a huge text.
@@ -59,25 +94,29 @@ impl Budget {
     }
 }
 
-/// Returns `template` with a new budget.
-pub(super) fn meter(mut template: Template) -> Template {
+/// Returns `template` with the calls that charge `budget`.
+pub(super) fn meter(mut template: Template, budget: &Arc<Budget>) -> Template {
     type Meter = fn(&Budget, &Value) -> Result<Value>;
     let meters: [(&str, Meter); 4] = [
         (BLOCK, |budget, steps| {
             let steps = steps.as_int().and_then(|steps| usize::try_from(steps).ok()).unwrap_or_default();
             budget.charge(steps.saturating_mul(STEP)).map(|_| data::string(""))
         }),
-        (VALUE, |budget, value| budget.charge_value(value, 0).map(|_| value.clone())),
-        (TEXT, |budget, value| match budget.charge_value(value, 0)? {
+        (VALUE, |budget, value| budget.charge_argument(value).map(|_| value.clone())),
+        (TEXT, |budget, value| match budget.charge_argument(value)? {
             ..=MAX_PRINTED => Ok(data::printed(value)),
             _ => Err(exceeded()),
         }),
         (FORMAT, |budget, format| match format.as_str().map_or(0, |it| it.matches('%').count()) {
-            ..=MAX_VERBS => budget.charge_value(format, 0).map(|_| format.clone()),
+            verbs @ ..=MAX_VERBS => {
+                // With an index, each verb can print the same argument.
+                let has_index = format.as_str().is_some_and(|it| it.contains('['));
+                budget.fits(verbs, if has_index { MAX_PRINTED } else { MAX_WIDTH })?;
+                budget.charge_argument(format).map(|_| format.clone())
+            }
             _ => Err(TemplateError::Exec(format!("printf has more than {MAX_VERBS} verbs"))),
         }),
     ];
-    let budget = Arc::<Budget>::default();
     for (name, meter) in meters {
         let budget = budget.clone();
         template = template.func(name, move |args| meter(&budget, args.first().unwrap_or(&Value::Nil)));

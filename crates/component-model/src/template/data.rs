@@ -1,11 +1,12 @@
 //! The data that a template sees, with the field names of SolAr's Go types.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gotmpl::Value;
 use serde_json::{Value as Json, json};
 
-use crate::{Descriptor, ImageReference, items};
+use crate::{Descriptor, ImageReference, Resource, items};
 
 const REFERENCE: [&str; 4] = ["Digest", "Host", "Repository", "Tag"];
 
@@ -17,10 +18,23 @@ pub(super) fn string(text: impl AsRef<str>) -> Value {
     Value::String(text.as_ref().into())
 }
 
-/// Returns `.` of a template.
-pub(super) fn of(descriptor: &Descriptor, host: &str, repository: &str) -> Value {
-    let resources = descriptor.resources.iter();
-    let addresses = resources.filter_map(|it| Some((&*it.name, reference(&it.address(host, repository)?))));
+/// Returns `.` of a template. The tags of the artifacts with the `pinned` digests end with their digest.
+pub(super) fn of(
+    descriptor: &Descriptor,
+    (host, repository): (&str, &str),
+    pinned: &BTreeSet<String>,
+) -> Value {
+    let address = |resource: &Resource| {
+        let mut address = resource.address(host, repository)?;
+        if address.tag.is_empty() && !address.digest.is_empty() {
+            address.tag = resource.nominal_tag();
+            if pinned.contains(&address.digest) {
+                address.tag = format!("{}@{}", address.tag, address.digest);
+            }
+        }
+        Some(reference(&address))
+    };
+    let addresses = descriptor.resources.iter().filter_map(|it| Some((&*it.name, address(it)?)));
     // A field of a Go struct exists even if the descriptor leaves it out.
     let filled = |fields: &Json, mut defaults: Json| {
         defaults["labels"] = json!([]);

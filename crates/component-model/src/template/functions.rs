@@ -1,13 +1,15 @@
 //! The functions that templates have besides Go's own: the pure functions of Sprig that values need.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use allowance::most_nodes;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gotmpl::{FuncMap, Result, TemplateError, Value};
 use regex::{Regex, RegexBuilder};
 
-use super::budget::{MAX_WORK, exceeded};
+use super::budget::{Budget, exceeded};
 use super::data::{from_json, map, printed, reference, string, to_json};
 use crate::ImageReference;
 
@@ -17,6 +19,8 @@ const MAX_PATTERN: usize = 1 << 14;
 const MAX_SEARCHED: usize = 1 << 18;
 
 type Function = fn(&[Value]) -> Result<Value>;
+/// A function whose result can be much larger than its arguments.
+type Growing = fn(&Budget, &[Value]) -> Result<Value>;
 
 fn fail<T>(why: impl Into<String>) -> Result<T> {
     Err(TemplateError::Exec(why.into()))
@@ -67,24 +71,19 @@ fn integer(value: &Value) -> i64 {
     }
 }
 
-/// Refuses a result of `count` times `size` bytes before it is built.
-fn fits(count: usize, size: usize) -> Result<()> {
-    if count.saturating_mul(size) > MAX_WORK { Err(exceeded()) } else { Ok(()) }
-}
-
-fn repeat(count: i64, text: &str) -> Result<String> {
+fn repeat(budget: &Budget, count: i64, text: &str) -> Result<String> {
     let count = usize::try_from(count).or_else(|_| fail("a count is negative"))?;
-    fits(count, text.len()).map(|()| text.repeat(count))
+    budget.fits(count, text.len()).map(|()| text.repeat(count))
 }
 
-fn replace(old: &str, new: &str, subject: &str) -> Result<String> {
-    fits(subject.matches(old).count(), new.len()).map(|()| subject.replace(old, new))
+fn replace(budget: &Budget, old: &str, new: &str, subject: &str) -> Result<String> {
+    budget.fits(subject.matches(old).count(), new.len()).map(|()| subject.replace(old, new))
 }
 
-fn indent(args: &[Value]) -> Result<String> {
+fn indent(budget: &Budget, args: &[Value]) -> Result<String> {
     let (count, subject) = counted(args)?;
-    let pad = repeat(count, " ")?;
-    Ok(pad.clone() + &replace("\n", &format!("\n{pad}"), subject)?)
+    let pad = repeat(budget, count, " ")?;
+    Ok(pad.clone() + &replace(budget, "\n", &format!("\n{pad}"), subject)?)
 }
 
 fn trunc(args: &[Value]) -> Result<Value> {
@@ -98,19 +97,21 @@ fn words(args: &[Value]) -> impl Iterator<Item = String> {
     args.iter().filter(|arg| **arg != Value::Nil).map(|arg| printed(arg).to_string())
 }
 
-fn joined(words: impl Iterator<Item = String>, separator: &str) -> Result<Value> {
-    let words: Vec<_> = words.collect();
-    fits(words.len(), separator.len()).map(|()| string(words.join(separator)))
+fn joined(words: impl Iterator<Item = String>, separator: &str) -> Value {
+    string(words.collect::<Vec<_>>().join(separator))
 }
 
-fn split<'a>(separator: &'a str, subject: &'a str) -> Result<impl Iterator<Item = Value> + 'a> {
-    fits(subject.matches(separator).count(), size_of::<Value>() * 4)?;
+fn split<'a>(
+    budget: &Budget,
+    [separator, subject]: [&'a str; 2],
+) -> Result<impl Iterator<Item = Value> + use<'a>> {
+    budget.fits(subject.matches(separator).count(), size_of::<Value>() * 4)?;
     Ok(subject.split(separator).filter(move |part| !separator.is_empty() || !part.is_empty()).map(string))
 }
 
 fn quote(args: &[Value]) -> Result<Value> {
     let quoted = words(args).map(|word| gotmpl::execute(r#"{{printf "%q" .}}"#, &string(word)));
-    joined(quoted.collect::<Result<Vec<_>>>()?.into_iter(), " ")
+    Ok(joined(quoted.collect::<Result<Vec<_>>>()?.into_iter(), " "))
 }
 
 fn pattern(pattern: &str, subject: &str) -> Result<Regex> {
@@ -126,9 +127,9 @@ fn pattern(pattern: &str, subject: &str) -> Result<Regex> {
     built.or_else(|error| fail(error.to_string()))
 }
 
-fn regex_replace(args: &[Value]) -> Result<Value> {
+fn regex_replace(budget: &Budget, args: &[Value]) -> Result<Value> {
     let [written, subject, new] = texts(args)?;
-    fits(subject.len() + 1, new.len())?;
+    budget.fits(subject.len() + 1, new.len())?;
     let pattern = pattern(written, subject)?;
     // The search for each match may read the whole text.
     if pattern.find_iter(subject).nth(MAX_SEARCHED / (subject.len() + 1)).is_some() {
@@ -167,9 +168,6 @@ const FUNCTIONS: &[(&str, Function)] = &[
     }),
     ("toJSON", json),
     ("toJson", json),
-    ("fromJson", |args| {
-        texts(args).map(|[it]| from_json(&serde_json::from_str(it).unwrap_or_default(), false))
-    }),
     ("fail", |args| fail(texts::<1>(args)?[0])),
     ("default", |args| {
         Ok(args.get(1).filter(|it| it.is_truthy()).or(args.first()).cloned().unwrap_or(Value::Nil))
@@ -182,31 +180,17 @@ const FUNCTIONS: &[(&str, Function)] = &[
     }),
     ("toString", |args| exactly(args).map(|[it]| string(printed(it).to_string()))),
     ("quote", quote),
-    ("squote", |args| joined(words(args).map(|word| format!("'{word}'")), " ")),
-    ("cat", |args| joined(words(args), " ")),
+    ("squote", |args| Ok(joined(words(args).map(|word| format!("'{word}'")), " "))),
+    ("cat", |args| Ok(joined(words(args), " "))),
     ("upper", |args| texts(args).map(|[it]| string(it.to_uppercase()))),
     ("lower", |args| texts(args).map(|[it]| string(it.to_lowercase()))),
     ("trim", |args| texts(args).map(|[it]| string(it.trim()))),
-    ("trimAll", |args| {
-        texts(args).and_then(|[set, it]| {
-            fits(set.len(), it.len()).map(|()| string(it.trim_matches(|c| set.contains(c))))
-        })
-    }),
     ("trimPrefix", |args| texts(args).map(|[part, it]| string(it.strip_prefix(part).unwrap_or(it)))),
     ("trimSuffix", |args| texts(args).map(|[part, it]| string(it.strip_suffix(part).unwrap_or(it)))),
     ("contains", |args| texts(args).map(|[part, it]| Value::Bool(it.contains(part)))),
     ("hasPrefix", |args| texts(args).map(|[part, it]| Value::Bool(it.starts_with(part)))),
     ("hasSuffix", |args| texts(args).map(|[part, it]| Value::Bool(it.ends_with(part)))),
-    ("replace", |args| texts(args).and_then(|[old, new, it]| replace(old, new, it)).map(string)),
-    ("repeat", |args| counted(args).and_then(|(count, it)| repeat(count, it)).map(string)),
     ("trunc", trunc),
-    ("indent", |args| indent(args).map(string)),
-    ("nindent", |args| indent(args).map(|it| string(format!("\n{it}")))),
-    ("splitList", |args| texts(args).and_then(|[at, it]| Ok(Value::List(split(at, it)?.collect())))),
-    ("split", |args| {
-        texts(args).and_then(|[at, it]| Ok(map((0..).map(|n| format!("_{n}")).zip(split(at, it)?))))
-    }),
-    ("join", |args| exactly(args).and_then(|[with, items]| joined(words(list(items)?), text(with)?))),
     ("base", |args| {
         texts(args).map(|[it]| {
             string(it.rsplit('/').find(|part| !part.is_empty()).unwrap_or(if it.is_empty() {
@@ -230,7 +214,6 @@ const FUNCTIONS: &[(&str, Function)] = &[
     ("regexFind", |args| {
         texts(args).and_then(|[re, it]| Ok(string(pattern(re, it)?.find(it).map_or("", |it| it.as_str()))))
     }),
-    ("regexReplaceAll", regex_replace),
     ("list", |args| Ok(Value::List(args.into()))),
     ("first", |args| Ok(list(&exactly::<1>(args)?[0])?.first().cloned().unwrap_or(Value::Nil))),
     ("last", |args| Ok(list(&exactly::<1>(args)?[0])?.last().cloned().unwrap_or(Value::Nil))),
@@ -265,7 +248,56 @@ const FUNCTIONS: &[(&str, Function)] = &[
     ("mod", |args| divide(args, i64::checked_rem)),
 ];
 
+const GROWING: &[(&str, Growing)] = &[
+    ("fromJson", |budget, args| {
+        let [json] = texts(args)?;
+        budget.fits(most_nodes(json.as_bytes()), crate::NODE / 2)?;
+        Ok(from_json(&serde_json::from_str(json).unwrap_or_default(), false))
+    }),
+    ("trimAll", |budget, args| {
+        let [set, subject] = texts(args)?;
+        budget.fits(set.len(), subject.len()).map(|()| string(subject.trim_matches(|c| set.contains(c))))
+    }),
+    ("replace", |budget, args| {
+        texts(args).and_then(|[old, new, it]| replace(budget, old, new, it)).map(string)
+    }),
+    ("repeat", |budget, args| counted(args).and_then(|(count, it)| repeat(budget, count, it)).map(string)),
+    ("indent", |budget, args| indent(budget, args).map(string)),
+    ("nindent", |budget, args| indent(budget, args).map(|it| string(format!("\n{it}")))),
+    ("splitList", |budget, args| Ok(Value::List(split(budget, texts(args)?)?.collect()))),
+    ("split", |budget, args| Ok(map((0..).map(|n| format!("_{n}")).zip(split(budget, texts(args)?)?)))),
+    ("join", |budget, args| {
+        let [separator, items] = exactly(args)?;
+        let (separator, items) = (text(separator)?, list(items)?);
+        budget.fits(items.len(), separator.len()).map(|()| joined(words(items), separator))
+    }),
+    ("regexReplaceAll", regex_replace),
+];
+
+/// Returns the Secret for a host, a repository or an image. The longest path wins, and a bare host takes any path.
+fn pull_secret_for(secrets: &BTreeMap<String, String>, args: &[Value]) -> Result<Value> {
+    let written = printed(&exactly::<1>(args)?[0]);
+    let written = text(&written)?;
+    let written = written.split_once("://").map_or(written, |(_, rest)| rest).to_ascii_lowercase();
+    let is_within = |outer: &str, inner: &str| {
+        let ends = if outer.contains('/') { &['/', ':', '@'][..] } else { &['/'] };
+        inner.strip_prefix(outer).is_some_and(|rest| rest.is_empty() || rest.starts_with(ends))
+    };
+    let covering = secrets.iter().rev().find(|(address, _)| is_within(address, &written));
+    let on_host =
+        || secrets.iter().find(|(address, _)| !written.contains('/') && is_within(&written, address));
+    Ok(string(covering.or_else(on_host).map_or("", |(_, secret)| secret)))
+}
+
 /// Returns the functions by name.
-pub(super) fn all() -> FuncMap {
-    FUNCTIONS.iter().map(|(name, function)| ((*name).to_owned(), Arc::new(*function) as _)).collect()
+pub(super) fn all(budget: &Arc<Budget>, pull_secrets: &BTreeMap<String, String>) -> FuncMap {
+    let mut all: FuncMap =
+        FUNCTIONS.iter().map(|(name, function)| ((*name).to_owned(), Arc::new(*function) as _)).collect();
+    for (name, function) in GROWING {
+        let budget = budget.clone();
+        all.insert((*name).to_owned(), Arc::new(move |args| function(&budget, args)));
+    }
+    let secrets = pull_secrets.clone();
+    all.insert("pullSecretFor".to_owned(), Arc::new(move |args| pull_secret_for(&secrets, args)));
+    all
 }

@@ -218,6 +218,10 @@ fn respond(root: &Path, state: &mut State, head: &Parts, body: &[u8]) -> Respons
     if state.required_authorization.is_some() && state.required_authorization != header("authorization") {
         return response.status(401).header("www-authenticate", "Basic").body(Full::default()).unwrap();
     }
+    // As Azure DevOps does.
+    if state.is_v0 && head.method == "POST" && !String::from_utf8_lossy(body).contains("multi_ack") {
+        return response.status(400).body(Full::default()).unwrap();
+    }
     let mut backend = git(root);
     backend
         .arg("http-backend")

@@ -295,7 +295,7 @@ fn apply(list: &mut ResourceList, behavior: Targets) -> Result<(), String> {
         ));
     }
     let replacements = config.get("replacements").map(Node::items).unwrap_or_default();
-    let mut budget = WriteBudget::default();
+    let mut budget = WriteBudget::of(list);
     let mut index = (replacements.len() >= INDEX_THRESHOLD).then(|| ResourceIndex::of(&list.items));
     replacements.iter().try_for_each(|replacement| {
         replace(&mut list.items, index.as_mut(), replacement, behavior, &mut budget)

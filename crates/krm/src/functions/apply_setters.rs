@@ -155,7 +155,7 @@ pub(super) fn apply(list: &mut ResourceList) -> Result<Vec<ResultItem>, String> 
         values: data(list.config.as_ref()),
         file: String::new(),
         results: Vec::new(),
-        budget: WriteBudget::default(),
+        budget: WriteBudget::of(list),
     };
     list.items.iter_mut().try_for_each(|resource| {
         path(resource).clone_into(&mut setters.file);

@@ -63,7 +63,7 @@ impl Setters {
             .kind(Some(AhoCorasickKind::NoncontiguousNFA))
             .build(values)
             .map_err(|error| error.to_string())?;
-        let (file, results, budget) = (String::new(), Vec::new(), WriteBudget::default());
+        let (file, results, budget) = (String::new(), Vec::new(), WriteBudget::of(list));
         Ok(Self { overlaps, scalars, names, lists, file, results, budget })
     }
 

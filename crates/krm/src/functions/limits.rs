@@ -1,12 +1,14 @@
 //! Limits the memory and time of functions, because packages may come from untrusted sources.
 
+use allowance::Allowance;
 use regex::{Regex, RegexBuilder};
 
 use super::ResourceList;
+use crate::memory::COPIES;
 use crate::yaml::Node;
 
 /// The maximum number of bytes that a function may write into values.
-const MAX_BYTES: usize = 64 << 20;
+pub(crate) const MAX_BYTES: usize = 64 << 20;
 
 /// The maximum size of a compiled regular expression in bytes. The time for a search grows with it.
 pub(crate) const MAX_PATTERN_SIZE: usize = 512 << 10;
@@ -16,21 +18,24 @@ pub(crate) const FAST_PATTERN_SIZE: usize = 8 << 10;
 /// The maximum number of groups. A search needs memory for each group in each state.
 const MAX_GROUPS: usize = 50;
 
-/// The number of bytes that a function may still write. Without a limit, values that contain each other would grow
-/// exponentially.
-pub(super) struct WriteBudget(usize);
-
-impl Default for WriteBudget {
-    fn default() -> Self {
-        Self(MAX_BYTES)
-    }
+/// Counts the bytes that a function writes. Without a limit, values that contain each other would grow exponentially.
+pub(super) struct WriteBudget {
+    written: usize,
+    allowance: Allowance,
 }
 
 impl WriteBudget {
-    /// Subtracts `bytes`, and fails if the limit is exceeded.
+    pub fn of(list: &ResourceList) -> Self {
+        Self { written: 0, allowance: list.allowance.clone() }
+    }
+
+    /// Adds `bytes`, and fails if the limit is exceeded.
     pub fn spend(&mut self, bytes: usize) -> Result<(), String> {
-        self.0 = self.0.checked_sub(bytes).ok_or("the function writes more than 64 MiB")?;
-        Ok(())
+        self.written = self.written.saturating_add(bytes);
+        if self.written > MAX_BYTES {
+            return Err("the function writes more than 64 MiB".into());
+        }
+        Ok(self.allowance.check(self.written * COPIES)?)
     }
 
     /// Replaces `from` by `to` in `text`.
@@ -54,7 +59,11 @@ pub(super) fn check_copies(list: &ResourceList) -> Result<(), String> {
     fn text(node: &Node) -> usize {
         node.value.len() + node.content.iter().map(text).sum::<usize>()
     }
-    WriteBudget::default().spend(list.config.as_ref().map_or(0, text).saturating_mul(list.items.len()))
+    let copied = |measure: fn(&Node) -> usize| {
+        list.config.as_ref().map_or(0, measure).saturating_mul(list.items.len())
+    };
+    WriteBudget::of(list).spend(copied(text))?;
+    Ok(list.allowance.check(copied(size).saturating_mul(COPIES))?)
 }
 
 /// Compiles a regular expression with the syntax of Go, where classes such as `\w` are ASCII only.

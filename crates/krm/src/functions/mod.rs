@@ -31,6 +31,7 @@ mod walk;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
+use allowance::Allowance;
 pub use catalog::names;
 pub(crate) use catalog::{BuiltIn, find, find_version, known_tags};
 
@@ -50,6 +51,8 @@ pub(crate) struct ResourceList {
     pub results: Vec<ResultItem>,
     /// Whether `ensure-name-substring` leaves resources in their files.
     pub keeps_files: bool,
+    /// The memory that the function may use.
+    pub allowance: Allowance,
 }
 
 /// What a function needs to know besides its input.

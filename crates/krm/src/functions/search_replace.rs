@@ -49,7 +49,7 @@ impl Search {
             put_comment: take("put-comment"),
             file: String::new(),
             results: Vec::new(),
-            budget: WriteBudget::default(),
+            budget: WriteBudget::of(list),
         })
     }
 

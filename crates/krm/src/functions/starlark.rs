@@ -46,8 +46,15 @@ fn evaluate(
     if let Some(config) = &list.config {
         resource_list.insert("functionConfig".into(), value::read(config)?);
     }
-    let resource_list =
-        starlark::run(&name, &program, &Value::Object(resource_list), gvk_match, context.cancellation, log)?;
+    let resource_list = starlark::run(
+        &name,
+        &program,
+        &Value::Object(resource_list),
+        gvk_match,
+        context.cancellation,
+        &list.allowance,
+        log,
+    )?;
     list.items = match resource_list.get("items") {
         None | Some(Value::Null) => Vec::new(),
         Some(Value::Array(items)) if items.iter().all(Value::is_object) => {

@@ -8,6 +8,7 @@ mod step;
 
 use std::collections::BTreeSet;
 
+use allowance::Allowance;
 use renderer::{Renderer, read_kptfile};
 use save::save;
 
@@ -113,8 +114,20 @@ pub fn render_until(
     options: Options<'_>,
     is_cancelled: &(dyn Fn() -> bool + Sync),
 ) -> Rendering {
+    render_within(package, options, is_cancelled, &Allowance::default())
+}
+
+/// Like [`render_until`], but fails before it would use more memory than `allowance` has.
+pub fn render_within(
+    package: Package,
+    options: Options<'_>,
+    is_cancelled: &(dyn Fn() -> bool + Sync),
+    allowance: &Allowance,
+) -> Rendering {
     let cancellation = Cancellation(is_cancelled);
-    let root = match read_kptfile(&package, "") {
+    let fits =
+        crate::take_memory(&package, allowance).map_err(|error| format!("the package is too large: {error}"));
+    let root = match fits.and_then(|()| read_kptfile(&package, "")) {
         Ok(root) => root,
         // A status needs a valid Kptfile.
         Err(error) => {
@@ -125,6 +138,7 @@ pub fn render_until(
     let save_on_failure = root.save_on_failure;
     let attribution = options.attribution;
     let mut renderer = Renderer::new(&package, options, save_on_failure, cancellation);
+    renderer.allowance = allowance.clone();
     let outcome =
         if root.breadth_first { renderer.breadth_first(root) } else { renderer.depth_first("", root) };
     let Renderer { steps, packages, input_files, .. } = renderer;

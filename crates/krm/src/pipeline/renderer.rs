@@ -3,6 +3,8 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::ops::Bound;
 
+use allowance::Allowance;
+
 use super::image::{built_in, full_image, missing_runner};
 use super::selection::{SELECTION_ID, merge, select};
 use super::step::{Call, Program, StepError, check_resource, failure_reason};
@@ -60,6 +62,7 @@ pub(super) struct Renderer<'r, 'o> {
     options: Options<'o>,
     save_on_failure: bool,
     cancellation: Cancellation<'r>,
+    pub allowance: Allowance,
     pub steps: Vec<FunctionResult>,
     pub packages: usize,
     /// The files that contained resources.
@@ -79,6 +82,7 @@ impl<'r, 'o> Renderer<'r, 'o> {
             options,
             save_on_failure,
             cancellation,
+            allowance: Allowance::default(),
             steps: Vec::new(),
             packages: 0,
             input_files: BTreeSet::new(),
@@ -354,7 +358,13 @@ impl<'r, 'o> Renderer<'r, 'o> {
             (None, Some(runner)) => Program::External(runner),
             (None, None) => return Err(self.refuse(place, missing_runner(&result.image))),
         };
-        let call = Call { program, place, config, keeps_files: self.options.keep_kptfiles };
+        let call = Call {
+            program,
+            place,
+            config,
+            keeps_files: self.options.keep_kptfiles,
+            allowance: self.allowance.clone(),
+        };
         match call.run(input, &mut result) {
             Ok(output) => {
                 (self.options.observer)(Event::Finished { result: &result });

@@ -2,9 +2,12 @@
 
 use std::collections::HashSet;
 
+use allowance::{Allowance, Exceeded, most_nodes};
+
 use super::image::image_name;
 use super::renderer::Place;
 use crate::functions::{self, BuiltIn, Context, ResourceList};
+use crate::memory::{self, COPIES, NODE};
 use crate::package::clean_path;
 use crate::resource::{
     ID, INDEX, OLD_ID, OLD_INDEX, OLD_PATH, PACKAGE, PATH, annotation, clear_annotation, index, path,
@@ -32,6 +35,7 @@ pub(super) struct Call<'c> {
     pub config: Option<Node>,
     /// See [`ResourceList::keeps_files`].
     pub keeps_files: bool,
+    pub allowance: Allowance,
 }
 
 /// Why a function failed.
@@ -42,6 +46,12 @@ pub(super) enum StepError {
     Refused(String),
     /// The function is temporarily unavailable.
     Unavailable(String),
+}
+
+impl From<Exceeded> for StepError {
+    fn from(exceeded: Exceeded) -> Self {
+        Self::Refused(exceeded.to_string())
+    }
 }
 
 /// Checks that a resource has the required fields. Kustomizations need none.
@@ -114,7 +124,8 @@ impl Call<'_> {
         result: &mut FunctionResult,
     ) -> Result<Vec<Document>, StepError> {
         check_resources(input.iter().map(|document| &document.root))?;
-        let validates = self.place.validates;
+        let (validates, allowance) = (self.place.validates, self.allowance.clone());
+        let size_before = allowance.is_limited().then(|| memory::size(&input));
         // The original path and index of each resource.
         let mut origins = Vec::new();
         for (number, Document { root, .. }) in input.iter_mut().enumerate() {
@@ -153,6 +164,10 @@ impl Call<'_> {
         if !is_ok {
             return Err(StepError::Failed);
         }
+        if let Some(before) = size_before {
+            let growth = if validates { 0 } else { memory::size(&output).saturating_sub(before) };
+            allowance.take(growth.saturating_add(memory::size_of_result(result)).saturating_mul(COPIES))?;
+        }
         if !validates {
             output.iter_mut().try_for_each(|document| reconcile(&mut document.root, &origins))?;
         }
@@ -174,6 +189,7 @@ impl Call<'_> {
                     items,
                     config: self.config,
                     keeps_files: self.keeps_files,
+                    allowance: self.allowance,
                     ..ResourceList::default()
                 };
                 let outcome = function.run(&mut list, context);
@@ -201,6 +217,9 @@ impl Call<'_> {
                     }
                     Err(FunctionError::Unavailable(reason)) => return Err(StepError::Unavailable(reason)),
                 };
+                let added =
+                    most_nodes(output.resource_list.as_bytes()).saturating_sub(most_nodes(list.as_bytes()));
+                self.allowance.check(added * NODE * COPIES + output.resource_list.len())?;
                 let list = ResourceList::parse(&output.resource_list).map_err(|error| {
                     StepError::Refused(format!("its output is not a ResourceList: {error}"))
                 })?;

@@ -4,9 +4,12 @@ use base64::Engine;
 use serde_json::{Map, Value as Json};
 
 use super::value::{Heap, Value};
+use crate::memory::NODE;
 
 /// The maximum nesting depth.
 const MAX_DEPTH: usize = 200;
+/// The memory of a JSON object with few fields.
+const OBJECT: usize = 640;
 
 /// Returns an error like kpt, with a prefix for each surrounding dictionary.
 fn refuse<T>(dicts: usize, message: &str) -> Result<T, String> {
@@ -52,6 +55,7 @@ pub(super) fn from_value(
     }
     heap.step(1)?;
     heap.take(size_of::<Json>())?;
+    heap.hold(if matches!(value, Value::Dict(_)) { OBJECT + NODE } else { NODE })?;
     Ok(match value {
         Value::None => Json::Null,
         Value::Bool(value) => Json::Bool(*value),
@@ -74,6 +78,7 @@ pub(super) fn from_value(
                     Value::String(text) => text.to_string(),
                     _ => heap.print(&key, false)?,
                 };
+                heap.hold(NODE + 2 * key.len())?;
                 fields.insert(key, from_value(heap, &value, depth + 1, dicts.map(|count| count + 1))?);
             }
             Json::Object(fields)

@@ -15,6 +15,7 @@ mod scan;
 mod value;
 mod yaml;
 
+use allowance::Allowance;
 use serde_json::Value as Json;
 
 use run::Run;
@@ -26,6 +27,9 @@ use crate::cancellation::Cancellation;
 const MAX_STEPS: u64 = 50_000_000;
 /// The maximum number of bytes that a program may allocate in total.
 const MAX_BYTES: usize = 256 << 20;
+
+/// The memory of tokens and the syntax tree for each byte of a program.
+const SYNTAX_PER_BYTE: usize = 64;
 
 /// The types that `krmfn.match_gvk` can match.
 #[derive(Clone, Copy)]
@@ -45,9 +49,12 @@ pub(crate) fn run(
     resource_list: &Json,
     gvk_match: GvkMatch,
     cancellation: Cancellation<'_>,
+    allowance: &Allowance,
     log: &mut String,
 ) -> Result<Json, String> {
-    let mut run = Run::new(Heap { steps: MAX_STEPS, bytes: MAX_BYTES, cancellation, ..Heap::default() });
+    let allowance = allowance.clone();
+    let mut run =
+        Run::new(Heap { steps: MAX_STEPS, bytes: MAX_BYTES, cancellation, allowance, ..Heap::default() });
     run.gvk_match = gvk_match;
     let result = run_in(&mut run, name, program, resource_list);
     log.push_str(&run.log);
@@ -55,6 +62,7 @@ pub(crate) fn run(
 }
 
 fn run_in(run: &mut Run<'_>, name: &str, program: &str, resource_list: &Json) -> Result<Json, String> {
+    run.heap.hold(program.len() * SYNTAX_PER_BYTE)?;
     let program = parse::parse(program)
         .and_then(|program| {
             let is_built_in = |name: &str| name == "ctx" || functions::is_built_in(name);

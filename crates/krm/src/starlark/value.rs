@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::fmt::Write;
 use std::rc::Rc;
 
+use allowance::Allowance;
 use regex::Regex;
 
 use super::parse::Definition;
@@ -11,6 +12,8 @@ use crate::cancellation::Cancellation;
 
 /// The number of steps between two checks for cancellation.
 const CHECK_INTERVAL: u64 = 1 << 14;
+/// The real memory for each counted byte. Lists and texts grow by doubling.
+const SLACK: usize = 2;
 /// The maximum nesting depth.
 const MAX_DEPTH: u8 = 200;
 
@@ -171,6 +174,11 @@ pub(super) struct Heap<'c> {
     /// The remaining bytes.
     pub bytes: usize,
     pub cancellation: Cancellation<'c>,
+    pub allowance: Allowance,
+    /// The real memory so far, as far as it can be estimated.
+    pub held: usize,
+    /// The steps so far.
+    pub taken_steps: usize,
 }
 
 impl Value {
@@ -205,17 +213,31 @@ impl Heap<'_> {
     pub fn step(&mut self, count: usize) -> Result<(), String> {
         let before = self.steps;
         self.steps = before.checked_sub(count as u64).ok_or("the program runs too many steps")?;
+        self.taken_steps += count;
         if before / CHECK_INTERVAL == self.steps / CHECK_INTERVAL {
-            Ok(())
-        } else {
-            self.cancellation.check()
+            return Ok(());
         }
+        // A step counts like a byte, so that long programs do not run beside each other either.
+        self.allowance.check(self.taken_steps)?;
+        self.cancellation.check()
     }
 
     /// Counts memory before it is allocated. Fails if the limit is exceeded.
     pub fn take(&mut self, bytes: usize) -> Result<(), String> {
         self.bytes = self.bytes.checked_sub(bytes).ok_or("the program uses too much memory")?;
-        Ok(())
+        self.hold(bytes * SLACK)
+    }
+
+    /// Counts memory against the allowance alone.
+    pub fn hold(&mut self, bytes: usize) -> Result<(), String> {
+        self.held += bytes;
+        Ok(self.allowance.check(self.held)?)
+    }
+
+    /// Fails if `bytes` do not fit, although they are freed soon.
+    pub fn check_room(&mut self, bytes: usize) -> Result<(), String> {
+        let room = self.allowance.left().saturating_sub(self.held) / SLACK;
+        if bytes > self.bytes.min(room) { self.take(bytes) } else { Ok(()) }
     }
 
     pub fn string(&mut self, text: impl Into<Rc<str>>) -> Result<Value, String> {
@@ -401,9 +423,7 @@ impl Heap<'_> {
             out.push_str("...");
             return Ok(());
         }
-        if out.len() > self.bytes {
-            return self.take(out.len());
-        }
+        self.check_room(out.len())?;
         match value {
             Value::None => out.push_str("None"),
             Value::Bool(true) => out.push_str("True"),

@@ -19,9 +19,7 @@ const BYTE_STEPS: usize = 4;
 pub(super) fn loads(heap: &mut Heap<'_>, text: &str) -> Result<Value, String> {
     heap.step(text.len().saturating_mul(BYTE_STEPS))?;
     // The nodes are freed afterwards, but must fit. Each takes at least two bytes of text.
-    if (text.len() / 2).saturating_mul(size_of::<Node>()) > heap.bytes {
-        return Err("the program uses too much memory".into());
-    }
+    heap.check_room((text.len() / 2).saturating_mul(size_of::<Node>()))?;
     let documents = yaml::parse(text).map_err(|error| format!("yaml: {error}"))?;
     let Some(Document { root, .. }) = documents.first() else { return Ok(Value::None) };
     Reader { heap, anchors: HashMap::new() }.read(root, 0, false)

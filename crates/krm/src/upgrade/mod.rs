@@ -5,6 +5,7 @@ mod identity;
 mod kptfile;
 mod lists;
 mod merge;
+mod subpackages;
 mod upgrader;
 mod upstream;
 
@@ -12,6 +13,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use identity::Markers;
+pub use subpackages::{fill_subpackage, missing_subpackages};
 use upgrader::{Upgrader, is_merged};
 pub use upstream::{Upstream, set_upstream};
 

@@ -6,11 +6,12 @@ use std::fmt::Write;
 use super::parse::{MAX_NODES, parse_document};
 use super::resolve::parse_integer;
 use super::{Document, Kind, Node};
+use crate::functions::limits::MAX_BYTES;
 
 /// The maximum nesting depth, after resolving aliases.
 const MAX_DEPTH: usize = 1000;
 
-/// The maximum nesting depth or number of nodes is exceeded, or an alias refers to a node that contains it.
+/// The maximum nesting depth, size or number of nodes is exceeded, or an alias refers to a node that contains it.
 const TOO_LARGE: &str = "the value is too large after resolving its aliases";
 
 pub(super) fn print(root: &Node) -> Result<String, String> {
@@ -69,7 +70,7 @@ impl<'a> Printer<'a> {
 
     fn value(&mut self, node: &'a Node) -> Result<(), String> {
         self.nodes += 1;
-        if self.nodes > MAX_NODES || self.depth > MAX_DEPTH {
+        if self.nodes > MAX_NODES || self.depth > MAX_DEPTH || self.out.len() > MAX_BYTES {
             return Err(TOO_LARGE.into());
         }
         let node = self.target(node)?;

@@ -39,12 +39,31 @@ pub struct CachedComponentVersion {
     pub chart_version: Box<str>,
     /// Address of the component descriptor.
     pub descriptor: DescriptorLocation,
+    /// Its chart, if that is a copy that discovery has made.
+    pub copy: Option<Box<ChartCopy>>,
     /// Value of the availability recheck annotation.
     pub recheck: Option<Box<str>>,
     /// Who has written it.
     pub origin: Origin,
     /// Status as stored.
     pub status: Packed<api::ComponentVersionStatus>,
+}
+
+/// A chart that discovery has copied from a local blob, on the host of its descriptor.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ChartCopy {
+    /// Its repository on that host.
+    pub repository: String,
+    /// Its digest.
+    pub digest: oci_names::Digest,
+}
+
+impl ChartCopy {
+    fn of(chart: &api::ResourceAccess, namespace: &str) -> Option<Self> {
+        let (_, repository) = crate::host::split_repository(&chart.repository);
+        let digest = chart.tag.strip_prefix('@')?.parse().ok()?;
+        (crate::layout::component_namespace(&repository)? == namespace).then_some(Self { repository, digest })
+    }
 }
 
 /// The address of a component descriptor as the ComponentVersion specifies it. Empty fields count as absent.
@@ -94,6 +113,10 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             repositories.entry(Box::from(address)).or_insert_with(|| Box::from(name.as_str()));
         }
         let chart = spec.resources.get(&spec.entrypoint.resource_name);
+        let origin = Origin::of(&version.metadata);
+        let is_component = matches!(origin, Origin::Discovery(_)) && spec.component_name.is_some();
+        let copy =
+            chart.filter(|_| is_component).and_then(|chart| ChartCopy::of(chart, &meta.name.namespace));
         let helm = chart.and_then(|chart| chart.helm.as_ref()).filter(|helm| !helm.version.is_empty());
         let chart = chart.map(|chart| identity::chart_name(&chart.repository, chart.helm.as_ref()));
         Self {
@@ -106,7 +129,8 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             entrypoint: spec.entrypoint.clone(),
             descriptor: DescriptorLocation::from(spec),
             recheck: annotation(&version.metadata, api::names::AVAILABILITY_RECHECK_ANNOTATION),
-            origin: Origin::of(&version.metadata),
+            origin,
+            copy: copy.map(Box::new),
             status: version.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,
         }

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use solar_api::{ReleaseSpec, WorkloadSettings};
 
 use crate::component_version::CachedComponentVersion;
+use crate::footprint;
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
 use crate::payload::{Excess, Field};
@@ -25,6 +26,8 @@ pub struct Content {
     pub values: PayloadHash,
     /// The limit that the values exceed.
     pub excess: Option<Excess>,
+    /// The memory that it takes to process the values and the overrides.
+    pub memory: usize,
     /// The overrides and the values from Targets.
     pub per_cluster: Option<Arc<PerCluster>>,
     /// How the workload is installed and removed, if the Release says so.
@@ -40,7 +43,7 @@ impl Content {
             target_namespace,
             values,
             // Content, in `PerCluster`.
-            overrides: _,
+            overrides,
             values_from_target: _,
             // Content, in `WorkloadSettings`.
             values_from: _,
@@ -59,6 +62,7 @@ impl Content {
             target_namespace: target_namespace.as_deref().unwrap_or_default().into(),
             values: PayloadHash::of_object(values.as_ref()),
             excess: Excess::of(Field::Values, values.as_ref()),
+            memory: footprint::to_process(&(values, overrides)),
             per_cluster: PerCluster::of(spec).map(Arc::new),
             settings: Settings::of(spec).map(Arc::new),
         }
@@ -68,7 +72,8 @@ impl Content {
     ///
     /// Ids are stored in approvals and in charts, so a field that is not set must not change them.
     pub fn id(&self, version: &CachedComponentVersion) -> String {
-        let Self { component_version, target_namespace, values, per_cluster, settings, excess: _ } = self;
+        let Self { component_version, target_namespace, values, per_cluster, settings, excess: _, memory: _ } =
+            self;
         let mut parts = vec![
             json!(component_version.to_string()),
             json!(target_namespace),
@@ -85,8 +90,15 @@ impl Content {
     /// Returns the content with `version` as an object that shows their differences. The values are left out, because they
     /// depend on the Target.
     pub fn describe(&self, version: &CachedComponentVersion) -> Value {
-        let Self { component_version, target_namespace, settings: _, values: _, per_cluster: _, excess: _ } =
-            self;
+        let Self {
+            component_version,
+            target_namespace,
+            settings: _,
+            values: _,
+            per_cluster: _,
+            excess: _,
+            memory: _,
+        } = self;
         let mut fields = json!(self.settings());
         fields["componentVersion"] = component_version.to_string().into();
         fields["resources"] =

@@ -15,6 +15,9 @@ use crate::component_version::availability::{split, subject};
 use crate::condition;
 use crate::table::IndexKey;
 
+/// The digits of a digest that fit into a label.
+const LABEL_DIGITS: usize = 63;
+
 /// Who has written a ComponentVersion.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
@@ -122,6 +125,8 @@ pub fn change(stored: Option<&str>, label: &str, now: &str) -> Change {
     let digits = now.split_once(':').map_or(now, |(_, digits)| digits);
     match stored {
         Some(stored) if stored == now => Change::Same,
+        // The tag is an index, and the version has the digest of the chart in it.
+        Some(_) if digits.get(..LABEL_DIGITS) == Some(label) => Change::Same,
         None if digits.starts_with(label) => Change::Complete,
         _ => Change::Moved,
     }

@@ -11,10 +11,13 @@ use super::scope::Scope;
 use super::{COMPONENT_DISCOVERY, REGISTRY_DISCOVERY};
 use crate::actor::ActorKey;
 use crate::cache::Cache;
+use crate::component_version::CachedComponentVersion;
+use crate::component_version::availability::subject;
 use crate::object::ObjectName;
+use crate::registry::serving;
 
 /// The most hints that wait for one actor.
-const MAX_WAITING: usize = 1_000;
+pub(super) const MAX_WAITING: usize = 1_000;
 /// The most hints in the annotation.
 const MAX_FORWARDED: usize = 50;
 
@@ -94,6 +97,16 @@ pub fn receivers(cache: &Cache, name: &ObjectName, hint: &Hint) -> Vec<ActorKey>
         .map(|component| ActorKey::new(COMPONENT_DISCOVERY, component.meta.name.clone()))
         .chain(own)
         .collect()
+}
+
+/// Returns the Registry and the hint that make a scan read the tag of the OCM component `version` again.
+pub fn hint_for(cache: &Cache, version: &CachedComponentVersion) -> Option<(ObjectName, Hint)> {
+    let at = subject(cache, version).ok()?;
+    let registry = serving(cache, &version.meta.name.namespace, &at.host, &at.repository)?;
+    Some((
+        registry.meta.name.clone(),
+        Hint::Pushed(at.repository.to_string(), version.tag.replace('+', ".build-")),
+    ))
 }
 
 /// Returns the hints in an event of zot, Distribution or Harbor, or `None` if it is none of them. `header` is `ce-type`,

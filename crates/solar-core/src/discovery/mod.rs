@@ -8,6 +8,7 @@
 //! | `scope` | what one actor discovers, from the specs |
 //! | `range` | versions in tags, and ranges of them |
 //! | `scan` | the order of the jobs, and their results |
+//! | `passed` | the tags that are not read |
 //! | `status` | the status from these results |
 //! | `existing` | the objects that a repository already has, and what a tag means for them |
 //! | `names` | the names of new objects |
@@ -16,20 +17,23 @@
 mod existing;
 mod hints;
 pub mod names;
+mod passed;
 mod range;
 mod scan;
 mod scope;
 mod status;
 
 pub use existing::{Change, Origin, change, components_at, deleted, location_key, versions_at};
-pub use hints::{Hint, Hints, forwarded, parse_event, receivers};
-pub use range::Range;
+pub use hints::{Hint, Hints, forwarded, hint_for, parse_event, receivers};
+pub use range::{Range, version};
 pub use scan::{Done, Job, Outcome, Scan, Skip, SkipReason};
 pub use scope::{Location, Owner, Scope, Settings, Source, State};
 pub use status::{PROBLEM_EVENT, status};
 
 use crate::actor::ActorKind;
 
+/// The beginning of the tags of copied charts. Their digest follows.
+pub const COPY_TAG_PREFIX: &str = "content-";
 /// The actors that discover the OCM components of a Registry.
 pub const REGISTRY_DISCOVERY: ActorKind = ActorKind("RegistryDiscovery");
 /// The actors that discover the chart versions of a Component.

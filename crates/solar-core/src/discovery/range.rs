@@ -1,83 +1,131 @@
-//! Versions in tags, and ranges in the syntax of Helm and Flux.
+//! Versions in tags, and ranges of them, as Helm reads both.
 
-use semver::{Comparator, Op, Prerelease, Version};
+use std::cmp::Ordering;
 
-/// Parses a version with an optional `v` and an optional patch number.
-pub(super) fn version(text: &str) -> Option<Version> {
+use semver::{BuildMetadata, Prerelease, Version};
+
+/// Parses a version. It may have a `v` and leading zeros, and may lack its minor and patch numbers.
+pub fn version(text: &str) -> Option<Version> {
+    partial(text, &[]).map(|(version, _)| version)
+}
+
+/// Returns a version, and how many of its numbers come before the first of the `wildcards` or the end.
+fn partial(text: &str, wildcards: &[&str]) -> Option<(Version, usize)> {
     let text = text.strip_prefix('v').unwrap_or(text);
-    let (numbers, rest) = text.split_at(text.find(['-', '+']).unwrap_or(text.len()));
-    let patch = if numbers.matches('.').count() == 1 { ".0" } else { "" };
-    format!("{numbers}{patch}{rest}").parse().ok()
+    let (text, build) = text.split_once('+').map_or((text, None), |(text, build)| (text, Some(build)));
+    let (text, pre) = text.split_once('-').map_or((text, None), |(text, pre)| (text, Some(pre)));
+    let parts: Vec<_> = text.split('.').collect();
+    let is_valid = |part: &&str| wildcards.contains(part) || part.bytes().all(|byte| byte.is_ascii_digit());
+    if parts.len() > 3 || !parts.iter().all(is_valid) || [pre, build].contains(&Some("")) {
+        return None;
+    }
+    let given = parts.iter().take_while(|part| !wildcards.contains(part));
+    let numbers: Vec<u64> = given.map(|part| part.parse().ok()).collect::<Option<_>>()?;
+    let [major, minor, patch] = [0, 1, 2].map(|at| numbers.get(at).copied().unwrap_or_default());
+    let pre = Prerelease::new(pre.unwrap_or_default()).ok()?;
+    let build = BuildMetadata::new(build.unwrap_or_default()).ok()?;
+    Some((Version { major, minor, patch, pre, build }, numbers.len()))
 }
 
 /// A range of versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Range(Vec<Vec<Bound>>);
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Operator {
+    Is,
+    IsNot,
+    Above,
+    From,
+    Below,
+    UpTo,
+    Tilde,
+    Caret,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Bound {
-    comparator: Comparator,
-    is_negated: bool,
+    operator: Operator,
+    /// The version, with zeros for the numbers that are left open.
+    base: Version,
+    /// How many numbers are given.
+    given: usize,
 }
 
 impl Bound {
-    /// Returns `None` for `*`.
-    fn parse(operator: &str, written: &str) -> Result<Option<Self>, semver::Error> {
-        let written = written.strip_prefix('v').unwrap_or(written);
-        let parts = written.split('.').take_while(|part| !["x", "X", "*"].contains(part));
-        let number = parts.collect::<Vec<_>>().join(".");
-        if number.is_empty() && !written.is_empty() && ["", "=", ">="].contains(&operator) {
-            return Ok(None);
-        }
-        // Without an operator, Cargo's syntax would mean `^`.
-        let plain = if ["", "!="].contains(&operator) { "=" } else { operator };
-        Ok(Some(Self { comparator: format!("{plain}{number}").parse()?, is_negated: operator == "!=" }))
+    fn parse(operator: &str, written: &str) -> Option<Self> {
+        let operator = match operator {
+            "" | "=" => Operator::Is,
+            "!=" => Operator::IsNot,
+            ">" => Operator::Above,
+            ">=" | "=>" => Operator::From,
+            "<" => Operator::Below,
+            "<=" | "=<" => Operator::UpTo,
+            "~" | "~>" => Operator::Tilde,
+            "^" => Operator::Caret,
+            _ => return None,
+        };
+        partial(written, &["x", "X", "*"]).map(|(base, given)| Self { operator, base, given })
     }
 
+    /// Has Helm's results even where they surprise, such as `~0.0.0` for all versions, and `<=*` for 0.0.x.
     fn allows(&self, version: &Version) -> bool {
-        let Comparator { op, major, minor, patch, pre } = &self.comparator;
-        let is_same_release =
-            (*major, *minor, *patch) == (version.major, Some(version.minor), Some(version.patch));
-        let allows = if is_same_release && pre.is_empty() && !version.pre.is_empty() {
-            matches!(op, Op::Less | Op::LessEq)
-        } else {
-            // Cargo's rules would refuse the pre-releases of all other versions.
-            let pre = if is_same_release { version.pre.clone() } else { Prerelease::EMPTY };
-            self.comparator.matches(&Version { pre, ..version.clone() })
-        };
-        allows != self.is_negated
+        let Self { operator, base, given } = self;
+        let [own, other] = [base, version].map(|it| [it.major, it.minor, it.patch]);
+        let first = |count: usize| other[..count].cmp(&own[..count]);
+        let whole = version.cmp_precedence(base);
+        match (operator, *given) {
+            (Operator::Is, 3) => whole.is_eq(),
+            (Operator::Is | Operator::Tilde, 0 | 3) if own == [0; 3] => whole.is_ge(),
+            (Operator::Is | Operator::Tilde, given) => whole.is_ge() && first(given.min(2)).is_eq(),
+            (Operator::Caret, given) => {
+                let is_fixed = |count: &usize| *count == given || own[count - 1] > 0;
+                whole.is_ge() && first((1..3).find(is_fixed).unwrap_or(3)).is_eq()
+            }
+            (Operator::IsNot, 1) => first(1).is_ne(),
+            (Operator::IsNot, 2) => first(2).is_ne() || version.pre != base.pre,
+            (Operator::IsNot, _) => whole.is_ne(),
+            (Operator::Above, given @ (1 | 2)) => first(given) == Ordering::Greater,
+            (Operator::Above, _) => whole.is_gt(),
+            (Operator::From, _) => whole.is_ge(),
+            (Operator::Below, _) => whole.is_lt(),
+            (Operator::UpTo, 3) => whole.is_le(),
+            (Operator::UpTo, 1) => first(1).is_le(),
+            (Operator::UpTo, _) => first(2).is_le(),
+        }
     }
 }
 
+/// Parses bounds that spaces or commas separate. `A - B` stands for `>=A <=B`.
+fn bounds(text: &str) -> Option<Vec<Bound>> {
+    let mut words =
+        text.split(|it: char| it == ',' || it.is_whitespace()).filter(|it| !it.is_empty()).peekable();
+    words.peek()?;
+    let mut bounds = Vec::new();
+    while let Some(word) = words.next() {
+        if words.next_if_eq(&"-").is_some() {
+            bounds.extend([Bound::parse(">=", word)?, Bound::parse("<=", words.next()?)?]);
+            continue;
+        }
+        let written = word.trim_start_matches(['<', '>', '=', '!', '~', '^']);
+        let operator = &word[..word.len() - written.len()];
+        bounds.push(Bound::parse(operator, if written.is_empty() { words.next()? } else { written })?);
+    }
+    Some(bounds)
+}
+
 impl Range {
-    /// Parses alternatives that `||` separates. Each has bounds that spaces or commas separate.
+    /// Parses alternatives that `||` separates.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let alternatives = text.split("||").map(|alternative| {
-            let alternative = alternative
-                .split_once(" - ")
-                .map_or_else(|| alternative.to_owned(), |(low, high)| format!(">={low} <={high}"));
-            let mut words =
-                alternative.split([' ', ',', '\t', '\n']).filter(|word| !word.is_empty()).peekable();
-            words.peek()?;
-            let mut bounds = Vec::new();
-            while let Some(word) = words.next() {
-                let written = word.trim_start_matches(['<', '>', '=', '!', '~', '^']);
-                let operator = &word[..word.len() - written.len()];
-                bounds.extend(
-                    Bound::parse(operator, if written.is_empty() { words.next()? } else { written }).ok()?,
-                );
-            }
-            Some(bounds)
-        });
         let wrong =
             || format!("{text:?} is not a range of versions: write it like 6.x, ^1.2.3 or >=1.2.0 <2.0.0");
-        alternatives.collect::<Option<_>>().map(Self).ok_or_else(wrong)
+        text.split("||").map(bounds).collect::<Option<_>>().map(Self).ok_or_else(wrong)
     }
 
     /// Returns whether `version` is in the range. A pre-release needs a bound with a pre-release, such as `>=1.0.0-0`.
     pub fn contains(&self, version: &Version) -> bool {
         self.0.iter().any(|bounds| {
-            (version.pre.is_empty() || bounds.iter().any(|bound| !bound.comparator.pre.is_empty()))
+            (version.pre.is_empty() || bounds.iter().any(|bound| !bound.base.pre.is_empty()))
                 && bounds.iter().all(|bound| bound.allows(version))
         })
     }
@@ -87,21 +135,22 @@ impl Range {
 mod tests {
     use super::*;
 
+    /// `tests/consumers/helm.rs` compares many more with Helm itself.
     #[test]
     fn ranges_mean_what_they_mean_to_helm() {
-        let all = "0.9.0 1.0.0-rc.1 v1.0.0 1.2 1.2.3+b 1.3.0-a 2.0.0 latest 7 sha256-0.sig";
+        let all = "0.9.0 1.0.0-rc.1 v1.0.0 1.2 1.2.3+b 1.3.0-a 2.0.0 latest 07 sha256-0.sig";
         for (range, expected) in [
-            ("*", "0.9.0 v1.0.0 1.2 1.2.3+b 2.0.0"),
+            ("*", "0.9.0 v1.0.0 1.2 1.2.3+b 2.0.0 07"),
             ("1.0.0", "v1.0.0"),
             ("1.x", "v1.0.0 1.2 1.2.3+b"),
+            ("1.x-0", "1.0.0-rc.1 v1.0.0 1.2 1.2.3+b 1.3.0-a"),
             ("v1.2", "1.2 1.2.3+b"),
             ("^1.2.1", "1.2.3+b"),
-            ("~1.0", "v1.0.0"),
+            ("~>1.0", "v1.0.0"),
             (">= 1.2, < 2", "1.2 1.2.3+b"),
-            (">=1 <2 !=1.2.0", "v1.0.0 1.2.3+b"),
+            ("=>1 <2 !=1.2.0", "v1.0.0 1.2.3+b"),
             ("<1 || 2.*", "0.9.0 2.0.0"),
             ("1.0.0 - 1.2.0", "v1.0.0 1.2"),
-            (">=1.0.0-0 <2.0.0", "1.0.0-rc.1 v1.0.0 1.2 1.2.3+b 1.3.0-a"),
             (">0.9.0-0 <1.0.0", "0.9.0 1.0.0-rc.1"),
         ] {
             let parsed = Range::parse(range).unwrap();
@@ -109,7 +158,7 @@ mod tests {
                 all.split(' ').filter(|it| version(it).is_some_and(|it| parsed.contains(&it))).collect();
             assert_eq!(found.join(" "), expected, "{range}");
         }
-        for wrong in ["", "latest", ">=", "1 ||", "=>1", "<*", "1.2.3.4"] {
+        for wrong in ["", "latest", ">=", "1 ||", "==1", "1 -", "1.2.3.4", "1..2", "1.2-"] {
             assert!(Range::parse(wrong).is_err(), "{wrong}");
         }
     }

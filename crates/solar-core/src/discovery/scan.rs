@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use super::hints::{Hint, Hints};
+use fair_queue::UniqueQueue;
+
+use super::hints::{Hint, Hints, MAX_WAITING};
+use super::passed::Passed;
 use super::scope::Scope;
 use crate::condition::fit_text;
 use crate::moment::Moment;
@@ -15,6 +18,8 @@ pub(super) const MAX_VERSIONS: usize = 10_000;
 const BATCH: usize = 16;
 /// A scan stops after this many jobs in a row in which the registry has answered nothing.
 const MAX_OUTAGES: u32 = 3;
+/// The jobs for tags that webhooks have named, but that the registry does not list. Each waits for its tags in vain.
+const MAX_UNLISTED: usize = 2;
 const MAX_MESSAGE: usize = 512;
 
 /// Why a version has no ComponentVersion.
@@ -131,13 +136,44 @@ pub(super) enum Results {
     Settled,
 }
 
+/// The sorts of jobs that take turns, so that a flood of webhooks stops neither a scan nor the webhooks of real pushes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Lane {
+    /// Webhooks for repositories that have versions.
+    Known,
+    /// Webhooks for other repositories. The latest comes first, so that it does not wait for an earlier flood.
+    New,
+    Unlisted,
+    Scan,
+}
+
+/// What waits for its turn.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Turn {
+    /// The webhooks for this repository.
+    Hinted(String),
+    Unlisted,
+    Scan,
+}
+
+/// What webhooks have said about a repository.
+#[derive(Debug, Default)]
+struct Hinted {
+    tags: BTreeSet<String>,
+    has_deletions: bool,
+}
+
 /// The progress and the results of the scans of one scope.
 #[derive(Debug, Default)]
 pub struct Scan {
     mark: String,
-    /// The jobs for webhooks, which come first.
+    /// The jobs for listed tags that webhooks have named, which come first.
     urgent: VecDeque<Job>,
+    hinted: BTreeMap<String, Hinted>,
+    /// The jobs for named tags that are not listed. A registry may send its event before it lists the tag.
+    unlisted: VecDeque<Job>,
     queue: VecDeque<Job>,
+    turns: UniqueQueue<Turn, Lane>,
     running: Option<Job>,
     /// Whether a user or a flood of webhooks has asked for a full scan.
     is_requested: bool,
@@ -155,6 +191,8 @@ pub struct Scan {
     tags: usize,
     pub(super) results: Results,
     pub(super) repositories: BTreeMap<String, Repository>,
+    /// The tags that are not read, by repository.
+    pub(super) passed: BTreeMap<String, Passed>,
     /// Why the last full scan is incomplete.
     pub(super) failure: Option<String>,
     pub(super) is_cut: bool,
@@ -170,29 +208,45 @@ impl Scan {
         }
     }
 
-    /// Returns whether it takes hints now. Meanwhile they wait outside, where equal ones count once.
-    pub fn takes_hints(&self) -> bool {
-        self.urgent.is_empty() && self.running.is_none()
-    }
-
-    /// Queues one job for each repository in `hints`.
+    /// Queues one job for each repository in `hints`. Too many of them request a full scan instead.
     pub fn hint(&mut self, scope: &Scope, hints: Hints) {
-        let mut places: BTreeMap<String, (BTreeSet<String>, bool)> = BTreeMap::new();
         for hint in hints.0 {
-            match hint {
-                Hint::Pushed(repository, tag) => drop(places.entry(repository).or_default().0.insert(tag)),
-                Hint::Deleted(repository) => places.entry(repository).or_default().1 = true,
-                Hint::Everything => self.is_requested = true,
+            let Some(name) = hint.repository() else {
+                self.is_requested = true;
+                continue;
+            };
+            if !scope.has(name) {
+                continue;
             }
-        }
-        for (repository, (named, has_deletions)) in places.into_iter().filter(|(it, _)| scope.has(it)) {
-            self.urgent.push_back(Job::Tags { repository, named: Some(named), has_deletions });
+            let has_versions = |it: &Repository| it.tags.values().any(|outcome| *outcome == Outcome::Known);
+            let lane =
+                if self.repositories.get(name).is_some_and(has_versions) { Lane::Known } else { Lane::New };
+            let waiting = match self.hinted.get(name) {
+                Some(hinted) => hinted.tags.len(),
+                None if lane == Lane::Known => 0,
+                None => self.hinted.len(),
+            };
+            if waiting >= MAX_WAITING {
+                self.is_requested = true;
+                continue;
+            }
+            let push = if lane == Lane::New { UniqueQueue::push_front } else { UniqueQueue::push_back };
+            push(&mut self.turns, &[lane], Turn::Hinted(name.to_owned()));
+            let hinted = self.hinted.entry(name.to_owned()).or_default();
+            match hint {
+                Hint::Pushed(_, tag) => drop(hinted.tags.insert(tag)),
+                _ => hinted.has_deletions = true,
+            }
         }
     }
 
     /// Returns whether the results are complete.
     pub fn is_idle(&self) -> bool {
-        self.running.is_none() && self.urgent.is_empty() && self.queue.is_empty()
+        self.running.is_none()
+            && self.urgent.is_empty()
+            && self.hinted.is_empty()
+            && self.unlisted.is_empty()
+            && self.queue.is_empty()
     }
 
     /// Returns the next job, or when to ask again. `jitter` is from 0 to 1.
@@ -212,8 +266,29 @@ impl Scan {
         if let Some(until) = self.paused_until.filter(|until| *until > now && !self.is_idle()) {
             return Err(Some(until));
         }
-        self.running = self.urgent.pop_front().or_else(|| self.queue.pop_front());
+        self.running = self.urgent.pop_front().or_else(|| self.take_turn());
         self.running.clone().ok_or(self.due)
+    }
+
+    fn take_turn(&mut self) -> Option<Job> {
+        self.turns.push_back(&[Lane::Unlisted], Turn::Unlisted);
+        self.turns.push_back(&[Lane::Scan], Turn::Scan);
+        loop {
+            let job = match self.turns.pop_front()? {
+                Turn::Hinted(repository) => {
+                    self.hinted.remove(&repository).map(|Hinted { tags, has_deletions }| Job::Tags {
+                        repository,
+                        named: Some(tags),
+                        has_deletions,
+                    })
+                }
+                Turn::Unlisted => self.unlisted.pop_front(),
+                Turn::Scan => self.queue.pop_front(),
+            };
+            if job.is_some() {
+                return job;
+            }
+        }
     }
 
     fn schedule(&mut self, scope: &Scope, now: Moment, jitter: f64) {
@@ -243,6 +318,7 @@ impl Scan {
         let names: BTreeSet<_> = repositories.into_iter().filter(|it| scope.has(it)).collect();
         self.is_cut |= names.len() > MAX_VERSIONS;
         self.repositories.retain(|name, _| !is_complete || names.contains(name));
+        self.passed.retain(|name, _| !is_complete || names.contains(name));
         self.tags = self.repositories.values().map(|it| it.tags.len()).sum();
         let job = |repository: String| {
             // The job that has failed may have been for a deletion.
@@ -320,28 +396,44 @@ impl Scan {
     ) {
         let mut earlier = self.repositories.remove(&name).unwrap_or_default().tags;
         self.tags -= earlier.len();
-        // A registry may send its event before it lists the tag.
-        let tags: BTreeSet<_> = tags.into_iter().chain(named.iter().flatten().cloned()).collect();
-        let mut tags = scope.select(tags.into_iter().collect());
-        self.is_cut |= tags.len() > MAX_VERSIONS - self.tags;
-        tags.truncate(MAX_VERSIONS - self.tags);
+        let listed: BTreeSet<_> = tags.into_iter().collect();
+        let (mut unlisted, _) =
+            scope.select(&name, named.iter().flat_map(|it| it.difference(&listed)).cloned());
+        unlisted.truncate(BATCH);
+        let (mut tags, passed) = scope.select(&name, listed);
+        self.passed.remove(&name);
+        if passed != Passed::default() && self.passed.len() < MAX_VERSIONS {
+            self.passed.insert(name.clone(), passed);
+        }
+        let room = MAX_VERSIONS - self.tags;
+        self.is_cut |= tags.len() > room;
+        tags.extend(unlisted.iter().cloned());
+        tags.truncate(room);
         self.tags += tags.len();
-        let is_named = |tag: &String| named.as_ref().is_some_and(|named| named.contains(tag));
-        let mut wanted = [Vec::new(), Vec::new()];
+        let (mut urgent, mut awaited, mut others) = (Vec::new(), Vec::new(), Vec::new());
         let mut kept = BTreeMap::new();
         for tag in tags {
-            let outcome = earlier.remove(&tag);
-            if named.is_none() || is_named(&tag) || outcome.is_none() {
-                wanted[usize::from(!is_named(&tag))]
-                    .push((tag.clone(), outcome.clone().unwrap_or(Outcome::Unread)));
+            let last = earlier.remove(&tag);
+            let wanted = match &named {
+                Some(_) if unlisted.contains(&tag) => Some(&mut awaited),
+                Some(named) if named.contains(&tag) => Some(&mut urgent),
+                Some(_) if last.is_some() => None,
+                _ => Some(&mut others),
+            };
+            let last = last.unwrap_or(Outcome::Unread);
+            if let Some(wanted) = wanted {
+                wanted.push((tag.clone(), last.clone()));
             }
-            kept.insert(tag, outcome.unwrap_or(Outcome::Unread));
+            kept.insert(tag, last);
         }
         let job =
             |tags: &[(String, Outcome)]| Job::Versions { repository: name.clone(), tags: tags.to_vec() };
-        let [first, others] = wanted;
-        first.chunks(BATCH).rev().for_each(|tags| self.urgent.push_front(job(tags)));
-        others.chunks(BATCH).rev().for_each(|tags| self.queue.push_front(job(tags)));
+        for (tags, queue) in
+            [(urgent, &mut self.urgent), (awaited, &mut self.unlisted), (others, &mut self.queue)]
+        {
+            tags.chunks(BATCH).rev().for_each(|tags| queue.push_front(job(tags)));
+        }
+        self.unlisted.truncate(MAX_UNLISTED);
         if !kept.is_empty() {
             self.repositories.insert(name, Repository { failure: None, tags: kept });
         }

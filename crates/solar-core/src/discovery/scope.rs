@@ -9,6 +9,7 @@ use solar_api as api;
 use solar_api::conditions::discovered::{INVALID_SPEC, REGISTRY_NOT_CONFIGURED, TYPE};
 use solar_api::names::{RECONCILE_ANNOTATION, WEBHOOK_HINTS_ANNOTATION};
 
+use super::passed::{Passed, Sample};
 use super::range::{self, Range};
 use crate::cache::Cache;
 use crate::component::CachedComponent;
@@ -261,16 +262,35 @@ impl Scope {
         }
     }
 
-    /// Returns the tags that are versions in the range, the highest first.
-    pub(super) fn select(&self, tags: Vec<String>) -> Vec<String> {
-        let versions = tags
+    /// Returns whether `version` is outside the range, so that scans do not read it.
+    pub fn passes_over(&self, version: &str) -> bool {
+        self.range.as_ref().zip(range::version(version)).is_some_and(|(range, it)| !range.contains(&it))
+    }
+
+    /// Returns the tags of `repository` that are versions in the range, the highest first, and the others.
+    pub(super) fn select(
+        &self,
+        repository: &str,
+        tags: impl IntoIterator<Item = String>,
+    ) -> (Vec<String>, Passed) {
+        let (mut versions, mut others) = (Vec::new(), Vec::new());
+        for tag in tags {
+            match check_tag(&tag).ok().and_then(|()| range::version(&self.version(&tag))) {
+                Some(version) => versions.push((version, tag)),
+                None => others.push(tag),
+            }
+        }
+        versions.sort_unstable_by(|one, other| other.cmp(one));
+        let (inside, outside): (Vec<_>, Vec<_>) = versions
             .into_iter()
-            .filter(|tag| check_tag(tag).is_ok())
-            .filter_map(|tag| Some((range::version(&self.version(&tag))?, tag)));
-        let mut versions: Vec<_> =
-            versions.filter(|(it, _)| self.range.as_ref().is_none_or(|range| range.contains(it))).collect();
-        versions.sort_unstable();
-        versions.into_iter().rev().map(|(_, tag)| tag).collect()
+            .partition(|(it, _)| self.range.as_ref().is_none_or(|range| range.contains(it)));
+        let named =
+            |tag| if self.source == Source::Descriptors { format!("{repository}:{tag}") } else { tag };
+        let passed = Passed {
+            outside: Sample::of(outside.into_iter().map(|(_, tag)| named(tag))),
+            others: Sample::of(others.into_iter().map(named)),
+        };
+        (inside.into_iter().map(|(_, tag)| tag).collect(), passed)
     }
 }
 

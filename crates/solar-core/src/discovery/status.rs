@@ -9,6 +9,7 @@ use solar_api::conditions::discovered::{
 };
 use solar_api::{DiscoveryStatus, SkippedVersion};
 
+use super::passed::Sample;
 use super::scan::{MAX_VERSIONS, Outcome, Results, Scan};
 use super::scope::{Owner, Scope};
 use crate::condition::{self, Wanted};
@@ -93,11 +94,15 @@ fn verdict(scope: &Scope, scan: &Scan, result: &DiscoveryStatus) -> Wanted {
         return Wanted::no(TYPE, TOO_MANY_VERSIONS, message);
     }
     let is_empty = result.repositories == 0;
+    let passed = Sample::sentence("Outside the range", scan.passed.values().map(|it| &it.outside))
+        + &Sample::sentence("Not versions", scan.passed.values().map(|it| &it.others));
     if is_empty && scope.source != super::Source::Descriptors {
         return Wanted::no(
             TYPE,
             NO_VERSIONS,
-            "The repository is missing, or has no tag in the range: check spec.repository and spec.semver",
+            format!(
+                "The repository is missing, or has no tag in the range: check spec.repository and spec.semver{passed}"
+            ),
         );
     }
     let settings = &scope.registry.discovery;
@@ -109,7 +114,7 @@ fn verdict(scope: &Scope, scan: &Scan, result: &DiscoveryStatus) -> Wanted {
     let first = first
         .or_else(|| is_empty.then(|| ". No component matches spec.hostname and spec.discovery".to_owned()));
     let message = format!(
-        "Versions: {} found, {} skipped{}{}",
+        "Versions: {} found, {} skipped{}{}{passed}",
         result.versions,
         result.skipped,
         if is_off { ". The webhook is off without spec.webhookSecretRef" } else { "" },

@@ -1,6 +1,7 @@
 //! The cached part of a Registry.
 
 use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
@@ -57,6 +58,12 @@ pub fn serving<'a>(
     on_host
         .filter(|it| hostname::is_within(repository, &it.hostname.path))
         .min_by_key(|it| Reverse(it.hostname.path.len()))
+}
+
+/// Returns the pull Secret of each Registry in `namespace` that names one, by its hostname.
+pub fn pull_secrets(cache: &Cache, namespace: &Arc<str>) -> BTreeMap<String, String> {
+    let registries = cache.registries.by(&IndexKey::Namespace(namespace.clone()));
+    registries.filter_map(|it| Some((it.hostname.to_string(), it.pull.as_ref()?.secret.clone()?))).collect()
 }
 
 impl CachedRegistry {

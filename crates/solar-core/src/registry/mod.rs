@@ -4,5 +4,5 @@ mod cached;
 mod check;
 mod triggers;
 
-pub use cached::{CachedRegistry, REGISTRY, serving};
+pub use cached::{CachedRegistry, REGISTRY, pull_secrets, serving};
 pub use check::*;

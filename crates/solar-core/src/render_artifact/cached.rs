@@ -10,7 +10,9 @@ use solar_api::conditions::{render_task, summary};
 use crate::actor::ActorKind;
 use crate::condition::{self, Wanted};
 use crate::coordinates::Coordinates;
+use crate::discovery::{COPY_TAG_PREFIX, Location};
 use crate::interner::Interner;
+use crate::layout;
 use crate::object::{Meta, ObjectName};
 use crate::packed::Packed;
 use crate::summary::Summary;
@@ -44,6 +46,23 @@ impl CachedRenderArtifact {
         self.meta.terminating
             && condition::find(&self.status.get().conditions, cleanup)
                 .is_some_and(|it| it.reason == api::conditions::oci_cleanup::DELETION_PENDING)
+    }
+
+    /// Returns what its tag holds, if that is something that no RenderArtifact in its namespace may delete.
+    pub fn foreign_content(&self) -> Option<&'static str> {
+        let (Coordinates { repository, tag, .. }, namespace) =
+            (&*self.coordinates, &*self.meta.name.namespace);
+        match layout::component_namespace(repository) {
+            Some(owner) if owner != namespace => Some("a chart of a Component in another namespace"),
+            Some(_) => tag.starts_with(COPY_TAG_PREFIX).then_some("a chart that discovery has copied"),
+            None => {
+                // A Registry's path or a namespace may look like the prefix of descriptors, but not like their domain.
+                let name = Location::of(repository)?.name;
+                let has_domain = name.split_once('/').is_some_and(|(first, _)| first.contains('.'));
+                (has_domain || !layout::is_for_targets_in(namespace, repository))
+                    .then_some("a component descriptor")
+            }
+        }
     }
 
     /// Returns the chart's address for the status.
@@ -170,7 +189,7 @@ impl CachedObject for CachedRenderArtifact {
             IndexKey::Repository(Box::new((namespace.clone(), shared))),
             IndexKey::tag(namespace, &path, tag),
         ];
-        keys.extend(crate::layout::parse_release_repository(&path).map(IndexKey::Release));
+        keys.extend(layout::parse_release_repository(&path).map(IndexKey::Release));
         keys.extend(self.registry.clone().map(IndexKey::Registry));
         keys.extend(IndexKey::into_another(&self.meta.name, self.registry.as_ref()));
         if self.meta.terminating {

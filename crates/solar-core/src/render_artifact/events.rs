@@ -1,6 +1,7 @@
 //! The events that the actor of a RenderArtifact reports to its memory, besides its own writes.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use super::CachedRenderArtifact;
 use super::cleanup::{Cleanup, CleanupProblem, Delay};
@@ -11,6 +12,9 @@ use crate::backoff::FailedCheck;
 use crate::moment::Moment;
 use crate::object::ObjectName;
 use crate::retry;
+
+/// The shortest time between two checks for clusters that cannot fetch a chart. Thousands may share it.
+const BETWEEN_DOUBTS: Duration = Duration::from_mins(1);
 
 impl ArtifactMemory {
     /// A reconcile begins. Requests of an earlier leader may take effect until `quiet_until`.
@@ -103,6 +107,16 @@ impl ArtifactMemory {
     /// The next regular check is due then.
     pub fn schedule_check(&mut self, due: Option<Moment>) {
         self.life.checks.due = due;
+    }
+
+    /// A cluster cannot fetch the chart, so the next check is brought forward.
+    pub fn unfetched(&mut self, now: Moment) {
+        let checks = &mut self.life.checks;
+        let next = match checks.doubted {
+            Some(planned) if planned >= now => planned,
+            last => last.map_or(now, |last| now.max(last + BETWEEN_DOUBTS)),
+        };
+        (checks.doubted, checks.due) = (Some(next), Some(checks.due.map_or(next, |due| due.min(next))));
     }
 
     /// A check of the tag begins.

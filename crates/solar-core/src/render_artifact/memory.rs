@@ -113,6 +113,8 @@ pub(super) struct Checks {
     pub(super) due: Option<Moment>,
     /// The earliest time of the next check after a failed one.
     pub(super) not_before: Option<Moment>,
+    /// The time of the last check that the report of a cluster has caused.
+    pub(super) doubted: Option<Moment>,
     /// Consecutive failed checks.
     pub(super) failures: u32,
     /// The digest that the last check missed. The tag may come back, and a replaced chart is not pushed again.

@@ -298,6 +298,9 @@ fn terminating(
     ) {
         return ArtifactStep::SkipTag(format!("no registry can have such a tag: {fault}"));
     }
+    if let Some(what) = artifact.foreign_content() {
+        return ArtifactStep::SkipTag(format!("the tag holds {what}"));
+    }
     if artifact.is_overwritten() {
         return ArtifactStep::SkipTag("the tag holds a chart that another client pushed".to_owned());
     }

@@ -54,16 +54,6 @@ impl Admissions {
         false
     }
 
-    /// Reserves a slot for `task` for a moment. Returns `false` if none is free; then the task waits for its turn.
-    pub fn reserve(&mut self, task: &ActorKey, origin: &Origin, now: Moment) -> bool {
-        let is_free = self.take(task, origin, now);
-        if is_free {
-            self.in_use -= 1;
-            self.kept.insert(task.clone(), now + KEPT_FOR);
-        }
-        is_free
-    }
-
     /// Frees a slot. Returns the task to wake for it.
     pub fn give_back(&mut self, now: Moment) -> Option<ActorKey> {
         self.in_use = self.in_use.saturating_sub(1);

@@ -14,7 +14,7 @@ use crate::object::{ControllerRef, Meta, ObjectName, OwnerKind, SharedList, anno
 use crate::packed::Packed;
 use crate::pull_access::PullAccess;
 use crate::table::{CachedObject, IndexKey};
-use crate::{content, layout, names};
+use crate::{content, footprint, interruption, layout, names};
 
 /// The actors of RenderTasks.
 pub const RENDER_TASK: ActorKind = ActorKind("RenderTask");
@@ -117,6 +117,10 @@ pub struct CachedRenderTask {
     pub render_request: Option<Box<str>>,
     /// Whether this process saw the task being created. The watch sets it.
     pub seen_created: bool,
+    /// Whether it has a note about an attempt without a result.
+    was_interrupted: bool,
+    /// The memory that it takes to render it.
+    pub memory: usize,
     /// Status as stored.
     pub status: Packed<api::RenderTaskStatus>,
 }
@@ -125,6 +129,14 @@ impl CachedRenderTask {
     /// Returns the name of the RenderArtifact for the chart.
     pub fn artifact(&self) -> &ObjectName {
         &self.artifact
+    }
+
+    /// Returns whether its render may have ended an earlier process.
+    pub fn is_suspect(&self) -> bool {
+        use api::conditions::render_task::{JOB_FAILED, JOB_SUCCEEDED};
+        let has_result =
+            || self.conditions().iter().any(|it| [JOB_SUCCEEDED, JOB_FAILED].contains(&&*it.type_));
+        self.was_interrupted || !self.seen_created && !has_result()
     }
 
     /// Returns the name of a bootstrap chart.
@@ -149,6 +161,7 @@ impl From<&api::RenderTask> for CachedRenderTask {
         let name = spec.bootstrap.as_ref().map(|bootstrap| bootstrap.chart.name.as_str());
         let resources = spec.release.iter().map(|release| &release.input.resources);
         let secrets = resources.flat_map(content::secrets_of);
+        let render_request = annotation(&task.metadata, api::names::RENDER_REQUEST_ANNOTATION);
         Self {
             controller: ControllerRef::of(&task.metadata).map(Arc::new),
             owner_kind: spec.owner_kind.as_str().into(),
@@ -166,7 +179,12 @@ impl From<&api::RenderTask> for CachedRenderTask {
             registry: spec.registry_ref.as_ref().map(|reference| ObjectName::referred(reference, namespace)),
             push_secret: spec.push_secret_ref.as_ref().map(|secret| meta.name.sibling(secret.name.as_str())),
             plain_http: spec.plain_http,
-            render_request: annotation(&task.metadata, api::names::RENDER_REQUEST_ANNOTATION),
+            was_interrupted: interruption::count(
+                &task.metadata,
+                render_request.as_deref().unwrap_or_default(),
+            ) > 0,
+            render_request,
+            memory: footprint::to_process(spec),
             seen_created: false,
             status: task.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,

@@ -6,9 +6,8 @@ use jiff::Timestamp;
 use solar_api::conditions::{render_task as reason, summary};
 use solar_api::{RenderTaskStatus, Target};
 
-use super::Fault;
 use super::memory::{DIGEST_LAG, Pause, Submission, TaskMemory};
-use super::status::{failed_status, failure, has_failed_finally, is_true, set, write, write_result};
+use super::status::{failure, has_failed_finally, is_true, set, write, write_result};
 use crate::cache::Cache;
 use crate::condition;
 use crate::event::NewEvent;
@@ -16,7 +15,7 @@ use crate::moment::Moment;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_task::CachedRenderTask;
 
-/// The number of attempts without any result before the task fails. The task itself may crash the process.
+/// The value of `status.attempts` that marks a failure as final.
 pub const MAX_ATTEMPTS: i32 = 3;
 /// How long a task waits before its status shows that it is scheduled.
 pub const SCHEDULED_AFTER: Duration = Duration::from_secs(2);
@@ -32,8 +31,6 @@ pub struct TaskView<'a> {
     pub artifact: Option<&'a CachedRenderArtifact>,
     /// Whether the task may push: its Target uses the artifact, or no Target owns the task.
     pub bound: bool,
-    /// Whether this process saw the task being created. Then no earlier attempt can have crashed a process.
-    pub seen_created: bool,
     /// Registry, ReferenceGrant and host as text. The text changes with any of them.
     pub fingerprint: &'a str,
     /// How long a task that [`is_lost`] waits for its Target; `None` if this task is not lost.
@@ -46,8 +43,6 @@ pub struct TaskView<'a> {
 pub enum TaskStep {
     /// Write the status, then record the event.
     WriteStatus(RenderTaskStatus, Option<NewEvent>),
-    /// Reserve a slot, before the attempt is counted.
-    Reserve,
     /// Submit a job.
     Submit,
     /// Read the Target that the task names, and delete the task if there is none.
@@ -73,7 +68,7 @@ pub fn next(
     }
     memory.result = None;
     if let Submission::Sent(sent) = memory.submission {
-        return out(task, view, memory, sent, now, wall);
+        return out(task, memory, sent, now, wall);
     }
     if !view.bound {
         // A new binding is a change, which ends the wait.
@@ -100,7 +95,7 @@ pub fn next(
     if let Some(wait) = not_yet(task, view, memory, now) {
         return wait;
     }
-    if let Some(step) = before_attempt(task, view, memory, wall) {
+    if let Some(step) = before_attempt(task, memory, wall) {
         return step;
     }
     memory.waiting_since.get_or_insert(now);
@@ -109,21 +104,9 @@ pub fn next(
         _ => {
             memory.submission = Submission::None;
             memory.submitted_with = Some((view.fingerprint.to_owned(), denied_mark(view)));
-            submission(task, view, memory)
+            TaskStep::Submit
         }
     }
-}
-
-/// Returns the step that asks the pool for a slot or a job.
-fn submission(task: &CachedRenderTask, view: &TaskView<'_>, memory: &TaskMemory) -> TaskStep {
-    if is_uncounted(task, view, memory) { TaskStep::Reserve } else { TaskStep::Submit }
-}
-
-/// Returns whether the next attempt must be counted: an earlier one may have crashed the process.
-fn is_uncounted(task: &CachedRenderTask, view: &TaskView<'_>, memory: &TaskMemory) -> bool {
-    let is_resolved = is_true(task, reason::JOB_FAILED) || is_true(task, reason::JOB_SUCCEEDED);
-    let is_counted = memory.counted.is_some_and(|wanted| attempts(task) >= wanted);
-    !is_resolved && !requested(task) && !view.seen_created && !is_counted
 }
 
 /// Returns whether another attempt is needed.
@@ -184,33 +167,10 @@ fn not_yet(
 }
 
 /// Returns the status that must be written before an attempt starts.
-fn before_attempt(
-    task: &CachedRenderTask,
-    view: &TaskView<'_>,
-    memory: &mut TaskMemory,
-    wall: Timestamp,
-) -> Option<TaskStep> {
+fn before_attempt(task: &CachedRenderTask, memory: &mut TaskMemory, wall: Timestamp) -> Option<TaskStep> {
     let failed = is_true(task, reason::JOB_FAILED);
     let requested = requested(task);
     let unresolved = !failed && !is_true(task, reason::JOB_SUCCEEDED);
-    if is_uncounted(task, view, memory) {
-        if attempts(task) >= MAX_ATTEMPTS {
-            let message = format!(
-                "{MAX_ATTEMPTS} attempts ended without a result, perhaps with the process; change the input, or set \
-                 the annotation {} to a new value to try again",
-                solar_api::names::RENDER_REQUEST_ANNOTATION
-            );
-            return failed_status(task, wall, &message, &Fault::Input);
-        }
-        // An attempt that waits for a slot cannot crash the process.
-        if memory.submission != Submission::SlotReserved {
-            return None;
-        }
-        let mut status = task.status.get();
-        status.attempts = Some(attempts(task) + 1);
-        memory.counted = status.attempts;
-        return write(task, status, None, wall);
-    }
     // While the tag is taken, attempts do not change the status.
     if !requested && (!failed || is_tag_taken(task)) {
         return None;
@@ -223,7 +183,6 @@ fn before_attempt(
         let message = before.message.clone();
         set(&mut status, task, reason::JOB_FAILED, false, reason::RETRYING, &message, wall);
     }
-    memory.counted = Some(0);
     memory.again = requested && !unresolved && !failed;
     write(task, status, None, wall)
 }
@@ -231,7 +190,6 @@ fn before_attempt(
 /// The step while a submission is running. It is repeated if there was no answer for long.
 fn out(
     task: &CachedRenderTask,
-    view: &TaskView<'_>,
     memory: &mut TaskMemory,
     sent: Moment,
     now: Moment,
@@ -240,7 +198,7 @@ fn out(
     let again = sent + RESUBMIT_DELAY;
     if now >= again {
         memory.submitted(now);
-        return submission(task, view, memory);
+        return TaskStep::Submit;
     }
     match waiting(task, memory, now, wall) {
         TaskStep::Wait(until) => TaskStep::Wait(Some(until.map_or(again, |until| until.min(again)))),
@@ -282,11 +240,6 @@ pub(super) fn denied_mark(view: &TaskView<'_>) -> String {
             artifact.status.get().digest
         ),
     }
-}
-
-fn attempts(task: &CachedRenderTask) -> i32 {
-    // A negative number would allow more attempts than intended.
-    task.status.get().attempts.unwrap_or_default().max(0)
 }
 
 /// Returns whether `task` has no owner reference, and the Target that its spec names does not exist. While a backup is

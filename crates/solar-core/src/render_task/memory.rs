@@ -22,10 +22,8 @@ pub(super) enum Submission {
     /// Nothing. The task submits a job when it needs an attempt.
     #[default]
     None,
-    /// A request for a slot or a job, last sent at this time. An answer or the end of the job follows.
+    /// A job, last sent at this time. An answer or the end of the job follows.
     Sent(Moment),
-    /// A slot for the next job. The task counts the attempt, then submits it.
-    SlotReserved,
 }
 
 /// Why a task does not begin its next attempt. It begins at `until`, or as soon as the remembered state changes.
@@ -54,8 +52,6 @@ pub struct TaskMemory {
     stale: u32,
     /// Consecutive temporary failures.
     failures: u32,
-    /// The number of attempts that the status must show before the next one starts.
-    pub(super) counted: Option<i32>,
     /// Whether a person has requested to render an existing chart again, and the status shows the request.
     pub(super) again: bool,
     /// The digest that the last job pushed, and when. The watch may not show it yet.
@@ -65,7 +61,7 @@ pub struct TaskMemory {
 }
 
 impl TaskMemory {
-    /// Notes that the pool was asked for a slot or a job.
+    /// Notes that the pool was sent a job.
     pub fn submitted(&mut self, now: Moment) {
         self.submission = Submission::Sent(now);
     }
@@ -86,14 +82,8 @@ impl TaskMemory {
         self.refused_until = Some(until);
     }
 
-    /// Notes that the pool keeps a slot for the next job.
-    pub fn slot_reserved(&mut self) {
-        self.submission = Submission::SlotReserved;
-        self.refused_until = None;
-    }
-
-    /// Notes that the pool was told to drop the task.
-    pub fn withdrawn(&mut self) {
+    /// Notes that the pool has nothing of the task any more: it keeps a slot for the next job, or was told to drop the task.
+    pub fn left_pool(&mut self) {
         self.answered();
         self.refused_until = None;
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use solar_api::conditions::render_task as reason;
 
 use crate::delivery::cause::Cause;
+use crate::interruption::Halted;
 use crate::retry;
 
 /// The cause of a failed attempt.
@@ -80,4 +81,14 @@ pub enum JobOutcome {
         /// When to try again; `None` means when binding or artifact change.
         retry_after: Option<Duration>,
     },
+}
+
+impl From<Halted> for JobOutcome {
+    fn from(Halted { message, retry_after }: Halted) -> Self {
+        // A person may remove the note, which wakes no actor.
+        Self::Failed {
+            fault: Fault::External { retry_after: retry_after.map(|it| it.min(retry::JOB.longest)) },
+            message,
+        }
+    }
 }

@@ -49,12 +49,7 @@ fn succeeded_status(
     write(task, status, event, wall)
 }
 
-pub(super) fn failed_status(
-    task: &CachedRenderTask,
-    wall: Timestamp,
-    message: &str,
-    fault: &Fault,
-) -> Option<TaskStep> {
+fn failed_status(task: &CachedRenderTask, wall: Timestamp, message: &str, fault: &Fault) -> Option<TaskStep> {
     let mut status = task.status.get();
     status.conditions.retain(|condition| condition.type_ != reason::JOB_SUCCEEDED);
     status.digest = None;

@@ -32,6 +32,8 @@ pub struct CachedTarget {
     pub userdata: PayloadHash,
     /// The limit that the userdata exceeds.
     pub excess: Option<Excess>,
+    /// The memory that it takes to process the userdata.
+    pub memory: usize,
     /// When it was created, in seconds since 1970.
     pub created: i64,
     /// The earlier Targets of this cluster, the oldest first.
@@ -97,6 +99,7 @@ impl From<&api::Target> for CachedTarget {
             registry: ObjectName::referred(&target.spec.render_registry_ref, &meta.name.namespace),
             userdata: PayloadHash::of_object(target.spec.userdata.as_ref()),
             excess: Excess::of(Field::Userdata, target.spec.userdata.as_ref()),
+            memory: crate::footprint::to_process(&target.spec.userdata),
             suspended: annotation(&target.metadata, api::names::SUSPEND_ANNOTATION).as_deref()
                 == Some("true"),
             reconcile_request: annotation(&target.metadata, api::names::RECONCILE_ANNOTATION),

@@ -4,15 +4,18 @@
 //! | --- | --- |
 //! | `cached`, `triggers` | the cached part of a report, and the actors that a change affects |
 //! | `standing` | whether a report counts: its Target and its age |
+//! | `unfetched` | the charts to look for when a cluster cannot fetch one |
 //! | `counts` | the number of Targets by their condition `Installed` |
 
 mod cached;
 mod counts;
 mod standing;
 mod triggers;
+mod unfetched;
 
 pub use cached::{CachedReport, Chart, Health, Observation, TARGET_REPORT, arrival};
 pub use counts::InstallationCounts;
 pub use standing::{
     DEFAULT_INTERVAL, Plan, Silence, interval, is_shown_as_silent, last_observation, plan, standing,
 };
+pub use unfetched::{Unfetched, unfetched};

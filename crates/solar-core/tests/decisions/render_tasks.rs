@@ -17,13 +17,8 @@ use solar_core::target::CachedTarget;
 
 use crate::support::{at, bootstrap_task_spec, meta, moment, target};
 
-const VIEW: TaskView<'static> = TaskView {
-    artifact: None,
-    bound: true,
-    seen_created: true,
-    fingerprint: "registry there",
-    lost_grace: None,
-};
+const VIEW: TaskView<'static> =
+    TaskView { artifact: None, bound: true, fingerprint: "registry there", lost_grace: None };
 
 fn seconds(seconds: u64) -> Moment {
     Moment::START + Duration::from_secs(seconds)
@@ -58,12 +53,6 @@ fn step_after(
     next(task, view, memory, now)
 }
 
-fn with_slot() -> TaskMemory {
-    let mut memory = TaskMemory::default();
-    memory.slot_reserved();
-    memory
-}
-
 /// The memory of a fresh task that has submitted its job at `now`.
 fn submitted_at(now: Moment) -> TaskMemory {
     let mut memory = TaskMemory::default();
@@ -91,28 +80,16 @@ fn external_fault(message: &str) -> JobOutcome {
 }
 
 #[test]
-fn a_task_whose_creation_was_seen_is_submitted_without_a_status_write() {
+fn a_new_task_is_submitted_without_a_status_write() {
     assert_eq!(next(&fresh(), &VIEW, &mut TaskMemory::default(), seconds(0)), TaskStep::Submit);
 }
 
 #[test]
-fn attempts_of_other_tasks_are_counted_and_limited_to_three() {
-    let view = TaskView { seen_created: false, ..VIEW };
-    let mut memory = TaskMemory::default();
-    // Waiting for a slot is not an attempt.
-    for at in [0, 1, 60] {
-        assert_eq!(next(&fresh(), &view, &mut memory, seconds(at)), TaskStep::Reserve);
-    }
-    memory.slot_reserved();
-    let counted = written(next(&fresh(), &view, &mut memory, seconds(60)));
-    assert_eq!(counted.attempts, Some(1));
-    assert_eq!(next(&task(counted), &view, &mut memory, seconds(60)), TaskStep::Submit);
-
-    let used_up = api::RenderTaskStatus { attempts: Some(MAX_ATTEMPTS), ..Default::default() };
-    let status = written(next(&task(used_up), &view, &mut TaskMemory::default(), seconds(0)));
-    assert!(condition::is_true(&status.conditions, "JobFailed"));
-    let given_up = task(status);
-    assert_eq!(next(&given_up, &view, &mut TaskMemory::default(), seconds(900)), TaskStep::Wait(None));
+fn only_a_task_without_a_result_from_before_the_start_may_have_ended_a_process() {
+    let [failed, done] = [external_fault("registry away"), succeeded()].map(|outcome| after(outcome).0);
+    let mut new = fresh();
+    new.seen_created = true;
+    assert_eq!([fresh(), new, failed, done].map(|task| task.is_suspect()), [true, false, false, false]);
 }
 
 #[test]
@@ -307,28 +284,6 @@ fn a_failed_status_write_is_repeated_and_counts_one_failure() {
 }
 
 #[test]
-fn no_attempt_starts_before_its_count_is_written() {
-    let view = TaskView { seen_created: false, ..VIEW };
-    // A negative number counts as zero.
-    for (before, after) in [(None, 1), (Some(1), 2), (Some(2), 3), (Some(-3), 1), (Some(i32::MIN), 1)] {
-        let task_before = task(api::RenderTaskStatus { attempts: before, ..Default::default() });
-        let mut memory = with_slot();
-        for _ in 0..2 {
-            let counted = written(next(&task_before, &view, &mut memory, seconds(0)));
-            assert_eq!(counted.attempts, Some(after));
-        }
-    }
-    for attempts in [3, i32::MAX] {
-        let used_up = task(api::RenderTaskStatus { attempts: Some(attempts), ..Default::default() });
-        let mut memory = TaskMemory::default();
-        for _ in 0..2 {
-            let given_up = written(next(&used_up, &view, &mut memory, seconds(0)));
-            assert_eq!(said(&given_up), ["JobFailed True JobFailed"]);
-        }
-    }
-}
-
-#[test]
 fn conditions_have_the_order_that_the_status_column_needs() {
     let mut memory = submitted_at(seconds(0));
     let scheduled = written(next(&fresh(), &VIEW, &mut memory, seconds(2)));
@@ -427,21 +382,9 @@ fn a_temporary_failure_is_retried_after_a_restart() {
 }
 
 #[test]
-fn an_attempt_that_ends_with_the_process_is_counted_by_the_next_process() {
-    let (failed, mut memory) = after(external_fault("registry away"));
-    let retrying = task(written(next(&failed, &VIEW, &mut memory, seconds(900))));
-    let view = TaskView { seen_created: false, ..VIEW };
-    let mut memory = with_slot();
-    let counted = written(next(&retrying, &view, &mut memory, seconds(0)));
-    assert_eq!(counted.attempts, Some(1));
-}
-
-#[test]
 fn a_person_can_request_another_attempt_after_the_last_one() {
-    let view = TaskView { seen_created: false, ..VIEW };
-    let used_up = task(api::RenderTaskStatus { attempts: Some(3), ..Default::default() });
-    let mut memory = TaskMemory::default();
-    let mut given_up = task(written(next(&used_up, &view, &mut memory, seconds(0))));
+    let (view, (mut given_up, mut memory)) = (VIEW, after(input_fault()));
+    assert_eq!(next(&given_up, &view, &mut memory, seconds(0)), TaskStep::Wait(None));
     given_up.render_request = Some("please".into());
     let retrying = written(next(&given_up, &view, &mut memory, seconds(1)));
     assert_eq!((retrying.attempts, retrying.observed_render_request.as_deref()), (None, Some("please")));
@@ -614,9 +557,6 @@ fn the_memory_is_needed_before_and_during_an_attempt() {
     let now = seconds(100);
     let (waiting, retries) = after(external_fault("registry away"));
     assert!(!retries.is_dispensable(&waiting, now), "a wait after a failure");
-    let mut counted = with_slot();
-    written(next(&fresh(), &TaskView { seen_created: false, ..VIEW }, &mut counted, now));
-    assert!(!counted.is_dispensable(&fresh(), now), "the attempt would be counted twice");
     let needed: [Need; 9] = [
         ("submitted", |memory| memory.submitted(moment(1))),
         ("result", |memory| ended(memory, input_fault())),

@@ -793,7 +793,7 @@ spec:
             nullable: true
             properties:
               attempts:
-                description: The number of attempts that a stop of the controller may have interrupted.
+                description: 3 after a failure that is final.
                 format: int32
                 maximum: 2147483647.0
                 minimum: -2147483648.0

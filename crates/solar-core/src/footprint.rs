@@ -11,8 +11,16 @@ const ITEM: usize = size_of::<Value>();
 /// The memory of a map with few entries. Its first node has room for eleven.
 const MAP: usize = 11 * (size_of::<String>() + size_of::<Value>());
 
+/// The copies of values that exist while they are put into a RenderTask or a chart.
+const COPIES: usize = 4;
+
+/// Returns about how much memory it takes to read `values` and pass them on.
+pub fn to_process(values: &impl Serialize) -> usize {
+    footprint(values) * COPIES
+}
+
 /// Returns about how many bytes `object` takes: its text, and the overhead of maps and lists.
-pub(super) fn footprint(object: &impl Serialize) -> usize {
+pub fn footprint(object: &impl Serialize) -> usize {
     let (mut text, mut overhead) = (Length(0), 0);
     // The types of solar-api always serialize.
     let _ = object.serialize(&mut Serializer::with_formatter(&mut text, Overhead(&mut overhead)));
