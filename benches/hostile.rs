@@ -1,5 +1,5 @@
 //! The worst inputs of each kind at once: the controller's peak memory, and how long a change in another namespace takes
-//! meanwhile. Arguments set how many there are of each; 1 and 10 by default. Asserts nothing.
+//! meanwhile. Arguments set how many there are of each; 1 and 10 by default. Asserts no figure.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement")]
 
 #[path = "../tests/support/components.rs"]
@@ -50,7 +50,11 @@ fn measure(git: &GitServer, times: usize) {
     let silent = silent.local_addr().unwrap();
     let hosts = format!("--git-allowed-hosts={},{silent}", git.host());
     let ca_file = format!("--git-ca-file={}", git.ca_file().display());
+    let namespaces =
+        format!("{},{NAMESPACE}", test_cluster::NAMESPACES.map(|name| cluster.namespace(name)).join(","));
     let flags = [
+        "--watch-namespace",
+        &namespaces,
         "--leader-elect=false",
         "--controllers=All",
         "--discovery",
@@ -85,6 +89,7 @@ fn measure(git: &GitServer, times: usize) {
             during.push(took);
         }
     }
+    assert!(!during.is_empty(), "the controller has not worked on the inputs");
     let status = std::fs::read_to_string(format!("/proc/{}/status", program.id())).unwrap_or_default();
     let peak = status
         .lines()
