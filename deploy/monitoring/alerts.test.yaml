@@ -375,6 +375,24 @@ tests:
               runbook: solar-controller docs troubleshoot#a-cluster-is-silent
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-is-silent
 
+  - name: SolarAgentTokenExpires
+    interval: 1m
+    input_series:
+      - series: solar_agent_tokens_expiring{namespace="solar-system", job="solar", pod="a"}
+        values: 0x4 2x30
+    alert_rule_test:
+      - alertname: SolarAgentTokenExpires
+        eval_time: 19m
+      - alertname: SolarAgentTokenExpires
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: solar-system, job: solar }
+            exp_annotations:
+              summary: An agent does not renew its token.
+              description: The tokens of 2 Targets expire soon, or have expired.
+              runbook: solar-controller docs troubleshoot#a-token-expires
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-token-expires
+
   - name: SolarApprovalOverdue
     interval: 1m
     input_series:

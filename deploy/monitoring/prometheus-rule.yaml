@@ -126,6 +126,18 @@ spec:
             runbook: solar-controller docs troubleshoot#a-cluster-is-silent
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-is-silent
 
+        # An agent renews its token after half of its lifetime, so this one has failed for long.
+        - alert: SolarAgentTokenExpires
+          expr: max by (namespace, job) (solar_agent_tokens_expiring) > 0
+          for: 15m
+          labels:
+            severity: warning
+          annotations:
+            summary: An agent does not renew its token.
+            description: 'The tokens of {{ $value }} Targets expire soon, or have expired.'
+            runbook: solar-controller docs troubleshoot#a-token-expires
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-token-expires
+
         # A rollout that soaks, is paused, or waits for a window or an approval has not stalled.
         - alert: SolarRolloutStalled
           expr: |

@@ -15,16 +15,16 @@ use crate::adapters::kubernetes::Problem;
 /// Objects per page. HelmReleases are large, and only a small part of each is kept.
 pub(super) const PAGE: u32 = 20;
 
-pub(super) fn helm_releases() -> ApiResource {
+pub(crate) fn helm_releases() -> ApiResource {
     ApiResource::from_gvk(&GroupVersionKind::gvk("helm.toolkit.fluxcd.io", "v2", "HelmRelease"))
 }
 
-pub(super) fn oci_repositories() -> ApiResource {
+pub(crate) fn oci_repositories() -> ApiResource {
     ApiResource::from_gvk(&GroupVersionKind::gvk("source.toolkit.fluxcd.io", "v1", "OCIRepository"))
 }
 
 /// Returns the API for a kind in one namespace, or else in all.
-pub(super) fn api(client: Client, namespace: Option<&str>, resource: &ApiResource) -> Api<DynamicObject> {
+pub(crate) fn api(client: Client, namespace: Option<&str>, resource: &ApiResource) -> Api<DynamicObject> {
     match namespace {
         Some(namespace) => Api::namespaced_with(client, namespace, resource),
         None => Api::all_with(client, resource),

@@ -8,6 +8,7 @@ mod fetch;
 pub mod flux;
 mod follow;
 mod schedule;
+pub mod token;
 mod workloads;
 
 use std::sync::Arc;

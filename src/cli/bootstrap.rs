@@ -44,7 +44,7 @@ pub struct BootstrapArgs {
 }
 
 /// Accepts what Flux accepts as an interval.
-fn interval(text: &str) -> Result<String, String> {
+pub(super) fn interval(text: &str) -> Result<String, String> {
     let is_known = |unit: &str| ["ms", "s", "m", "h"].contains(&unit);
     let number = text.trim_end_matches(|c: char| c.is_ascii_alphabetic());
     let is_valid = is_known(&text[number.len()..]) && number.parse::<u32>().is_ok_and(|number| number > 0);
@@ -213,11 +213,7 @@ pub fn run(args: &BootstrapArgs) -> Result<(), String> {
 
 async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) -> Result<String, String> {
     let target: Target = get(connection, name).await?;
-    let registry = ObjectName::referred(&target.spec.render_registry_ref, &name.namespace);
-    let registry: Registry = get(connection, &registry).await?;
-    let registry = CachedRegistry::from(&registry);
-    let repository = registry.repository(&layout::bootstrap_repository(name));
-    let url = format!("oci://{}/{repository}", registry.hostname.host);
+    let Objects { yaml, url, registry, .. } = objects(connection, name, &target, args).await?;
     if !is_pushed(&target, &url) {
         let status = target.status.as_ref();
         let ready = status.and_then(|status| condition::find(&status.conditions, ready::TYPE));
@@ -227,9 +223,40 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
         crate::cli::warn(&solar_explain::escape::line(&format!(
             "warning: Target {name} has no bootstrap chart in {} yet: {why}. Flux tries again until there is one. \
              `{program} trace target/{name}` shows the cause",
-            registry.hostname
+            CachedRegistry::from(&registry).hostname
         )));
     }
+    if args.agent && args.agent_image.is_none() {
+        crate::cli::warn(
+            "warning: without --agent-image, the agent only starts on nodes that already have its image",
+        );
+    }
+    Ok(yaml)
+}
+
+/// The objects for the cluster of a Target.
+pub(super) struct Objects {
+    pub yaml: String,
+    /// The address of the bootstrap charts.
+    pub url: String,
+    /// The Registry of the bootstrap charts.
+    pub registry: Registry,
+    /// The names of the Secrets that the cluster needs besides.
+    pub secrets: BTreeSet<String>,
+}
+
+/// Returns the objects for the cluster of `target`, which does not have to be stored yet.
+pub(super) async fn objects(
+    connection: &Connection,
+    name: &ObjectName,
+    target: &Target,
+    args: &BootstrapArgs,
+) -> Result<Objects, String> {
+    let registry = ObjectName::referred(&target.spec.render_registry_ref, &name.namespace);
+    let stored: Registry = get(connection, &registry).await?;
+    let registry = CachedRegistry::from(&stored);
+    let repository = registry.repository(&layout::bootstrap_repository(name));
+    let url = format!("oci://{}/{repository}", registry.hostname.host);
     let bound = match bound_registries(&connection.client, name).await {
         Ok(bound) => bound,
         Err(problem) => {
@@ -242,12 +269,11 @@ async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) 
     let secrets = pull_secrets(bound.iter().chain([&registry]));
     let needs = bound.iter().chain([&registry]).flat_map(further_objects).collect();
     let flux = manifests(name, &url, &registry, &secrets, needs, args);
-    if args.agent && args.agent_image.is_none() {
-        crate::cli::warn(
-            "warning: without --agent-image, the agent only starts on nodes that already have its image",
-        );
-    }
-    Ok(if args.agent { flux + &agent_manifests(name, args) } else { flux })
+    let yaml = if args.agent { flux + &agent_manifests(name, args) } else { flux };
+    let options = bound.iter().chain([&registry]).flat_map(|it| &it.pull).flat_map(|it| &it.options);
+    let further = options.flat_map(|it| [&it.cert_secret_name, &it.proxy_secret_name]).flatten();
+    let secrets = secrets.keys().map(|it| (*it).to_owned()).chain(further.map(ToString::to_string)).collect();
+    Ok(Objects { yaml, url, registry: stored, secrets })
 }
 
 pub(super) async fn get<K: Namespaced>(connection: &Connection, name: &ObjectName) -> Result<K, String> {

@@ -4,6 +4,7 @@ pub mod agent;
 pub mod bootstrap;
 pub mod completions;
 pub mod connect;
+pub mod connect_cluster;
 pub mod crds;
 pub mod debug;
 #[cfg(feature = "dev")]
@@ -38,6 +39,7 @@ use self::agent::AgentArgs;
 use self::agent::account::AccountArgs;
 use self::bootstrap::BootstrapArgs;
 use self::completions::CompletionsArgs;
+use self::connect_cluster::ConnectClusterArgs;
 use self::crds::CrdsArgs;
 use self::debug::DebugArgs;
 use self::docs::DocsArgs;
@@ -96,6 +98,8 @@ pub enum Command {
     /// Follow and steer the staged rollout of a Release
     #[command(subcommand)]
     Rollout(RolloutCommand),
+    /// Connect a cluster that has Flux: create its Target, install the agent, and wait for its report
+    Connect(Box<ConnectClusterArgs>),
     /// Print the Flux objects that install the Releases of a Target on its cluster
     Bootstrap(BootstrapArgs),
     /// Create the account of a cluster's agent on the management cluster, and print its kubeconfig
@@ -174,6 +178,9 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Ui(args) => ui::run(&args),
         Command::Plan(args) => return plan::run(&args),
         Command::Rollout(command) => return rollout::run(&command),
+        Command::Connect(args) => {
+            return checked(args.target.reference().map(drop), || connect_cluster::run(&args));
+        }
         Command::Bootstrap(args) => {
             return checked(args.target.reference().map(drop), || bootstrap::run(&args));
         }

@@ -102,6 +102,9 @@ fn count_targets(app: &App) {
     for (status, reason, count) in cache.installations().iter() {
         gauge!("solar_targets_installed", "installed" => status, "reason" => reason).set(number(count));
     }
+    let expiring = cache.reports.iter().filter(|it| it.expiring_token(app.clock.wall()).is_some());
+    let expiring = expiring.filter(|it| cache.targets.get(&it.meta.name).is_some());
+    gauge!("solar_agent_tokens_expiring").set(number(expiring.count()));
     let staged: Vec<_> =
         cache.releases.by(&IndexKey::Staged).map(|release| release.status.get().conditions).collect();
     for reason in rolled_out::REASONS {

@@ -193,6 +193,11 @@ pub const FAMILIES: &[Family] = &[
         "Targets with a report, by status and reason of their Installed condition. Processes on standby report it, too.",
     ),
     gauge(
+        "solar_agent_tokens_expiring",
+        &[],
+        "Targets whose agent has not renewed a token that expires within 30 days, or has expired. Processes on standby report it, too.",
+    ),
+    gauge(
         "solar_targets_longest_installation_seconds",
         &[],
         "The longest time for which a Target has been Installing, beyond its spec.reportInterval. Suspended Targets and those without releases are left out.",

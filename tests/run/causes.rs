@@ -139,6 +139,7 @@ fn no_message_changes_the_cause_or_the_advice_of_any_reason() {
         "report_problem",
         "summary",
         "tag_moved",
+        "token_expiring",
     ];
     on_paused_time(move || async move {
         let sim = Simulation::new();

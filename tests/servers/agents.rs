@@ -3,7 +3,9 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use serde_json::json;
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use serde_json::{Value, json};
 use test_bed::Process;
 
 use crate::program::program;
@@ -33,15 +35,17 @@ fn refusal(kubeconfig: &Path, arguments: &str) -> Option<String> {
 }
 
 #[test]
-fn an_agent_can_only_write_its_own_report_and_read_its_own_target() {
+fn an_agent_can_only_use_its_own_report_target_and_account() {
     let Some(cluster) = TestCluster::new(ServerKind::Real, "agent-roles") else { return };
     cluster.install_examples();
     let [own, _] = ["edge-1", "edge-2"].map(|target| write_kubeconfig(&cluster, target));
     let patch = r#"--type=merge -p {"spec":{"bootstrapVersion":1}}"#;
     cluster.until("the role takes effect", None, || refusal(&own, "get target edge-1").is_none());
-    for allowed in
-        [&format!("patch targetreport edge-1 {patch}"), "get targets --field-selector=metadata.name=edge-1"]
-    {
+    for allowed in [
+        "create token solar-agent-edge-1",
+        &format!("patch targetreport edge-1 {patch}"),
+        "get targets --field-selector=metadata.name=edge-1",
+    ] {
         assert_eq!(refusal(&own, allowed), None, "{allowed}");
     }
     for forbidden in [
@@ -54,7 +58,7 @@ fn an_agent_can_only_write_its_own_report_and_read_its_own_target() {
         "get targets",
         "get releases",
         "get secrets",
-        "create token solar-agent-edge-1",
+        "create token solar-agent-edge-2",
     ] {
         let refusal = refusal(&own, forbidden).unwrap_or_default();
         assert!(refusal.contains("orbidden"), "{forbidden}: {refusal}");
@@ -69,8 +73,7 @@ fn an_agent_outlives_a_revoked_token_and_continues_with_a_renewed_one() {
     cluster.patch(&cluster.fleet("targets/lab"), &json!({ "spec": { "reportInterval": "1s" } }));
     let kubeconfig = write_kubeconfig(&cluster, "lab");
     let token = std::fs::read_to_string(&kubeconfig).unwrap();
-    let token =
-        serde_saphyr::from_str::<serde_json::Value>(&token).unwrap()["users"][0]["user"]["token"].take();
+    let token = serde_saphyr::from_str::<Value>(&token).unwrap()["users"][0]["user"]["token"].take();
     let agent = Process::new(Path::new(env!("CARGO_BIN_EXE_solar-controller")), &cluster.path("agent.log"))
         .args([
             "agent".to_owned(),
@@ -113,5 +116,128 @@ fn a_report_from_the_future_counts_from_its_arrival_even_after_a_restart() {
     assert!(condition("targets/lab", "Installed")[2].contains(&format!("since {arrival}")));
     cluster.until("the report has a problem", None, || {
         condition("targetreports/lab", "Problem")[1] == "ClockAhead"
+    });
+}
+
+/// Installs the two kinds of Flux that `connect` applies, without a schema.
+fn install_flux_kinds(cluster: &TestCluster) {
+    for (group, version, kind, plural) in [
+        ("source.toolkit.fluxcd.io", "v1", "OCIRepository", "ocirepositories"),
+        ("helm.toolkit.fluxcd.io", "v2", "HelmRelease", "helmreleases"),
+    ] {
+        let schema =
+            json!({ "openAPIV3Schema": { "type": "object", "x-kubernetes-preserve-unknown-fields": true } });
+        let crd = json!({
+            "apiVersion": "apiextensions.k8s.io/v1",
+            "kind": "CustomResourceDefinition",
+            "metadata": { "name": format!("{plural}.{group}") },
+            "spec": {
+                "group": group,
+                "scope": "Namespaced",
+                "names": { "kind": kind, "plural": plural },
+                "versions": [{ "name": version, "served": true, "storage": true, "schema": schema }],
+            },
+        });
+        cluster.ensure("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd);
+        let path = format!("/apis/{group}/{version}/{plural}");
+        cluster.until("the kind is served", None, || cluster.get(&path).is_some());
+    }
+}
+
+/// Returns `token` with a start so early that its renewal is due. The API server would refuse it.
+fn aged(token: &str) -> String {
+    let claims = token.split('.').nth(1).unwrap();
+    let mut changed: Value = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(claims).unwrap()).unwrap();
+    changed["iat"] = json!(changed["iat"].as_i64().unwrap() - 2 * 365 * 86_400);
+    token.replace(claims, &URL_SAFE_NO_PAD.encode(changed.to_string()))
+}
+
+#[test]
+fn connect_installs_an_agent_that_reports_and_renews_its_token_until_it_is_revoked() {
+    // Other tests need a server without the kinds of Flux.
+    let Some(cluster) = TestCluster::without_crds(ServerKind::Real, "connect") else {
+        return;
+    };
+    cluster.install_crds();
+    cluster.install_examples();
+    let (namespace, admin) = (cluster.namespace("fleet"), cluster.path("kubeconfig"));
+    let registry = json!({ "hostname": "registry.example.com", "solarSecretRef": { "name": "push" } });
+    let registry = json!({
+        "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": "Registry", "metadata": { "name": "own" }, "spec": registry,
+    });
+    cluster.ensure(&cluster.fleet("registries"), &registry);
+    let connect = |target: &str, flags: &[&str]| {
+        let mut command = program();
+        command.args(["connect", target, "-n", &namespace, "--flux-namespace", &namespace, "--registry=own"]);
+        command.args(["--agent-image=image", "--label=ring=canary"]).args(flags);
+        let output =
+            command.arg("--kubeconfig").arg(&admin).arg("--cluster-kubeconfig").arg(&admin).output().unwrap();
+        (output.status.success(), String::from_utf8(output.stderr).unwrap())
+    };
+    let assert_fails = |target: &str, why: &str| {
+        let (is_ok, said) = connect(target, &["--timeout=1s"]);
+        assert!(!is_ok && said.contains(why), "{said}");
+    };
+    assert_fails("new", "has no Flux");
+    install_flux_kinds(&cluster);
+    assert!(connect("new", &["--dry-run"]).0);
+    assert!(cluster.is_gone(&cluster.fleet("targets/new")));
+    assert_fails("new", "has no Pod");
+    assert_eq!(cluster.get(&cluster.fleet("targets/new")).unwrap()["metadata"]["labels"]["ring"], "canary");
+    assert_fails("other", "follows another Target");
+    assert!(cluster.is_gone(&cluster.fleet("targets/other")));
+
+    let core = |rest: &str| format!("/api/v1/namespaces/{namespace}/{rest}");
+    let stored = || {
+        let secret = cluster.get(&core("secrets/solar-agent")).unwrap();
+        String::from_utf8(STANDARD.decode(secret["data"]["kubeconfig"].as_str().unwrap()).unwrap()).unwrap()
+    };
+    let save = |name: &str, text: &str| {
+        std::fs::write(cluster.path(name), text).unwrap();
+        cluster.path(name)
+    };
+    let mut kubeconfig: Value = serde_saphyr::from_str(&stored()).unwrap();
+    let mut of_pod = kubeconfig.clone();
+    let request = http::Request::post(core("serviceaccounts/solar-agent/token"));
+    of_pod["users"][0]["user"]["token"] =
+        cluster.send(request, &json!({ "spec": {} })).unwrap()["status"]["token"].take();
+    let of_pod = save("pod", &of_pod.to_string());
+    // The agent reads the age from the first user, and authenticates as the user of its context.
+    let user = kubeconfig["users"][0].clone();
+    let old = aged(user["user"]["token"].as_str().unwrap());
+    kubeconfig["users"] = json!([{ "name": "aged", "user": { "token": old } }, user]);
+    let due = stored().replace(user["user"]["token"].as_str().unwrap(), &old);
+    cluster.patch(&core("secrets/solar-agent"), &json!({ "data": { "kubeconfig": STANDARD.encode(&due) } }));
+    let agent = Process::new(Path::new(env!("CARGO_BIN_EXE_solar-controller")), &cluster.path("agent.log"))
+        .args([
+            "agent".to_owned(),
+            format!("{namespace}/new"),
+            format!("--flux-namespace={namespace}"),
+            format!("--management-kubeconfig={}", save("management", &kubeconfig.to_string()).display()),
+            format!("--kubeconfig={}", of_pod.display()),
+        ]);
+    agent.start();
+    cluster.until("the token is renewed", None, || stored() != due);
+    let (renewed, file) = (stored(), save("renewed", &stored()));
+    assert_eq!(refusal(&file, "get target new"), None);
+    assert!(refusal(&of_pod, "get secret other").unwrap().contains("orbidden"));
+
+    let (is_ok, said) = connect("new", &[]);
+    assert!(is_ok && said.contains("is connected") && !said.contains("Updated"), "{said}");
+    assert!(stored() == renewed, "a valid token was replaced");
+
+    let (controller, report) = (cluster.run("run", &[]), cluster.fleet("targetreports/new"));
+    for (validity, is_expiring) in [("2020-01-01T00:00:00Z/2021-01-01T00:00:00Z", true), ("", false)] {
+        let annotations = json!({ "solar.opendefense.cloud/token-validity": validity });
+        cluster.patch(&report, &json!({ "metadata": { "annotations": annotations } }));
+        cluster.until("the Target follows the token", Some(&controller.log), || {
+            cluster.condition("targets/new", "TokenExpiring").is_some() == is_expiring
+        });
+    }
+
+    account(&cluster, "new", &["--revoke"]);
+    account(&cluster, "new", &[]);
+    cluster.until("the renewed token is revoked", None, || {
+        refusal(&file, "create token solar-agent-new").is_some_and(|it| !it.contains("orbidden"))
     });
 }

@@ -209,6 +209,14 @@ pub mod installed {
     pub const SILENT: &str = "Silent";
 }
 
+/// `TokenExpiring` of a Target. It is absent while the token of its agent is renewed in time.
+pub mod token_expiring {
+    /// The condition's type.
+    pub const TYPE: &str = "TokenExpiring";
+    /// The token expires soon, or has expired.
+    pub const NOT_RENEWED: &str = "NotRenewed";
+}
+
 /// `Problem` of a TargetReport. It is absent while the report counts as it is.
 pub mod report_problem {
     /// The condition's type.

@@ -5,6 +5,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use serde::Serialize;
 use solar_api::conditions::{
     available, installed, package_revision, registry_ready, render_task, report_problem, summary,
+    token_expiring,
 };
 use solar_core::cache::Cache;
 use solar_core::condition;
@@ -120,7 +121,7 @@ fn of_conditions(kind: &str, conditions: &[Condition]) -> Vec<Finding> {
         |reason| conditions.iter().any(|it| !is_summary(it) && it.status != "True" && it.reason == reason);
     let is_finding = |it: &Condition| match (&*it.type_, &*it.reason) {
         (summary::RECONCILING | summary::STALLED, _) => false,
-        (report_problem::TYPE, _) | (_, registry_ready::DELETION_UNSUPPORTED) => true,
+        (report_problem::TYPE | token_expiring::TYPE, _) | (_, registry_ready::DELETION_UNSUPPORTED) => true,
         // Functions can report errors without failing.
         (package_revision::RENDERED, _) if !it.message.is_empty() => true,
         _ => it.status != "True" || Phase::of(kind, it) < Phase::Ready,

@@ -17,6 +17,7 @@ use kube::{Api, Client, ResourceExt as _};
 use serde_json::{Value, json};
 use solar_core::cache::Cache;
 use solar_core::object::{Meta, ObjectName};
+use solar_explain::advice::Advice;
 use solar_explain::fleet::PATIENCE;
 use solar_explain::{Notice, Object, STATUS_NOT_WRITTEN, UNWRITTEN_FOR, Unwritten, advice};
 use tokio::time::timeout;
@@ -55,9 +56,31 @@ impl Source {
             snapshot.warning = silence.or_else(|| renewal.as_ref()?.expired(now));
             snapshot.notices =
                 renewal.and_then(|renewal| renewal.wrong_clock()).into_iter().chain(crds).collect();
+            snapshot.notices.extend(expiring_tokens(&snapshot.cache, now));
             snapshot.unwritten = unwritten(events.into_iter().flatten().flatten().collect(), now);
         });
     }
+}
+
+/// Returns a notice about the agent's token that expires first, if its renewal is overdue.
+fn expiring_tokens(cache: &Cache, now: Timestamp) -> Option<Notice> {
+    let reports = cache.reports.iter().filter(|report| cache.targets.get(&report.meta.name).is_some());
+    let expiring: Vec<_> =
+        reports.filter_map(|it| Some((it.expiring_token(now)?.expires, &it.meta.name))).collect();
+    let (expires, target) = expiring.iter().min()?;
+    let others = match expiring.len() {
+        1 => String::new(),
+        count => format!(". It is the first of {count}"),
+    };
+    Some(Notice {
+        subject: format!("Target {target}"),
+        message: format!("The agent's token is only valid until {expires}, and was not renewed{others}"),
+        advice: Advice {
+            fix: "Run `solar-controller connect` for the cluster again.".to_owned(),
+            command: format!("solar-controller trace target/{target}"),
+            docs: "solar-controller docs troubleshoot#a-token-expires".to_owned(),
+        },
+    })
 }
 
 /// Returns a notice if the clock of the controller differs from that of the API server.

@@ -1,22 +1,24 @@
 //! `solar-controller agent-account`: creates the account of an agent on the management cluster, and prints its
 //! kubeconfig.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::core::v1::ServiceAccount;
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
 use serde_json::{Value, json};
 use solar_api::{GROUP, Target, TargetReport, TargetReportSpec};
 use solar_core::fit::fit;
 use solar_core::object::ObjectName;
 
-use super::{KUBECONFIG_KEY, NAME};
 use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
+use crate::agent::token::{self, NAME, Token};
 use crate::cli::connect::{ConnectArgs, Connection, TargetArgs, namespace_name};
 use crate::cli::{bootstrap, say, warn};
 use crate::terminal::duration;
@@ -36,18 +38,59 @@ pub struct AccountArgs {
     /// Namespace of that Secret
     #[arg(long, default_value = "flux-system", value_parser = namespace_name, value_name = "NAME")]
     pub flux_namespace: String,
-    /// Address at which the agent reaches the management cluster; that of your kubeconfig by default
-    #[arg(long, value_name = "URL")]
-    pub server: Option<url::Url>,
-    /// How long the token is valid. The API server may shorten this
-    #[arg(long, default_value = "365d", value_parser = duration, value_name = "DURATION")]
-    pub duration: Duration,
+    /// How the agent reaches the management cluster.
+    #[command(flatten)]
+    pub access: AccessArgs,
     /// Delete the account instead, which revokes all its tokens
-    #[arg(long, conflicts_with_all = ["secret", "server", "duration"])]
+    #[arg(long, conflicts_with_all = ["secret", "server", "server_ca", "proxy", "duration"])]
     pub revoke: bool,
     /// The management cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
+}
+
+/// How an agent reaches the management cluster.
+#[derive(Debug, Args)]
+pub struct AccessArgs {
+    /// Address at which the agent reaches the management cluster; that of your kubeconfig by default
+    #[arg(long, value_name = "URL")]
+    pub server: Option<url::Url>,
+    /// PEM file with the CA of that address; that of your kubeconfig by default
+    #[arg(long, value_name = "FILE")]
+    pub server_ca: Option<PathBuf>,
+    /// Proxy through which the agent reaches the management cluster
+    #[arg(long, value_name = "URL")]
+    pub proxy: Option<url::Url>,
+    /// How long a token is valid. The API server may shorten this
+    #[arg(long, default_value = "365d", value_parser = duration, value_name = "DURATION")]
+    pub duration: Duration,
+}
+
+impl AccessArgs {
+    /// Returns the entry for the management cluster in the agent's kubeconfig.
+    pub(in crate::cli) async fn address(&self, own: &ConnectArgs) -> Result<kube::config::Cluster, String> {
+        let cluster = Cluster::find(own.kubeconfig.as_deref(), own.context.as_deref()).await;
+        let mut address = cluster.map_err(|error| error.to_string())?.address();
+        if let Some(server) = &self.server {
+            address.server = Some(server.as_str().trim_end_matches('/').to_owned());
+        }
+        if let Some(file) = &self.server_ca {
+            let failed = |why: String| format!("--server-ca {}: {why}", file.display());
+            let pem = std::fs::read_to_string(file).map_err(|error| failed(error.to_string()))?;
+            if CertificateDer::from_pem_slice(pem.as_bytes()).is_err() || pem.contains("PRIVATE KEY") {
+                return Err(failed("it must contain PEM certificates, and no key".to_owned()));
+            }
+            address.certificate_authority_data = Some(STANDARD.encode(pem));
+            address.insecure_skip_tls_verify = None;
+        }
+        if let Some(proxy) = &self.proxy {
+            if !["http", "https", "socks5"].contains(&proxy.scheme()) {
+                return Err("--proxy is not an address such as http://proxy.example.com:3128".to_owned());
+            }
+            address.proxy_url = Some(proxy.to_string());
+        }
+        Ok(address)
+    }
 }
 
 /// Creates or deletes the account.
@@ -57,58 +100,83 @@ pub struct AccountArgs {
 pub fn run(args: &AccountArgs) -> Result<(), String> {
     let connection = args.connect.open()?;
     let target = args.target.name(&connection.namespace)?;
-    if !target.is_possible() {
-        return Err(format!("no Target can be named `{target}`"));
-    }
-    let name = target.sibling(fit(&format!("{NAME}-{}", target.name), MAX_NAME));
-    let account = Account { connection: &connection, name };
+    let account = Account::of(&connection, &target)?;
     connection.runtime.block_on(async {
         if args.revoke {
             return account.revoke().await;
         }
-        let token = account.create(&target, args.duration).await?;
-        let cluster =
-            Cluster::find(args.connect.kubeconfig.as_deref(), args.connect.context.as_deref()).await;
-        let mut address = cluster.map_err(|error| error.to_string())?.address();
-        if let Some(server) = &args.server {
-            address.server = Some(server.as_str().trim_end_matches('/').to_owned());
-        }
-        let kubeconfig = yaml(&json!({
-            "apiVersion": "v1",
-            "kind": "Config",
-            "clusters": [{ "name": "management", "cluster": address }],
-            "users": [{ "name": NAME, "user": { "token": token } }],
-            "contexts": [{
-                "name": "management",
-                "context": { "cluster": "management", "user": NAME, "namespace": target.namespace },
-            }],
-            "current-context": "management",
-        }))?;
-        let secret = json!({
-            "apiVersion": "v1",
-            "kind": "Secret",
-            "metadata": { "name": NAME, "namespace": args.flux_namespace },
-            "data": { KUBECONFIG_KEY: STANDARD.encode(&kubeconfig) },
-        });
-        say(&if args.secret { yaml(&secret)? } else { kubeconfig });
+        let address = args.access.address(&args.connect).await?;
+        bootstrap::get::<Target>(&connection, &target).await?;
+        account.create().await?;
+        let token = account.token(args.access.duration).await?;
+        let advice = if args.secret {
+            "The agent renews it in its Secret"
+        } else {
+            "Run this command again before then"
+        };
+        warn(&format!("The token expires at {}. {advice}.", token.validity.expires));
+        let kubeconfig = account.kubeconfig(&address, &token)?;
+        say(&if args.secret { yaml(&token::secret(&args.flux_namespace, &kubeconfig))? } else { kubeconfig });
         Ok(())
     })
 }
 
-fn yaml(value: &Value) -> Result<String, String> {
+pub(in crate::cli) fn yaml(value: &Value) -> Result<String, String> {
     serde_saphyr::to_string(value).map_err(|error| error.to_string())
 }
 
 /// A ServiceAccount with a Role and a RoleBinding of the same name.
-struct Account<'a> {
+pub(in crate::cli) struct Account<'a> {
     connection: &'a Connection,
+    target: &'a ObjectName,
     name: ObjectName,
 }
 
-impl Account<'_> {
-    /// Creates what is missing, and returns a new token.
-    async fn create(&self, target: &ObjectName, duration: Duration) -> Result<String, String> {
-        bootstrap::get::<Target>(self.connection, target).await?;
+impl<'a> Account<'a> {
+    /// Returns the account of the agent of `target`.
+    pub fn of(connection: &'a Connection, target: &'a ObjectName) -> Result<Self, String> {
+        if !target.is_possible() {
+            return Err(format!("no Target can be named `{target}`"));
+        }
+        Ok(Self {
+            connection,
+            target,
+            name: target.sibling(fit(&format!("{NAME}-{}", target.name), MAX_NAME)),
+        })
+    }
+
+    /// Returns the ServiceAccount, the Role and the RoleBinding.
+    pub fn objects(&self) -> [Value; 3] {
+        let (namespace, name, target) = (&self.name.namespace, &self.name.name, &self.target.name);
+        let rule = |group: &str, resource: &str, name: &str, verbs: &[&str]| json!({ "apiGroups": [group], "resources": [resource], "resourceNames": [name], "verbs": verbs });
+        let rules = [
+            rule(GROUP, "targetreports", target, &["get", "patch"]),
+            rule(GROUP, "targets", target, &["get", "list", "watch"]),
+            rule("", "serviceaccounts/token", name, &["create"]),
+        ];
+        let binding = json!({
+            "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name },
+            "subjects": [{ "kind": "ServiceAccount", "name": name, "namespace": namespace }],
+        });
+        [
+            self.object::<ServiceAccount>(json!({ "automountServiceAccountToken": false })),
+            self.object::<Role>(json!({ "rules": rules })),
+            self.object::<RoleBinding>(binding),
+        ]
+    }
+
+    fn object<K: Namespaced>(&self, mut object: Value) -> Value {
+        let labels = json!({ "app.kubernetes.io/name": NAME });
+        object["apiVersion"] = K::api_version(&()).into();
+        object["kind"] = kind_name::<K>().into();
+        object["metadata"] =
+            json!({ "name": self.name.name, "namespace": self.name.namespace, "labels": labels });
+        object
+    }
+
+    /// Creates what is missing, and returns the uid of the ServiceAccount.
+    pub async fn create(&self) -> Result<String, String> {
+        let target = self.target;
         // RBAC cannot limit `create` to a name, so the agent cannot do this.
         let empty = TargetReport::new(&target.name, TargetReportSpec::default());
         match self.api().create(&PostParams::default(), &empty).await.map_err(Problem::from) {
@@ -118,35 +186,47 @@ impl Account<'_> {
             }
             Err(problem) => return Err(format!("cannot create TargetReport {target}: {problem}")),
         }
-        let rule = |resource: &str, verbs: &[&str]| json!({ "apiGroups": [GROUP], "resources": [resource], "resourceNames": [target.name], "verbs": verbs });
-        let rules = [rule("targetreports", &["get", "patch"]), rule("targets", &["get", "list", "watch"])];
-        let (namespace, name) = (&self.name.namespace, &self.name.name);
-        self.apply::<ServiceAccount>(json!({ "automountServiceAccountToken": false })).await?;
-        self.apply::<Role>(json!({ "rules": rules })).await?;
-        self.apply::<RoleBinding>(json!({
-            "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": name },
-            "subjects": [{ "kind": "ServiceAccount", "name": name, "namespace": namespace }],
-        }))
-        .await?;
-        let spec = TokenRequestSpec {
-            expiration_seconds: duration.as_secs().try_into().ok(),
-            ..TokenRequestSpec::default()
-        };
-        let request = TokenRequest { spec: spec.into(), ..TokenRequest::default() };
-        let issued =
-            self.api::<ServiceAccount>().create_token_request(name, &PostParams::default(), &request).await;
-        let issued = issued.map_err(|error| self.failed::<ServiceAccount>("get a token for", error))?;
-        let status = issued.status.unwrap_or_default();
-        if let Some(expiry) = status.expiration_timestamp {
-            warn(&format!("The token expires at {}. Run this command again before then.", expiry.0));
+        let [account, role, binding] = self.objects();
+        let account = self.apply::<ServiceAccount>(account).await?;
+        self.apply::<Role>(role).await?;
+        self.apply::<RoleBinding>(binding).await?;
+        Ok(account.metadata.uid.unwrap_or_default())
+    }
+
+    /// Returns a new token, and notes its validity for agents that are too old to do so.
+    pub async fn token(&self, duration: Duration) -> Result<Token, String> {
+        let client = &self.connection.client;
+        let token = Token::request(client, &self.name, duration).await?;
+        if let Err(problem) = token::announce(client, self.target, Some(token.validity)).await {
+            warn(&format!(
+                "warning: cannot note the token's validity in TargetReport {}: {problem}",
+                self.target
+            ));
         }
-        status.token.ok_or_else(|| "the API server has returned no token".to_owned())
+        Ok(token)
+    }
+
+    /// Returns the agent's kubeconfig.
+    pub fn kubeconfig(&self, address: &kube::config::Cluster, token: &Token) -> Result<String, String> {
+        yaml(&json!({
+            "apiVersion": "v1",
+            "kind": "Config",
+            "clusters": [{ "name": "management", "cluster": address }],
+            "users": [{ "name": NAME, "user": { "token": token.text } }],
+            "contexts": [{
+                "name": "management",
+                "context": { "cluster": "management", "user": NAME, "namespace": self.name.namespace },
+            }],
+            "current-context": "management",
+        }))
     }
 
     async fn revoke(&self) -> Result<(), String> {
         let existed = self.delete::<ServiceAccount>().await?;
         self.delete::<RoleBinding>().await?;
         self.delete::<Role>().await?;
+        // The tokens are revoked, whether or not there still is a report.
+        let _ = token::announce(&self.connection.client, self.target, None).await;
         let outcome = if existed { "is deleted" } else { "does not exist, so no token was revoked" };
         say(&format!("The account {} {outcome}.", self.name));
         Ok(())
@@ -156,14 +236,10 @@ impl Account<'_> {
         Api::namespaced(self.connection.client.clone(), &self.name.namespace)
     }
 
-    async fn apply<K: Namespaced>(&self, mut object: Value) -> Result<(), String> {
-        let labels = json!({ "app.kubernetes.io/name": NAME });
-        object["apiVersion"] = K::api_version(&()).into();
-        object["kind"] = kind_name::<K>().into();
-        object["metadata"] = json!({ "name": self.name.name, "labels": labels });
+    async fn apply<K: Namespaced>(&self, object: Value) -> Result<K, String> {
         let params = PatchParams::apply("solar-controller").force();
         let applied = self.api::<K>().patch(&self.name.name, &params, &Patch::Apply(object)).await;
-        applied.map(drop).map_err(|error| match error {
+        applied.map_err(|error| match error {
             kube::Error::Api(status) if status.is_not_found() => format!(
                 "the API server {} does not know the kind {}: agents need a real management cluster, not `dev`",
                 self.connection.url,

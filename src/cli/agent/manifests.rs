@@ -2,7 +2,7 @@
 
 use solar_core::object::ObjectName;
 
-use super::{KUBECONFIG_KEY, NAME};
+use crate::agent::token::{KUBECONFIG_KEY, NAME};
 use crate::cli::bootstrap::{BootstrapArgs, quoted};
 
 /// Returns the account, the roles and the Deployment of the agent as YAML.
@@ -49,6 +49,11 @@ rules:
   - apiGroups: [source.toolkit.fluxcd.io]
     resources: [ocirepositories]
     verbs: [list, watch]
+  # Stores the renewed token.
+  - apiGroups: [\"\"]
+    resources: [secrets]
+    resourceNames: [{NAME}]
+    verbs: [get, patch]
 {fetch}---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

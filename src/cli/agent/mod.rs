@@ -12,14 +12,9 @@ use futures::FutureExt as _;
 use super::connect::{self, ConnectArgs, TargetArgs};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Cluster;
-use crate::agent::{Agent, Connect};
+use crate::agent::{Agent, Connect, token};
 use crate::runtime::signals::Signals;
 use crate::telemetry::{self, LogFormat};
-
-/// The name of the agent's objects on its cluster.
-const NAME: &str = "solar-agent";
-/// The key of the kubeconfig in the agent's Secret.
-const KUBECONFIG_KEY: &str = "kubeconfig";
 
 /// Flags of `agent`.
 #[derive(Debug, Args)]
@@ -82,6 +77,7 @@ pub fn run(args: &AgentArgs) -> Result<(), String> {
             biased;
             _ = signals.next() => {}
             () = Box::pin(agent.run()) => {}
+            () = Box::pin(token::keep_valid(&agent, &args.management_kubeconfig)) => {}
         }
         Ok(())
     })

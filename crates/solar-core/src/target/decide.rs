@@ -118,6 +118,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     status.report_request_time =
         rollout::report_request(view.cache, view.target).or(status.report_request_time);
     installed::set(&mut status, installed.as_ref());
+    installed::warn_of_token(&mut status, view);
     let cause = cause::of(view, &status.conditions, releases, workloads, release_charts, &bootstrap_chart);
     status.cause = cause.and_then(|cause| cause.to_status());
     let deliveries = installed.as_ref().map(|it| it.deliveries(&status.conditions)).unwrap_or_default();

@@ -6,8 +6,8 @@ use std::time::Duration;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UNHEALTHY, UP_TO_DATE};
-use solar_api::conditions::ready;
 use solar_api::conditions::render_task::JOB_SUCCEEDED;
+use solar_api::conditions::{ready, token_expiring};
 use solar_api::{self as api, ChartState};
 
 use super::bootstrap_chart::{BootstrapState, Parts};
@@ -300,6 +300,17 @@ pub(super) fn is_followed(view: &View<'_>) -> bool {
     view.cache.reports.get(view.name()).is_some()
         || has_hidden_report(view)
         || bindings.any(|it| view.cache.releases.get(&it.release).is_some_and(|it| it.rollout.is_some()))
+}
+
+/// Sets the condition `TokenExpiring` while the renewal of the agent's token is overdue, and removes it otherwise.
+pub(super) fn warn_of_token(status: &mut api::TargetStatus, view: &View<'_>) {
+    match view.cache.reports.get(view.name()).and_then(|report| report.expiring_token(view.now)) {
+        Some(token) => {
+            let wanted = Wanted::yes(token_expiring::TYPE, token_expiring::NOT_RENEWED, token.warning());
+            condition::set(&mut status.conditions, &wanted, view.target.meta.generation, view.now);
+        }
+        None => status.conditions.retain(|condition| condition.type_ != token_expiring::TYPE),
+    }
 }
 
 /// Sets the condition `Installed`, or removes it if there is no report.

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use solar_api::{self as api, ChartState};
 
+use super::token::{TOKEN_ANNOTATION, Validity};
 use crate::actor::ActorKind;
 use crate::escape;
 use crate::hash::PayloadHash;
@@ -38,6 +39,8 @@ pub struct CachedReport {
     pub is_outdated: bool,
     /// Whether it has more messages than a reporter writes.
     pub is_oversized: bool,
+    /// The validity of its agent's token, if it is known.
+    pub token: Option<Validity>,
     /// Conditions as stored.
     pub conditions: Vec<Condition>,
 }
@@ -262,6 +265,11 @@ impl From<&api::TargetReport> for CachedReport {
             is_outdated: false,
             is_oversized: report.spec.releases.iter().filter(|it| it.message.is_some()).count()
                 > api::TargetReportSpec::MAX_MESSAGES,
+            token: report
+                .metadata
+                .annotations
+                .as_ref()
+                .and_then(|it| Validity::parse(it.get(TOKEN_ANNOTATION)?)),
             conditions,
         }
     }

@@ -4,12 +4,14 @@
 //! | --- | --- |
 //! | `cached`, `triggers` | the cached part of a report, and the actors that a change affects |
 //! | `standing` | whether a report counts: its Target and its age |
+//! | `token` | when the agent's token is renewed, and when its expiry is announced |
 //! | `unfetched` | the charts to look for when a cluster cannot fetch one |
 //! | `counts` | the number of Targets by their condition `Installed` |
 
 mod cached;
 mod counts;
 mod standing;
+mod token;
 mod triggers;
 mod unfetched;
 
@@ -18,4 +20,5 @@ pub use counts::InstallationCounts;
 pub use standing::{
     DEFAULT_INTERVAL, Plan, Silence, interval, is_shown_as_silent, last_observation, plan, standing,
 };
+pub use token::{TOKEN_ANNOTATION, Validity};
 pub use unfetched::{Unfetched, unfetched};

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use solar_api::conditions::{installed, report_problem};
+use solar_api::conditions::{installed, report_problem, token_expiring};
 
 use super::cached::{CachedReport, Observation};
+use super::token::Validity;
 use crate::condition::{self, Wanted};
 use crate::layout;
 use crate::target::CachedTarget;
@@ -70,6 +71,11 @@ impl fmt::Display for Silence {
 }
 
 impl CachedReport {
+    /// Returns the validity of its agent's token, if the renewal is overdue.
+    pub fn expiring_token(&self, now: Timestamp) -> Option<Validity> {
+        self.token.filter(|token| token.is_expiring(now))
+    }
+
     /// Returns the last observation of the cluster of `target`, however old it is.
     pub fn of_target(&self, target: &CachedTarget) -> Result<&Observation, Silence> {
         let observation = self.observation.as_ref().ok_or(Silence::NeverReported)?;
@@ -125,7 +131,7 @@ pub fn is_shown_as_silent(target: &CachedTarget) -> Option<bool> {
 /// The next steps for a report.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
-    /// Whether the Target has to notice that its cluster has fallen silent, or has returned.
+    /// Whether the Target has to notice that its cluster has fallen silent or returned, or that its token expires.
     pub wakes_target: bool,
     /// The conditions of the report, if they change.
     pub conditions: Option<Vec<Condition>>,
@@ -137,6 +143,12 @@ pub struct Plan {
 pub fn plan(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp) -> Plan {
     let silent_in = target.and_then(|target| Some(standing(report, target, now).ok()?.1));
     let shown = target.filter(|target| !target.meta.terminating).and_then(is_shown_as_silent);
+    let is_warning_outdated =
+        target.filter(|it| !it.meta.terminating && !it.suspended).is_some_and(|target| {
+            let conditions = target.status.get().conditions;
+            let shown = condition::find(&conditions, token_expiring::TYPE).map(|it| it.message.clone());
+            shown != report.expiring_token(now).map(Validity::warning)
+        });
     let mut conditions = report.conditions.clone();
     match problem(report, target, now) {
         // Without a generation, which each heartbeat increases.
@@ -150,7 +162,7 @@ pub fn plan(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp
     }
     let is_changed = !condition::same(&conditions, &report.conditions) && !report.meta.terminating;
     Plan {
-        wakes_target: shown == Some(silent_in.is_some()),
+        wakes_target: shown == Some(silent_in.is_some()) || is_warning_outdated,
         conditions: is_changed.then_some(conditions),
         silent_in,
     }

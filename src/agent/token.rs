@@ -1,0 +1,158 @@
+//! The token with which an agent reaches the management cluster, and its renewal.
+
+use std::path::Path;
+use std::time::Duration;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
+use jiff::Timestamp;
+use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
+use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
+use kube::Client;
+use kube::api::{Api, Patch, PatchParams, PostParams};
+use serde_json::{Value, json};
+use solar_api::TargetReport;
+use solar_core::object::ObjectName;
+use solar_core::target_report::{TOKEN_ANNOTATION, Validity};
+
+use super::{Agent, ProblemLog};
+use crate::adapters::kubernetes::Problem;
+
+/// The name of the agent's objects on its cluster.
+pub const NAME: &str = "solar-agent";
+/// The key of the kubeconfig in the agent's Secret.
+pub const KUBECONFIG_KEY: &str = "kubeconfig";
+/// The field manager for what users also apply with kubectl. Another name would make their next apply a conflict.
+pub const FIELD_MANAGER: &str = "kubectl";
+/// How often the agent looks at its token. The shortest token lasts ten minutes.
+const CHECK_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The token of a ServiceAccount, with its unverified claims. It has no `Debug`, so that it cannot be logged.
+pub struct Token {
+    /// The token itself.
+    pub text: String,
+    /// The ServiceAccount.
+    pub account: ObjectName,
+    /// The uid of the ServiceAccount. A token is revoked once no account has it.
+    pub account_uid: String,
+    /// When it is valid.
+    pub validity: Validity,
+}
+
+impl Token {
+    fn parse(text: &str) -> Option<Self> {
+        let claims = URL_SAFE_NO_PAD.decode(text.split('.').nth(1)?).ok()?;
+        let claims: Value = serde_json::from_slice(&claims).ok()?;
+        let time = |claim: &str| Timestamp::from_second(claims[claim].as_i64()?).ok();
+        let (namespace, account) =
+            (&claims["kubernetes.io"]["namespace"], &claims["kubernetes.io"]["serviceaccount"]);
+        Some(Self {
+            text: text.to_owned(),
+            account: ObjectName::new(namespace.as_str()?, account["name"].as_str()?),
+            account_uid: account["uid"].as_str()?.to_owned(),
+            validity: Validity { issued: time("iat")?, expires: time("exp")? },
+        })
+    }
+
+    /// Returns the token in a kubeconfig of `agent-account`, or `None` for other credentials.
+    pub fn of_kubeconfig(kubeconfig: &str) -> Option<Self> {
+        let kubeconfig: Value = serde_saphyr::from_str(kubeconfig).ok()?;
+        Self::parse(kubeconfig["users"][0]["user"]["token"].as_str()?)
+    }
+
+    /// Asks the API server for a new token of `account`.
+    pub async fn request(client: &Client, account: &ObjectName, lifetime: Duration) -> Result<Self, String> {
+        let spec = TokenRequestSpec {
+            expiration_seconds: lifetime.as_secs().try_into().ok(),
+            ..TokenRequestSpec::default()
+        };
+        let request = TokenRequest { spec: spec.into(), ..TokenRequest::default() };
+        let api = Api::<ServiceAccount>::namespaced(client.clone(), &account.namespace);
+        let issued = api.create_token_request(&account.name, &PostParams::default(), &request).await;
+        let issued = issued.map_err(|error| {
+            format!("cannot get a token for ServiceAccount {account}: {}", Problem::from(error))
+        })?;
+        let token = issued.status.and_then(|status| Self::parse(&status.token?));
+        token.ok_or_else(|| "the API server has returned no token".to_owned())
+    }
+}
+
+/// Returns the kubeconfig in the agent's Secret.
+pub fn kubeconfig_in(secret: &Secret) -> Option<&str> {
+    str::from_utf8(&secret.data.as_ref()?.get(KUBECONFIG_KEY)?.0).ok()
+}
+
+/// Returns the agent's Secret.
+pub fn secret(namespace: &str, kubeconfig: &str) -> Value {
+    json!({
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": { "name": NAME, "namespace": namespace },
+        "data": { KUBECONFIG_KEY: STANDARD.encode(kubeconfig) },
+    })
+}
+
+/// Notes on the report of `target` how long its agent's token is valid, or that it has none.
+pub async fn announce(
+    client: &Client,
+    target: &ObjectName,
+    validity: Option<Validity>,
+) -> Result<(), Problem> {
+    let api = Api::<TargetReport>::namespaced(client.clone(), &target.namespace);
+    let patch =
+        json!({ "metadata": { "annotations": { TOKEN_ANNOTATION: validity.map(|it| it.to_string()) } } });
+    api.patch(&target.name, &PatchParams::default(), &Patch::Merge(patch)).await?;
+    Ok(())
+}
+
+/// Renews the token in the kubeconfig `file` whenever it is due, forever. The kubelet copies the Secret to that file.
+pub async fn keep_valid(agent: &Agent, file: &Path) {
+    const ANNOUNCE: &str = "note the validity of the token";
+    const RENEW: &str = "renew the token";
+    let (mut announced, mut announce_log, mut renew_log) =
+        (None, ProblemLog::default(), ProblemLog::default());
+    loop {
+        if let Some(token) = std::fs::read_to_string(file).ok().as_deref().and_then(Token::of_kubeconfig) {
+            // Only the token in the file counts: a new one that never arrives there must not end the warning.
+            if announced != Some(token.validity) || token.validity.is_expiring(agent.clock.wall()) {
+                let noted = async {
+                    let client = (agent.management)().await?;
+                    announce(&client, &agent.target, Some(token.validity)).await.map_err(|it| it.to_string())
+                };
+                match noted.await {
+                    Ok(()) => {
+                        announced = Some(token.validity);
+                        announce_log.succeeded(ANNOUNCE);
+                    }
+                    Err(problem) => announce_log.failed(ANNOUNCE, problem),
+                }
+            }
+            if token.validity.is_due(agent.clock.wall()) {
+                match renew(agent, &token).await {
+                    Ok(()) => renew_log.succeeded(RENEW),
+                    Err(problem) => renew_log.failed(RENEW, problem),
+                }
+            }
+        }
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+/// Replaces `old` in the agent's Secret, unless that has another token already.
+async fn renew(agent: &Agent, old: &Token) -> Result<(), String> {
+    let namespace = &agent.flux_namespace;
+    let failed = |error: kube::Error| format!("Secret {namespace}/{NAME}: {}", Problem::from(error));
+    let secrets = Api::<Secret>::namespaced((agent.cluster)().await?, namespace);
+    let stored = secrets.get(NAME).await.map_err(failed)?;
+    let Some(kubeconfig) = kubeconfig_in(&stored).filter(|it| it.contains(&old.text)) else {
+        return Err(format!("Secret {namespace}/{NAME} has another token than the agent's kubeconfig"));
+    };
+    let lifetime = old.validity.lifetime().unsigned_abs();
+    let new = Token::request(&(agent.management)().await?, &old.account, lifetime).await?;
+    let mut renewed = secret(namespace, &kubeconfig.replace(&old.text, &new.text));
+    renewed["metadata"]["resourceVersion"] = json!(stored.metadata.resource_version);
+    let params = PatchParams::apply(FIELD_MANAGER).force();
+    secrets.patch(NAME, &params, &Patch::Apply(renewed)).await.map_err(failed)?;
+    tracing::info!(expires = %new.validity.expires, "the token is renewed");
+    Ok(())
+}

@@ -1,0 +1,141 @@
+//! What `connect` decides before it changes anything.
+
+use std::collections::BTreeSet;
+
+use serde_json::Value;
+use solar_api::{Registry, Target};
+use solar_core::layout;
+use solar_core::object::ObjectName;
+
+const CONCURRENT: &str = "--concurrent=20";
+const CANCEL: &str = "--feature-gates=CancelHealthCheckOnNewRevision=true";
+
+/// Returns the flags that helm-controller should have, but lacks. `version` is that of Flux, such as `v2.8.1`.
+pub(super) fn missing_flags(version: Option<&str>, flags: &[String]) -> Vec<&'static str> {
+    let minor = version.and_then(|it| it.strip_prefix("v2.")?.split('.').next()?.parse::<u32>().ok());
+    let has = |text: &str| flags.iter().any(|flag| flag.contains(text));
+    // An older helm-controller does not start with a feature gate that it does not know.
+    let cancel = (minor >= Some(8) && !has("CancelHealthCheckOnNewRevision")).then_some(CANCEL);
+    (!has("--concurrent")).then_some(CONCURRENT).into_iter().chain(cancel).collect()
+}
+
+/// Returns the Registry for a new Target: the only one with push credentials.
+pub(super) fn only_registry(registries: &[Registry], namespace: &str) -> Result<String, String> {
+    let pushable = registries.iter().filter(|it| it.spec.solar_secret_ref.is_some());
+    match pushable.filter_map(|it| it.metadata.name.as_deref()).collect::<Vec<_>>()[..] {
+        [name] => Ok(name.to_owned()),
+        [] => Err(format!(
+            "no Registry in namespace {namespace} has push credentials: create one with spec.solarSecretRef"
+        )),
+        ref names => Err(format!(
+            "several Registries in namespace {namespace} have push credentials ({}): choose one with --registry",
+            names.join(", ")
+        )),
+    }
+}
+
+/// Fails if a cluster that pulls from `current` belongs to another Target. `url` has the charts of the Target `name`.
+pub(super) fn may_follow(
+    name: &ObjectName,
+    target: Option<&Target>,
+    url: &str,
+    current: &str,
+) -> Result<(), String> {
+    let current = current.trim_end_matches('/');
+    let is_chart_of = |name: &ObjectName| layout::chart_path(current) == layout::bootstrap_repository(name);
+    // A missing Target cannot have moved to another Registry: those charts are from another management cluster.
+    let is_own = target.is_some_and(|target| {
+        is_chart_of(name) || target.spec.former_names.iter().any(|it| is_chart_of(&name.sibling(it.as_str())))
+    });
+    if is_own || current == url {
+        return Ok(());
+    }
+    Err(format!(
+        "the cluster follows another Target: it pulls {current}. Connecting it would uninstall its workloads. \
+         Check --cluster-context, or create Target {name} with the other one in spec.formerNames"
+    ))
+}
+
+/// Returns the name on the cluster for the pull Secret `name`, whose Docker configuration is `config`.
+pub(super) fn name_on_cluster(name: &str, config: &Value, registries: &[Registry]) -> Result<String, String> {
+    let host = |address: &str| {
+        let address = address.split_once("://").map_or(address, |(_, rest)| rest);
+        address.split('/').next().map(str::to_lowercase)
+    };
+    let logins = config["auths"].as_object().into_iter().flatten();
+    let hosts: BTreeSet<_> = logins.map(|(address, _)| host(address)).collect();
+    let named = registries.iter().filter_map(|it| Some((it, it.spec.target_pull_secret_name.as_deref()?)));
+    if named.clone().any(|(_, wanted)| wanted == name) {
+        return Ok(name.to_owned());
+    }
+    let fitting = named.filter(|(it, _)| hosts.contains(&host(&it.spec.hostname)));
+    match Vec::from_iter(fitting.map(|(_, wanted)| wanted).collect::<BTreeSet<_>>())[..] {
+        [wanted] => Ok(wanted.to_owned()),
+        [] => Err(format!(
+            "no Registry uses the pull Secret {name}: set spec.targetPullSecretName in the Registry of its host"
+        )),
+        ref names => Err(format!(
+            "the pull Secret {name} fits several Registries: name it like one of {}",
+            names.join(", ")
+        )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use solar_api::{RegistrySpec, TargetSpec};
+
+    use super::*;
+
+    #[test]
+    fn only_flags_that_this_flux_knows_are_recommended() {
+        for (version, flags, missing) in [
+            (Some("v2.7.5"), vec![], vec![CONCURRENT]),
+            (None, vec![], vec![CONCURRENT]),
+            (Some("v2.10.0"), vec!["--concurrent=8"], vec![CANCEL]),
+            (Some("v2.8.0"), vec![CONCURRENT, CANCEL], vec![]),
+        ] {
+            let flags: Vec<_> = flags.into_iter().map(String::from).collect();
+            assert_eq!(missing_flags(version, &flags), missing, "{version:?}");
+        }
+    }
+
+    #[test]
+    fn a_cluster_only_changes_its_target_through_a_former_name() {
+        let url = |host: &str, target: &str| {
+            format!("oci://{host}/{}", layout::bootstrap_repository(&ObjectName::new("fleet", target)))
+        };
+        let target =
+            Target::new("a", TargetSpec { former_names: vec!["old".into()], ..TargetSpec::default() });
+        for (exists, current, is_allowed) in [
+            (false, url("here", "a"), true),
+            (false, url("there", "a"), false),
+            (true, url("there", "a"), true),
+            (true, url("here", "old"), true),
+            (true, url("here", "b"), false),
+        ] {
+            let name = ObjectName::new("fleet", "a");
+            let found = may_follow(&name, exists.then_some(&target), &url("here", "a"), &current);
+            assert_eq!(found.is_ok(), is_allowed, "{exists} {current}");
+        }
+    }
+
+    #[test]
+    fn a_pull_secret_gets_the_name_that_the_registry_of_its_host_expects() {
+        let registries = [("a.example/x", "a-pull"), ("b.example/x", "b-x"), ("b.example/y", "b-y")];
+        let registries = registries.map(|(hostname, secret)| {
+            let spec = json!({ "hostname": hostname, "targetPullSecretName": secret });
+            Registry::new(secret, serde_json::from_value::<RegistrySpec>(spec).unwrap())
+        });
+        for (name, host, expected) in [
+            ("login", "https://a.example/v1/", Some("a-pull")),
+            ("b-y", "b.example", Some("b-y")),
+            ("login", "b.example", None),
+            ("login", "c.example", None),
+        ] {
+            let found = name_on_cluster(name, &json!({ "auths": { host: {} } }), &registries);
+            assert_eq!(found.ok().as_deref(), expected, "{name} {host}");
+        }
+    }
+}

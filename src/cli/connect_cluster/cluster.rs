@@ -1,0 +1,122 @@
+//! The requests of `connect` to the target cluster.
+
+use k8s_openapi::api::apps::v1::Deployment;
+use k8s_openapi::api::core::v1::{Namespace, Pod};
+use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
+use kube::{Client, ResourceExt as _};
+use serde_json::Value;
+use solar_report::BOOTSTRAP;
+
+use super::{checks, note, warning};
+use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
+use crate::agent::token::{FIELD_MANAGER, NAME};
+use crate::agent::{flux, problem};
+
+/// The target cluster.
+pub(super) struct TargetCluster<'a> {
+    pub client: Client,
+    pub url: String,
+    /// The namespace of Flux.
+    pub namespace: &'a str,
+}
+
+impl TargetCluster<'_> {
+    fn failed(&self, action: &str, problem: &Problem) -> String {
+        format!("cannot {action} on the cluster {}: {problem}", self.url)
+    }
+
+    pub async fn get<K: Namespaced>(&self, name: &str) -> Result<Option<K>, String> {
+        let found = Api::<K>::namespaced(self.client.clone(), self.namespace).get_opt(name).await;
+        found.map_err(|error| self.failed(&format!("read {} {name}", kind_name::<K>()), &error.into()))
+    }
+
+    /// Returns the object `bootstrap` of a kind of Flux. Fails if the cluster lacks that kind.
+    pub async fn bootstrap(&self, resource: &ApiResource) -> Result<Option<Value>, String> {
+        let api = flux::api(self.client.clone(), Some(self.namespace), resource);
+        let by_name = ListParams::default().fields(&format!("metadata.name={BOOTSTRAP}"));
+        match api.list(&by_name).await.map_err(problem) {
+            Ok(list) => Ok(list.into_iter().next().map(|object| object.data)),
+            Err(Problem::NotFound) => Err(format!(
+                "the cluster {} has no Flux, or one older than 2.6: it lacks {} of {}. Run `flux install` there",
+                self.url, resource.kind, resource.api_version
+            )),
+            Err(problem) => Err(self.failed("look for Flux", &problem)),
+        }
+    }
+
+    /// Checks the namespace of Flux, and names the flags that helm-controller lacks.
+    pub async fn check_flux(&self) -> Result<(), String> {
+        let namespace = self.namespace;
+        if matches!(Api::<Namespace>::all(self.client.clone()).get_opt(namespace).await, Ok(None)) {
+            return Err(format!(
+                "the cluster {} has no namespace {namespace}: set --flux-namespace",
+                self.url
+            ));
+        }
+        let Some(controller) = self.get::<Deployment>("helm-controller").await? else {
+            warning(&format!(
+                "the cluster has the CRDs of Flux, but no Deployment helm-controller in {namespace}. \
+                 Check that Flux runs, with the flags in `solar-controller docs clusters#failures`"
+            ));
+            return Ok(());
+        };
+        let version = controller.labels().get("app.kubernetes.io/version").cloned();
+        note(&format!("The cluster {} has Flux {}.", self.url, version.as_deref().unwrap_or("2.6 or newer")));
+        let containers = controller.spec.template.spec.into_iter().flat_map(|it| it.containers);
+        let flags: Vec<_> = containers.filter_map(|it| it.args).flatten().collect();
+        let missing = checks::missing_flags(version.as_deref(), &flags);
+        if !missing.is_empty() {
+            warning(&format!(
+                "give helm-controller {}, or workloads that do not become ready delay other changes",
+                missing.join(" and ")
+            ));
+        }
+        Ok(())
+    }
+
+    /// Applies `object`, and returns whether that has changed it.
+    pub async fn apply(&self, object: &Value) -> Result<bool, String> {
+        let text = |pointer: &str| object.pointer(pointer).and_then(Value::as_str);
+        let [api_version, kind, name] =
+            ["/apiVersion", "/kind", "/metadata/name"].map(|pointer| text(pointer).unwrap_or_default());
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        let resource = ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind));
+        let api = flux::api(self.client.clone(), text("/metadata/namespace"), &resource);
+        let failed = |error: kube::Error| self.failed(&format!("apply {kind} {name}"), &error.into());
+        // A controller may write the status meanwhile, which leaves the generation as it is.
+        let revision = |it: DynamicObject| it.metadata.generation.ok_or(it.metadata.resource_version);
+        let before = api.get_opt(name).await.map_err(failed)?.map(revision);
+        let params = PatchParams::apply(FIELD_MANAGER).force();
+        let after = revision(api.patch(name, &params, &Patch::Apply(object)).await.map_err(failed)?);
+        let is_changed = before.as_ref() != Some(&after);
+        if is_changed {
+            note(&format!(
+                "{} {kind} {name} on the cluster.",
+                if before.is_some() { "Updated" } else { "Created" }
+            ));
+        }
+        Ok(is_changed)
+    }
+
+    /// Describes the agent's Pod, as the likely cause of a missing report.
+    pub async fn agent_state(&self) -> String {
+        let of_agent = ListParams::default().labels(&format!("app.kubernetes.io/name={NAME}"));
+        let pods = match Api::<Pod>::namespaced(self.client.clone(), self.namespace).list(&of_agent).await {
+            Ok(pods) => pods,
+            Err(error) => return self.failed("list Pods", &error.into()),
+        };
+        let Some(status) = pods.into_iter().find_map(|pod| pod.status) else {
+            return format!("the Deployment {}/{NAME} has no Pod", self.namespace);
+        };
+        let state =
+            status.container_statuses.into_iter().flatten().find_map(|it| it.state).unwrap_or_default();
+        match (state.waiting, state.running) {
+            (Some(waiting), _) => {
+                let why: Vec<_> = waiting.reason.into_iter().chain(waiting.message).collect();
+                format!("the agent's Pod waits: {}", why.join(": "))
+            }
+            (None, Some(_)) => "the agent runs, but may need --server, --server-ca or --proxy".to_owned(),
+            (None, None) => format!("the agent's Pod is {}", status.phase.unwrap_or_default()),
+        }
+    }
+}

@@ -1,0 +1,377 @@
+//! `solar-controller connect`: gives a cluster with Flux a Target, its bootstrap objects, pull Secrets and an agent.
+//!
+//! All checks come before the first write, and each write can be repeated.
+
+mod checks;
+mod cluster;
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use k8s_openapi::api::core::v1::Secret;
+use kube::ResourceExt as _;
+use kube::api::{Api, ListParams, Patch, PatchParams, PostParams};
+use serde_json::{Value, json};
+use solar_api::{ObjectReference, Registry, Target, TargetReport, TargetSpec};
+use solar_core::object::ObjectName;
+use solar_core::target::CachedTarget;
+use solar_core::target_report::{CachedReport, standing};
+use solar_explain::escape;
+
+use self::cluster::TargetCluster;
+use super::agent::account::{AccessArgs, Account, yaml};
+use super::bootstrap::{self, BootstrapArgs};
+use super::connect::{ConnectArgs, Connection, TargetArgs, explain, namespace_name};
+use super::{say, warn};
+use crate::adapters::clock::Clock;
+use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
+use crate::agent::flux;
+use crate::agent::token::{self, NAME, Token};
+use crate::terminal::duration;
+
+const DOCKER_CONFIG: &str = ".dockerconfigjson";
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Flags of `connect`.
+#[derive(Debug, Args)]
+#[command(group = clap::ArgGroup::new("cluster").required(true).multiple(true))]
+pub struct ConnectClusterArgs {
+    /// Which Target.
+    #[command(flatten)]
+    pub target: TargetArgs,
+    /// Context of the cluster to connect
+    #[arg(long, group = "cluster", value_name = "NAME")]
+    pub cluster_context: Option<String>,
+    /// Kubeconfig of the cluster to connect; that of the management cluster by default
+    #[arg(long, group = "cluster", value_name = "FILE")]
+    pub cluster_kubeconfig: Option<PathBuf>,
+    /// Label to set on the Target; can be repeated
+    #[arg(long, value_parser = label, value_name = "KEY=VALUE")]
+    pub label: Vec<(String, String)>,
+    /// Image of the agent, which is that of the controller
+    #[arg(long, value_parser = clap::builder::NonEmptyStringValueParser::new(), value_name = "IMAGE")]
+    pub agent_image: String,
+    /// Registry for the charts of a new Target; by default the namespace's only one with push credentials
+    #[arg(long, value_name = "NAME")]
+    pub registry: Option<String>,
+    /// Secret in the Target's namespace to copy to the cluster, under the name that its Registry expects; can be repeated
+    #[arg(long, value_name = "NAME")]
+    pub pull_secret: Vec<String>,
+    /// Namespace of Flux on the cluster
+    #[arg(long, default_value = "flux-system", value_parser = namespace_name, value_name = "NAME")]
+    pub flux_namespace: String,
+    /// How often the cluster looks for a new version, such as 1m
+    #[arg(long, default_value = "1m", value_parser = bootstrap::interval, value_name = "DURATION")]
+    pub interval: String,
+    /// Do not let the agent ask Flux to fetch new versions at once
+    #[arg(long)]
+    pub read_only: bool,
+    /// How the agent reaches the management cluster.
+    #[command(flatten)]
+    pub access: AccessArgs,
+    /// How long to wait for the cluster's report
+    #[arg(long, default_value = "5m", value_parser = duration, value_name = "DURATION")]
+    pub timeout: Duration,
+    /// Print the objects for both clusters, without the content of Secrets, and change nothing
+    #[arg(long)]
+    pub dry_run: bool,
+    /// The management cluster.
+    #[command(flatten)]
+    pub connect: ConnectArgs,
+}
+
+fn label(text: &str) -> Result<(String, String), String> {
+    let pair = text.split_once('=').filter(|(key, _)| !key.is_empty());
+    pair.map(|(key, value)| (key.into(), value.into())).ok_or_else(|| "write it like ring=canary".to_owned())
+}
+
+/// Prints progress. Standard output is left to the objects of `--dry-run`.
+fn note(text: &str) {
+    warn(&escape::line(text));
+}
+
+fn warning(text: &str) {
+    note(&format!("warning: {text}"));
+}
+
+/// Connects the cluster.
+///
+/// # Errors
+/// Names the check or the write that has failed, or why no report has arrived.
+pub fn run(args: &ConnectClusterArgs) -> Result<(), String> {
+    let management = args.connect.open()?;
+    let name = args.target.name(&management.namespace)?;
+    let account = Account::of(&management, &name)?;
+    management.runtime.block_on(Box::pin(async {
+        let file = args.cluster_kubeconfig.as_deref().or(args.connect.kubeconfig.as_deref());
+        let found = Cluster::find(file, args.cluster_context.as_deref()).await;
+        let opened = found.and_then(|found| Ok((found.url().to_string(), found.client()?)));
+        let (url, client) = opened.map_err(|error| {
+            error
+                .to_string()
+                .replace("--context", "--cluster-context")
+                .replace("--kubeconfig", "--cluster-kubeconfig")
+        })?;
+        let cluster = TargetCluster { client, url, namespace: &args.flux_namespace };
+        let job =
+            Job { args, name: &name, management: &management, cluster, account, clock: Clock::machine() };
+        let plan = job.plan().await?;
+        if args.dry_run { job.print(&plan) } else { job.carry_out(plan).await }
+    }))
+}
+
+struct Job<'a> {
+    args: &'a ConnectClusterArgs,
+    name: &'a ObjectName,
+    management: &'a Connection,
+    cluster: TargetCluster<'a>,
+    account: Account<'a>,
+    clock: Clock,
+}
+
+/// What `connect` writes, besides the agent's account and token.
+struct Plan {
+    stored: Option<Target>,
+    target: Target,
+    /// How the agent reaches the management cluster.
+    address: kube::config::Cluster,
+    /// The objects for the cluster, in the order in which they are applied.
+    objects: Vec<Value>,
+}
+
+impl Job<'_> {
+    fn api<K: Namespaced>(&self) -> Api<K> {
+        Api::namespaced(self.management.client.clone(), &self.name.namespace)
+    }
+
+    async fn find<K: Namespaced>(&self) -> Result<Option<K>, String> {
+        let what = format!("{} {}", kind_name::<K>(), self.name);
+        self.api()
+            .get_opt(&self.name.name)
+            .await
+            .map_err(|error| explain(&what, &self.management.url, &error.into()))
+    }
+
+    /// Reads both clusters, and runs all checks.
+    async fn plan(&self) -> Result<Plan, String> {
+        let Self { args, name, management, cluster, .. } = self;
+        let source = cluster.bootstrap(&flux::oci_repositories()).await?;
+        let release = cluster.bootstrap(&flux::helm_releases()).await?;
+        cluster.check_flux().await?;
+
+        let listed = self.api::<Registry>().list(&ListParams::default()).await;
+        let mut registries =
+            listed.map_err(|error| explain("Registries", &management.url, &error.into()))?.items;
+        let stored = self.find::<Target>().await?;
+        let target = self.wanted_target(stored.as_ref(), &registries)?;
+        let bootstrap_args = BootstrapArgs {
+            target: args.target.clone(),
+            flux_namespace: args.flux_namespace.clone(),
+            interval: args.interval.clone(),
+            agent: true,
+            agent_image: Some(args.agent_image.clone()),
+            read_only: args.read_only,
+            connect: args.connect.clone(),
+        };
+        let printed = bootstrap::objects(management, name, &target, &bootstrap_args).await?;
+        let mut objects: Vec<Value> =
+            serde_saphyr::from_multiple(&printed.yaml).map_err(|it| it.to_string())?;
+        if let Some(spec) = source.as_ref().map(|source| &source["spec"]) {
+            checks::may_follow(
+                name,
+                stored.as_ref(),
+                &printed.url,
+                spec["url"].as_str().unwrap_or_default(),
+            )?;
+            let is_mirrored = release.is_some_and(|it| it["spec"]["values"]["mirror"].is_object());
+            if is_mirrored || (spec["ref"].is_object() && objects[0]["spec"]["ref"] != spec["ref"]) {
+                warning(
+                    "the OCIRepository bootstrap is pinned to a version or a mirror, so it stays as it is",
+                );
+                objects.retain(|object| object["kind"] != "OCIRepository");
+            }
+        }
+
+        registries.push(printed.registry);
+        let holds_image = |it: &&Registry| args.agent_image.starts_with(&format!("{}/", it.spec.hostname));
+        let for_image =
+            registries.iter().filter(holds_image).find_map(|it| it.spec.target_pull_secret_name.as_ref());
+        if let Some((agent, secret)) = objects.iter_mut().find(|it| it["kind"] == "Deployment").zip(for_image)
+        {
+            agent["spec"]["template"]["spec"]["imagePullSecrets"] = json!([{ "name": secret }]);
+        }
+        let copies = self.pull_secrets(&registries).await?;
+        for secret in printed.secrets.iter().filter(|it| !copies.contains_key(*it)) {
+            if cluster.get::<Secret>(secret).await?.is_none() {
+                warning(&format!(
+                    "the cluster lacks the Secret {}/{secret}, which Flux needs to pull. \
+                     Create it, or copy a pull Secret with --pull-secret",
+                    cluster.namespace
+                ));
+            }
+        }
+        let address = args.access.address(&args.connect).await?;
+        Ok(Plan { stored, target, address, objects: copies.into_values().chain(objects).collect() })
+    }
+
+    fn wanted_target(&self, stored: Option<&Target>, registries: &[Registry]) -> Result<Target, String> {
+        let Self { args, name, .. } = self;
+        let mut target = if let Some(stored) = stored {
+            stored.clone()
+        } else {
+            let registry = args.registry.clone();
+            let registry = registry.map_or_else(|| checks::only_registry(registries, &name.namespace), Ok)?;
+            let render_registry_ref = ObjectReference { name: registry, namespace: None };
+            Target::new(&name.name, TargetSpec { render_registry_ref, ..TargetSpec::default() })
+        };
+        if target.metadata.deletion_timestamp.is_some() {
+            return Err(format!("Target {name} is being deleted: wait until it is gone"));
+        }
+        let registry = &target.spec.render_registry_ref.name;
+        if args.registry.as_ref().is_some_and(|it| it != registry) {
+            return Err(format!(
+                "Target {name} uses the Registry {registry}: leave out --registry, or change spec.renderRegistryRef"
+            ));
+        }
+        target.metadata.namespace = Some(name.namespace.to_string());
+        target.labels_mut().extend(args.label.iter().cloned());
+        Ok(target)
+    }
+
+    /// Returns the copies of the Secrets in `--pull-secret`, by their name on the cluster.
+    async fn pull_secrets(&self, registries: &[Registry]) -> Result<BTreeMap<String, Value>, String> {
+        let mut copies = BTreeMap::new();
+        for name in &self.args.pull_secret {
+            let secret: Secret = bootstrap::get(self.management, &self.name.sibling(name.as_str())).await?;
+            let data = secret.data.unwrap_or_default();
+            let config = data.get(DOCKER_CONFIG).and_then(|it| serde_json::from_slice::<Value>(&it.0).ok());
+            let config = config.ok_or_else(|| {
+                format!("Secret {name} has no valid {DOCKER_CONFIG}: create it with `kubectl create secret docker-registry`")
+            })?;
+            if registries.iter().filter_map(|it| it.spec.solar_secret_ref.as_ref()).any(|it| it.name == *name)
+            {
+                warning(&format!(
+                    "Secret {name} has push credentials. Give clusters a user that can only pull"
+                ));
+            }
+            let copy_name = checks::name_on_cluster(name, &config, registries)?;
+            let copy = json!({
+                "apiVersion": "v1",
+                "kind": "Secret",
+                "metadata": { "name": copy_name, "namespace": self.cluster.namespace },
+                "type": "kubernetes.io/dockerconfigjson",
+                "data": { DOCKER_CONFIG: data[DOCKER_CONFIG] },
+            });
+            if copies.insert(copy_name.clone(), copy).is_some() {
+                return Err(format!(
+                    "two Secrets in --pull-secret would both become {copy_name}: leave one out"
+                ));
+            }
+        }
+        Ok(copies)
+    }
+
+    fn print(&self, plan: &Plan) -> Result<(), String> {
+        let mut target = Target::new(&self.name.name, plan.target.spec.clone());
+        target.metadata.namespace.clone_from(&plan.target.metadata.namespace);
+        target.metadata.labels.clone_from(&plan.target.metadata.labels);
+        let on_management = [json!(target)].into_iter().chain(self.account.objects()).collect();
+        let on_cluster = [vec![token::secret(self.cluster.namespace, "")], plan.objects.clone()].concat();
+        for (url, objects) in [(&self.management.url, on_management), (&self.cluster.url, on_cluster)] {
+            for mut object in objects {
+                for value in object
+                    .get_mut("data")
+                    .and_then(Value::as_object_mut)
+                    .into_iter()
+                    .flat_map(|it| it.values_mut())
+                {
+                    // Not valid as base64, so that applying this output cannot replace a real Secret.
+                    *value = "(hidden)".into();
+                }
+                say(&format!("---\n# On {url}\n{}", yaml(&object)?.trim_end()));
+            }
+        }
+        Ok(())
+    }
+
+    async fn carry_out(&self, plan: Plan) -> Result<(), String> {
+        let target = self.write_target(&plan).await?;
+        let account_uid = self.account.create().await?;
+        let secret = self.cluster.get::<Secret>(NAME).await?;
+        let now = self.clock.wall();
+        let working = secret.as_ref().and_then(token::kubeconfig_in).and_then(Token::of_kubeconfig);
+        let working = working.filter(|it| it.account_uid == account_uid && now < it.validity.expires);
+        let mut needs_new_report = working.is_none();
+        let token = if let Some(token) = working.filter(|it| !it.validity.is_due(now)) {
+            token
+        } else {
+            let token = self.account.token(self.args.access.duration).await?;
+            note(&format!(
+                "The agent gets a token until {}, and renews it by itself.",
+                token.validity.expires
+            ));
+            token
+        };
+        let earlier = self.find::<TargetReport>().await?.and_then(|it| it.spec.observed_at);
+        let kubeconfig = self.account.kubeconfig(&plan.address, &token)?;
+        self.cluster.apply(&token::secret(self.cluster.namespace, &kubeconfig)).await?;
+        for object in &plan.objects {
+            needs_new_report |= self.cluster.apply(object).await? && object["kind"] == "Deployment";
+        }
+        self.wait(&target, earlier.map(|it| it.0).filter(|_| needs_new_report)).await
+    }
+
+    async fn write_target(&self, plan: &Plan) -> Result<Target, String> {
+        let (verb, written) = match &plan.stored {
+            None => ("Created", self.api().create(&PostParams::default(), &plan.target).await),
+            Some(stored) if stored.labels() == plan.target.labels() => return Ok(stored.clone()),
+            Some(_) => {
+                let labels: BTreeMap<_, _> = self.args.label.iter().cloned().collect();
+                let patch = Patch::Merge(json!({ "metadata": { "labels": labels } }));
+                ("Labelled", self.api().patch(&self.name.name, &PatchParams::default(), &patch).await)
+            }
+        };
+        let written =
+            written.map_err(|it| format!("cannot write Target {}: {}", self.name, Problem::from(it)))?;
+        note(&format!("{verb} Target {}.", self.name));
+        Ok(written)
+    }
+
+    /// Waits for a report that counts, other than the one that was observed at `outdated`.
+    async fn wait(&self, target: &Target, outdated: Option<jiff::Timestamp>) -> Result<(), String> {
+        let (name, cached, mut shown) = (self.name, CachedTarget::from(target), String::new());
+        let deadline = self.clock.elapsed().saturating_add(self.args.timeout);
+        loop {
+            if let Ok(Some(report)) = self.find::<TargetReport>().await {
+                let cached_report = CachedReport::from(&report);
+                let counted = standing(&cached_report, &cached, self.clock.wall());
+                if counted.is_ok_and(|(it, _)| Some(it.observed_at) != outdated && it.follows.is_some()) {
+                    let has_chart = target.status.as_ref().is_some_and(|it| it.chart_url.is_some());
+                    if let Some(chart) = report.spec.bootstrap.filter(|it| has_chart && it.state.is_problem())
+                    {
+                        let why = chart.message.unwrap_or_default();
+                        warning(&format!("the bootstrap chart is {}: {why}", chart.state.as_str()));
+                    }
+                    note(&format!("Target {name} is connected: its cluster reports."));
+                    return Ok(());
+                }
+            }
+            let state = self.cluster.agent_state().await;
+            if self.clock.elapsed() >= deadline {
+                return Err(format!(
+                    "the cluster has not reported within --timeout: {}. Everything is applied. \
+                     See `kubectl logs deployment/{NAME} -n {}` on the cluster",
+                    escape::line(&state),
+                    self.cluster.namespace
+                ));
+            }
+            if state != shown {
+                note(&format!("Waiting for the cluster's report: {state}."));
+                shown = state;
+            }
+            tokio::time::sleep(POLL_INTERVAL).await;
+        }
+    }
+}
