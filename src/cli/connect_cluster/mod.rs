@@ -9,11 +9,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use clap::Args;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt as _;
 use kube::api::{Api, ListParams, Patch, PatchParams, PostParams};
 use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
 use solar_api::{ObjectReference, Registry, Target, TargetReport, TargetSpec};
 use solar_core::object::ObjectName;
 use solar_core::target::CachedTarget;
@@ -213,6 +216,11 @@ impl Job<'_> {
             }
         }
         let address = args.access.address(&args.connect).await?;
+        // An agent keeps a connection that works. Only after a restart does its report prove another address.
+        let checksum = STANDARD.encode(Sha256::digest(json!(address).to_string()));
+        for agent in objects.iter_mut().filter(|it| it["kind"] == "Deployment") {
+            agent["spec"]["template"]["metadata"]["annotations"] = json!({ "checksum/management": checksum });
+        }
         Ok(Plan { stored, target, address, objects: copies.into_values().chain(objects).collect() })
     }
 
