@@ -41,7 +41,7 @@ pub trait Binding: Namespaced {
     /// The kind of object that it binds to a Target.
     type Bound: Namespaced;
     /// The type of its status.
-    type Status: Serialize + Send + Sync;
+    type Status: PartialEq + Serialize + Send + Sync;
     /// The messages that its actors receive.
     type Message: Send;
     /// The kind of its actors.
@@ -64,10 +64,12 @@ pub trait Binding: Namespaced {
     ) -> Vec<Wanted>;
     /// Returns whether a message of the Target will probably complete the conditions `wanted`.
     fn awaits_verdict(wanted: &[Wanted]) -> bool;
-    /// Returns the Target that the binding names.
-    fn target(binding: &Self::CachedObject) -> &ObjectName;
-    /// Creates a status with these conditions.
-    fn status(conditions: Vec<Condition>) -> Self::Status;
+    /// Returns the Target that the binding names, or `None` if it has a selector.
+    fn target(binding: &Self::CachedObject) -> Option<&ObjectName>;
+    /// Returns the status as stored.
+    fn stored(binding: &Self::CachedObject) -> Self::Status;
+    /// Returns the status that the binding should have with these conditions.
+    fn status(cache: &Cache, binding: &Self::CachedObject, conditions: Vec<Condition>) -> Self::Status;
 }
 
 impl Binding for api::ReleaseBinding {
@@ -96,10 +98,14 @@ impl Binding for api::ReleaseBinding {
     fn awaits_verdict(wanted: &[Wanted]) -> bool {
         !wanted.iter().any(|wanted| wanted.type_ == accepted::TYPE)
     }
-    fn target(binding: &Self::CachedObject) -> &ObjectName {
-        &binding.target
+    fn target(binding: &Self::CachedObject) -> Option<&ObjectName> {
+        Some(&binding.target)
     }
-    fn status(conditions: Vec<Condition>) -> Self::Status {
+    fn stored(binding: &Self::CachedObject) -> Self::Status {
+        let conditions = binding.conditions();
+        api::ReleaseBindingStatus { observed_generation: observed_generation(&conditions), conditions }
+    }
+    fn status(_: &Cache, _: &Self::CachedObject, conditions: Vec<Condition>) -> Self::Status {
         api::ReleaseBindingStatus { observed_generation: observed_generation(&conditions), conditions }
     }
 }
@@ -130,11 +136,17 @@ impl Binding for api::RegistryBinding {
     fn awaits_verdict(_: &[Wanted]) -> bool {
         false
     }
-    fn target(binding: &Self::CachedObject) -> &ObjectName {
-        &binding.target
+    fn target(binding: &Self::CachedObject) -> Option<&ObjectName> {
+        binding.targets.named()
     }
-    fn status(conditions: Vec<Condition>) -> Self::Status {
-        api::RegistryBindingStatus { observed_generation: observed_generation(&conditions), conditions }
+    fn stored(binding: &Self::CachedObject) -> Self::Status {
+        let conditions = binding.conditions();
+        let target_namespaces = binding.target_namespaces.iter().map(ToString::to_string).collect();
+        Self::Status { observed_generation: observed_generation(&conditions), conditions, target_namespaces }
+    }
+    fn status(cache: &Cache, binding: &Self::CachedObject, conditions: Vec<Condition>) -> Self::Status {
+        let target_namespaces = solar_core::registry_binding::target_namespaces(cache, binding);
+        Self::Status { observed_generation: observed_generation(&conditions), conditions, target_namespaces }
     }
 }
 
@@ -145,7 +157,7 @@ impl<K: Binding> Reconciler for BindingKind<K> {
     const KIND: &'static str = K::ACTOR.0;
     type App = App;
     type Message = K::Message;
-    /// Includes the status write that waits for the Target's verdict.
+    /// Includes the status write that waits for the Target's verdict, or for further changes of selected Targets.
     type Memory = ObjectMemory<K::CachedObject, PostponedWrite>;
     type BackgroundResult = ();
     type Error = ReconcileError;
@@ -156,7 +168,10 @@ impl<K: Binding> Reconciler for BindingKind<K> {
         if unreadable::report::<_, K>(ctx).await? {
             return Ok(Action::await_change());
         }
-        let Some(binding) = observe(ctx) else { return Ok(Action::await_change()) };
+        let Some(binding) = observe(ctx) else {
+            ctx.memory().core.end();
+            return Ok(Action::await_change());
+        };
         let app = ctx.app.clone();
         if binding.meta().terminating {
             // The Protection of the bound object removes that object's finalizer once the binding is gone.
@@ -173,20 +188,25 @@ impl<K: Binding> Reconciler for BindingKind<K> {
             or_keep(protect::<K::Bound>(&app, &bound, K::REF_FINALIZER).await, &mut failed)?;
         }
         let meta = binding.meta();
-        let target = ActorKey::new(TARGET, K::target(&binding).clone());
-        let verdict = messages.into_iter().find(|received| received.from == target);
+        let (stored, now) = (binding.conditions(), app.now());
+        let target = K::target(&binding).map(|target| ActorKey::new(TARGET, target.clone()));
+        // Many Targets may change at once. A selector counts them once for all of these changes.
+        let is_recount = target.is_none() && observed_generation(&stored) == Some(meta.generation);
+        if is_recount && let Some(until) = ctx.memory().core.wait(now) {
+            return failed.map(|()| Action::requeue(until.duration_since(now)));
+        }
+        let verdict = messages.into_iter().find(|received| Some(&received.from) == target.as_ref());
         let verdict = verdict.map(|received| K::verdict(received.message));
         let watched = app.options.target.watched.as_deref();
         let wanted = K::wanted(&app.cache.read(), &binding, watched, verdict);
-        let stored = binding.conditions();
-        let Some(conditions) =
-            Summary::default().updated(&stored, &wanted, meta.generation, app.clock.wall())
-        else {
+        let updated = Summary::default().updated(&stored, &wanted, meta.generation, app.clock.wall());
+        let status = K::status(&app.cache.read(), &binding, updated.unwrap_or_else(|| stored.clone()));
+        let stored_status = K::stored(&binding);
+        if status == stored_status {
             ctx.memory().core.end();
             return failed.map(|()| Action::await_change());
-        };
-        let now = app.now();
-        if failed.is_ok() && K::awaits_verdict(&wanted) {
+        }
+        if let Some(target) = target.filter(|_| failed.is_ok() && K::awaits_verdict(&wanted)) {
             // In a large rollout, the verdict comes when the Target leaves the queue.
             let may_wait = may_wait_for_target(&app.cache.read(), &target.object, &stored, &wanted);
             let is_delayed = may_wait && app.actors.is_limited(&target);
@@ -197,8 +217,7 @@ impl<K: Binding> Reconciler for BindingKind<K> {
             }
         }
         let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
-        let (stored, wanted) = (K::status(stored), K::status(conditions));
-        let written = write_status::<_, K, _>(ctx, expect, &stored, &wanted).await?;
+        let written = write_status::<_, K, _>(ctx, expect, &stored_status, &status).await?;
         ctx.memory().core.end();
         if let Some(written) = written {
             keep(ctx, &written);

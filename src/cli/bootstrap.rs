@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use kube::api::ListParams;
-use kube::{Api, Client};
+use kube::{Api, Client, ResourceExt as _};
 use oci_registry::Address;
 use solar_api::conditions::{ready, target_resolved};
-use solar_api::{Registry, RegistryBinding, Target};
-use solar_core::object::{Meta, ObjectName};
+use solar_api::{ReferenceGrant, Registry, RegistryBinding, Target};
+use solar_core::object::ObjectName;
 use solar_core::pull_access::PullAccess;
+use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
+use solar_core::registry_binding::{CachedRegistryBinding, Targets};
 use solar_core::{condition, layout};
 
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
@@ -257,7 +259,7 @@ pub(super) async fn objects(
     let registry = CachedRegistry::from(&stored);
     let repository = registry.repository(&layout::bootstrap_repository(name));
     let url = format!("oci://{}/{repository}", registry.hostname.host);
-    let bound = match bound_registries(&connection.client, name).await {
+    let bound = match bound_registries(&connection.client, name, target).await {
         Ok(bound) => bound,
         Err(problem) => {
             crate::cli::warn(&solar_explain::escape::line(&format!(
@@ -285,16 +287,33 @@ pub(super) async fn get<K: Namespaced>(connection: &Connection, name: &ObjectNam
 }
 
 /// Returns the Registries from which the charts of the Target pull, according to its RegistryBindings.
-async fn bound_registries(client: &Client, target: &ObjectName) -> Result<Vec<CachedRegistry>, Problem> {
-    let bindings: Api<RegistryBinding> = Api::all(client.clone());
-    let by_target = ListParams::default().fields(&format!("spec.targetRef.name={}", target.name));
+async fn bound_registries(
+    client: &Client,
+    name: &ObjectName,
+    target: &Target,
+) -> Result<Vec<CachedRegistry>, Problem> {
+    let api: Api<RegistryBinding> = Api::all(client.clone());
+    let naming = |target: &str| ListParams::default().fields(&format!("spec.targetRef.name={target}"));
     let mut found = Vec::new();
-    for binding in bindings.list(&by_target).await? {
-        let own = Meta::of(&binding.metadata).name;
-        let conditions = binding.status.as_ref().map(|status| &*status.conditions).unwrap_or_default();
-        let is_granted =
-            condition::find(conditions, target_resolved::TYPE).is_some_and(|it| it.status == "True");
-        if ObjectName::referred(&binding.spec.target_ref, &own.namespace) != *target || !is_granted {
+    // Bindings with a selector name no Target.
+    for binding in api.list(&naming(&name.name)).await?.into_iter().chain(api.list(&naming("")).await?) {
+        let cached = CachedRegistryBinding::from(&binding);
+        let own = &cached.meta.name;
+        let is_bound = match cached.targets {
+            _ if !cached.targets.may_include(name, target.labels()) => false,
+            Targets::Named(_) => condition::is_true(&cached.conditions.get(), target_resolved::TYPE),
+            Targets::Selected(_) if own.namespace == name.namespace => true,
+            // The status of the binding does not know a Target that is not stored yet.
+            Targets::Selected(_) => {
+                let grants: Api<ReferenceGrant> = Api::namespaced(client.clone(), &name.namespace);
+                let grants = grants.list(&ListParams::default()).await?;
+                grants
+                    .iter()
+                    .any(|it| CachedGrant::from(it).allows("RegistryBinding", &own.namespace, "Target"))
+            }
+            Targets::Invalid(_) => false,
+        };
+        if !is_bound {
             continue;
         }
         let registries: Api<Registry> = Api::namespaced(client.clone(), &own.namespace);

@@ -5,6 +5,7 @@ use std::time::Duration;
 use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube_embedded::{Fault, FaultPlan, FaultRule, Server, TokioClock, Verb};
+use oci_registry::{Artifact, Credentials, Endpoint};
 use serde_json::{Value, json};
 use solar_api::{ChartState, Health, HealthState, ReportedChart, TargetReportSpec};
 use solar_controller::actors::app::Options;
@@ -15,8 +16,10 @@ use solar_core::actor::ActorKey;
 use solar_core::object::ObjectName;
 use solar_core::target::TARGET;
 
-use crate::scene::{delete_target, install_platform, install_target, kill_and_start, pass, ready};
-use crate::support::{Simulation, on_paused_time, options, test_servers, without_passivation};
+use crate::scene::{
+    HERE, delete_target, install_platform, install_target, kill_and_start, object, pass, ready, registry,
+};
+use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers, without_passivation};
 
 const MOMENT: Duration = Duration::from_secs(3);
 
@@ -186,6 +189,79 @@ fn a_simulated_workload_crashes_five_seconds_after_its_installation() {
         assert!(message(&sim).ends_with("simulated: boom"), "{}", message(&sim));
         assert_eq!(run("running", None).await, ["True UpToDate"; 2]);
         assert_eq!(run("crashing", None).await, ["False Installing", "False Unhealthy"]);
+    });
+}
+
+#[test]
+fn a_pulling_cluster_needs_the_chart_and_a_registry_binding_that_selects_it() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        let simulate = clusters::simulate(sim.client.clone(), sim.store.clone(), sim.running.app.clock);
+        let _clusters = object_actors::Spawner::default().spawn("clusters", simulate);
+        let change = async |plural: &str, namespace: &str, name: &str, patch: Value| {
+            sim.patch(plural, namespace, name, patch).await;
+            pass(Duration::from_secs(120)).await;
+        };
+        let label = async |key: &str, value: &str| {
+            change("targets", "fleet", "one", json!({ "metadata": { "labels": { key: value } } })).await;
+        };
+        let binding = || sim.condition("RegistryBinding", "platform", "eu", "TargetResolved").unwrap();
+        let target = || sim.condition("Target", "fleet", "one", "Ready").unwrap();
+        let cause = || sim.server.get_object("Target", "fleet", "one").unwrap()["status"]["cause"].clone();
+
+        let chart = json!({ "repository": format!("{REGISTRY}/charts/web") });
+        change("componentversions", "fleet", "web-1", json!({ "spec": { "resources": { "chart": chart } } }))
+            .await;
+        label(solar_api::names::SIMULATE_LABEL, "pulling").await;
+        assert!(message(&sim).contains("401 Unauthorized"), "{}", message(&sim));
+        assert_eq!(cause()["type"], "NoRegistryBinding");
+
+        let group = "solar.opendefense.cloud";
+        let grant = json!({
+            "from": [{ "group": group, "kind": "RegistryBinding", "namespace": "platform" }],
+            "to": [{ "group": group, "kind": "Target" }],
+        });
+        let grant = object("ReferenceGrant", "fleet", "pulls", grant);
+        let spec = json!({ "targetSelector": { "matchLabels": { "region": "eu" } }, "registryRef": { "name": "r" } });
+        for object in [
+            registry("platform", "r", "none"),
+            object("RegistryBinding", "platform", "eu", spec),
+            grant.clone(),
+        ] {
+            sim.server.install(object).unwrap();
+        }
+        pass(MOMENT).await;
+        assert_eq!(binding().2, "0 Targets match spec.targetSelector");
+        label("region", "eu").await;
+        assert_eq!(binding().2, "1 Target matches spec.targetSelector");
+        assert!(message(&sim).contains("no such chart"), "{}", message(&sim));
+        let login = Credentials::Basic { username: "solar".into(), password: "solar-dev".into() };
+        let endpoint = Endpoint::anonymous(REGISTRY, true).with_credentials(login);
+        let artifact = Artifact::chart(&b"{}"[..], &b"web"[..], &Default::default());
+        sim.store.client("user").push(&endpoint, "charts/web", "1.0.0", &artifact).await.unwrap();
+        pass(Duration::from_secs(600)).await;
+        assert_eq!(state(&sim), "True UpToDate");
+
+        // Mistakes take no Secret from the chart.
+        let tags = sim.tags();
+        let expressions = |it: Value| json!({ "spec": { "targetSelector": { "matchExpressions": it } } });
+        change("registrybindings", "platform", "eu", expressions(json!([{ "key": "a", "operator": "Is" }])))
+            .await;
+        assert_eq!([binding().1, target().1], ["InvalidSelector", "MissingRegistryBinding"]);
+        assert_eq!((&cause()["kind"], &cause()["name"]), (&json!("RegistryBinding"), &json!("eu")));
+        change("registrybindings", "platform", "eu", expressions(Value::Null)).await;
+        assert_eq!([binding().1, target().1], ["Resolved", "Ready"]);
+        sim.delete(&format!("{HERE}/referencegrants/pulls")).await;
+        pass(Duration::from_secs(3_600)).await;
+        assert_eq!([binding().1, target().1], ["NotGranted", "MissingRegistryBinding"]);
+        sim.server.install(grant).unwrap();
+        pass(MOMENT).await;
+        assert_eq!([binding().1, target().1], ["Resolved", "Ready"]);
+        assert_eq!(sim.tags(), tags);
+
+        label("region", "us").await;
+        assert_eq!(binding().2, "0 Targets match spec.targetSelector");
+        assert!(message(&sim).contains("401 Unauthorized"), "{}", message(&sim));
     });
 }
 

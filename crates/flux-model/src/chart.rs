@@ -92,6 +92,8 @@ pub(crate) struct Source {
     pub(crate) url: String,
     #[serde(rename = "ref")]
     pub(crate) reference: Reference,
+    #[serde(default, rename = "pullSecretName")]
+    pub(crate) pull_secret: Option<String>,
 }
 
 impl<V: DeserializeOwned> Chart<V> {

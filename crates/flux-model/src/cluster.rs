@@ -23,6 +23,8 @@ pub struct Cluster {
     /// The Helm releases that no HelmRelease manages.
     plain: BTreeMap<HelmName, Workload>,
     installations: u64,
+    /// Why the charts of workloads could not be fetched in the last call, by unique name.
+    unfetched: BTreeMap<String, String>,
     /// The events of the current call.
     events: Vec<Event>,
 }
@@ -147,6 +149,7 @@ impl Cluster {
             objects: BTreeMap::new(),
             plain: BTreeMap::new(),
             installations: 0,
+            unfetched: BTreeMap::new(),
             events: Vec::new(),
         }
     }
@@ -178,6 +181,11 @@ impl Cluster {
         self.objects.values().filter_map(|object| self.release(object))
     }
 
+    /// Returns why [`Charts::fetch`] has failed for the release `unique_name` in the last [`Self::install`].
+    pub fn fetch_failure(&self, unique_name: &str) -> Option<&str> {
+        self.unfetched.get(unique_name).map(String::as_str)
+    }
+
     fn release<'a>(&'a self, object: &'a HelmRelease) -> Option<Release<'a>> {
         let Spec::Middle(middle) = &object.spec else { return None };
         let installed = match &object.installed {
@@ -204,6 +212,7 @@ impl Cluster {
     /// A release chart is only pulled if its URL or digest has changed. A call with the installed chart only repeats
     /// what has failed or waits. Where the real Flux has a race, the model takes the order that deletes more.
     pub fn install(&mut self, bootstrap: &[u8], charts: &impl Charts) -> Vec<Event> {
+        self.unfetched.clear();
         let is_installed = self.bootstrap.as_ref().is_some_and(|installed| installed.tgz == bootstrap);
         let obsolete = if is_installed { Vec::new() } else { self.upgrade_bootstrap(bootstrap) };
         let middles = self.bootstrap.iter().flat_map(|installed| installed.middles.keys());
@@ -332,6 +341,11 @@ impl Cluster {
             return;
         }
         let ReleaseValues { chart: source, target_namespace, settings, .. } = &inner.chart.values;
+        let secret = source.pull_secret.as_deref().filter(|name| !name.is_empty());
+        if let Err(why) = charts.fetch(&source.url, &source.reference, secret) {
+            self.unfetched.insert(inner.middle.unique_name.clone(), why);
+            return self.fail(name, &source.url);
+        }
         let has_source =
             |url: &str, reference: &Reference| url == source.url && *reference == source.reference;
         let known = self.workload(name).filter(|running| has_source(&running.url, &running.reference));

@@ -50,6 +50,14 @@ pub trait Charts {
         url.rsplit('/').next().map(str::to_owned)
     }
 
+    /// Fetches a workload's chart with the Secret that its OCIRepository names. The default always succeeds.
+    ///
+    /// # Errors
+    /// Says why Flux could not fetch it. A running workload then stays as it is.
+    fn fetch(&self, _url: &str, _reference: &Reference, _pull_secret: Option<&str>) -> Result<(), String> {
+        Ok(())
+    }
+
     /// Returns whether the Pods of a workload are ready now. Its dependents wait until they are.
     fn is_ready(&self, _workload: &Workload) -> bool {
         true

@@ -309,6 +309,8 @@ pub mod target_resolved {
     pub const NOT_GRANTED: &str = "NotGranted";
     /// The Target's namespace is not watched.
     pub const NOT_WATCHED: &str = "NotWatched";
+    /// The selector of a RegistryBinding cannot be evaluated.
+    pub const INVALID_SELECTOR: &str = super::profile_ready::INVALID_SELECTOR;
 }
 
 /// `ReleaseResolved` of a ReleaseBinding.

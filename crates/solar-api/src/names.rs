@@ -55,7 +55,7 @@ pub const COMPONENT_LABEL: &str = "solar.opendefense.cloud/component";
 pub const DIGEST_LABEL: &str = "solar.opendefense.cloud/digest";
 /// On a discovered ComponentVersion: the digest of the values template before it was rendered.
 pub const VALUES_TEMPLATE_ANNOTATION: &str = "solar.opendefense.cloud/values-template-digest";
-/// On a Target in `dev`: gives it a simulated cluster, which is `running`, `failing`, `crashing` or `silent`.
+/// On a Target in `dev`: gives it a simulated cluster, which is `running`, `pulling`, `failing`, `crashing` or `silent`.
 pub const SIMULATE_LABEL: &str = "solar.opendefense.cloud/simulate";
 
 /// On the ComponentVersion of a package: the tag of its chart.

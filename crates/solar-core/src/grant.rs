@@ -1,5 +1,6 @@
 //! Checks references into other namespaces.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::cache::Cache;
@@ -21,6 +22,24 @@ pub fn allowed(
             .grants
             .by(&IndexKey::Namespace(to_namespace.clone()))
             .any(|grant| grant.allows(from_kind, from_namespace, to_kind))
+}
+
+/// Returns the namespaces with Targets that objects of `kind` in `namespace` may select: its own, and those with a
+/// ReferenceGrant for it.
+pub fn selectable(cache: &Cache, kind: &str, namespace: &Arc<str>) -> BTreeSet<Arc<str>> {
+    let granting = cache.grants.by(&IndexKey::From(namespace.clone()));
+    let granting = granting.filter(|grant| grant.allows(kind, namespace, "Target"));
+    granting.map(|grant| grant.meta.name.namespace.clone()).chain([namespace.clone()]).collect()
+}
+
+/// Returns the namespaces whose objects of `kind` may select the Targets of `namespace`.
+pub fn selecting(cache: &Cache, kind: &str, namespace: &Arc<str>) -> BTreeSet<Arc<str>> {
+    let mut found = BTreeSet::from([namespace.clone()]);
+    for grant in cache.grants.by(&IndexKey::Namespace(namespace.clone())) {
+        let listed = grant.from.iter().map(|from| from.namespace.as_str());
+        found.extend(listed.filter(|from| grant.allows(kind, from, "Target")).map(Arc::from));
+    }
+    found
 }
 
 /// Returns the kinds that a ReferenceGrant to Registries must list if `kind` needs one, as text for people.

@@ -11,7 +11,7 @@ use crate::grant;
 use crate::hostname::is_within;
 use crate::object::ObjectName;
 use crate::pull_access::PullAccess;
-use crate::table::IndexKey;
+use crate::registry_binding::{self, Targets};
 
 /// The pull secrets that a Target's RegistryBindings define.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -23,8 +23,17 @@ pub struct PullSecrets {
     pub conflicts: Vec<Conflict>,
     /// Bindings whose Registry does not exist, by name. Their hosts are unknown.
     pub missing: Vec<MissingRegistry>,
-    /// The bindings without a ReferenceGrant, by hostname and pull secret.
-    pub ungranted: BTreeMap<(Box<str>, Option<PullAccess>), ObjectName>,
+    /// The bindings that have no effect because of a mistake, by hostname and pull secret.
+    pub ineffective: BTreeMap<(Box<str>, Option<PullAccess>), Ineffective>,
+}
+
+/// A RegistryBinding that has no effect because of a mistake. Charts that use its pull secret keep it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Ineffective {
+    /// It has no ReferenceGrant.
+    NotGranted(ObjectName),
+    /// Its selector is invalid.
+    InvalidSelector(ObjectName),
 }
 
 impl PullSecrets {
@@ -35,9 +44,9 @@ impl PullSecrets {
         std::iter::once(address).chain(parents).find_map(|hostname| self.by_host.get(hostname))
     }
 
-    /// Returns a RegistryBinding without a ReferenceGrant that would give `pull` to the repository at `address`.
-    pub fn ungranted_for(&self, address: &str, pull: &PullAccess) -> Option<&ObjectName> {
-        let mut bindings = self.ungranted.iter();
+    /// Returns an ineffective RegistryBinding that would give `pull` to the repository at `address`.
+    pub fn ineffective_for(&self, address: &str, pull: &PullAccess) -> Option<&Ineffective> {
+        let mut bindings = self.ineffective.iter();
         let found =
             bindings.find(|((hostname, its), _)| is_within(address, hostname) && its.as_ref() == Some(pull));
         found.map(|(_, binding)| binding)
@@ -89,12 +98,19 @@ pub struct MissingRegistry {
 pub fn resolve(cache: &Cache, target: &ObjectName) -> PullSecrets {
     let mut secrets = PullSecrets::default();
     let mut first: BTreeMap<Box<str>, ObjectName> = BTreeMap::new();
-    for binding in cache.registry_bindings.by(&IndexKey::Target(target.clone())) {
+    for binding in registry_binding::of_target(cache, target) {
         let name = &binding.meta.name;
         let registry = cache.registries.get(&binding.registry);
-        if !grant::allowed(cache, "RegistryBinding", &name.namespace, "Target", &target.namespace) {
+        let mistake =
+            if grant::allowed(cache, "RegistryBinding", &name.namespace, "Target", &target.namespace) {
+                matches!(binding.targets, Targets::Invalid(_))
+                    .then(|| Ineffective::InvalidSelector(name.clone()))
+            } else {
+                Some(Ineffective::NotGranted(name.clone()))
+            };
+        if let Some(mistake) = mistake {
             let key = registry.map(|registry| (registry.hostname.to_string().into(), registry.pull.clone()));
-            secrets.ungranted.extend(key.map(|key| (key, name.clone())));
+            secrets.ineffective.extend(key.map(|key| (key, mistake)));
             continue;
         }
         let Some(registry) =

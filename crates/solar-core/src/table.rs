@@ -71,6 +71,8 @@ pub enum IndexKey {
     From(Arc<str>),
     /// Objects that refer from another namespace into this one, so that its ReferenceGrants matter to them.
     Into(Arc<str>),
+    /// RegistryBindings whose status says that they select Targets in this other namespace.
+    Selects(Arc<str>),
     /// Objects that name this registry host: namespace of the object, and normalised host.
     Host(Box<(Arc<str>, Arc<str>)>),
     /// Objects in this namespace. Only some kinds have this key.

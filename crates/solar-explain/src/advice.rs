@@ -88,11 +88,8 @@ pub fn of(explanation: &Explanation) -> Advice {
             ("Create it, or correct the reference to it.", list(missing.kind, &missing.name.namespace), page)
         }
         (Cause::NoRegistryBinding { .. }, _) => (
-            "Create a RegistryBinding from a Registry with that host to the Target, or add a ReferenceGrant for an existing one.",
-            format!(
-                "kubectl get registrybindings -A --field-selector spec.targetRef.name={}",
-                word(&name.name)
-            ),
+            "Create a RegistryBinding from a Registry with that host that names or selects the Target, or add a ReferenceGrant for an existing one.",
+            "kubectl get registrybindings -A".to_owned(),
             "bindings",
         ),
         (Cause::InUse, _) => (

@@ -10,7 +10,7 @@ use solar_core::{condition, layout, target};
 
 use crate::finding::{detail, findings};
 use crate::fleet::{Phase, counted, grouped};
-use crate::references::needs;
+use crate::references::{needs, registry_bindings};
 use crate::{Finding, Gap, Node, Object, Query, Snapshot};
 
 /// The most similar objects that are shown, unless all are requested.
@@ -145,7 +145,11 @@ impl Branches<'_> {
         // While the Target is ready, it does not wait for its Registry.
         let registry = cache.targets.get(name).map(|it| self.node(&Object::new("Registry", &it.registry)));
         let registry = registry.map(|node| if self.way.is_empty() { node.aside() } else { node });
-        let pulls = self.referrers("RegistryBinding", "targetRef.name", name, &bound, Scope::Everywhere);
+        // Bindings with a selector have no name in `targetRef`.
+        let gaps = [name, &name.sibling("")]
+            .map(|to| self.referrers("RegistryBinding", "targetRef.name", to, &bound, Scope::Everywhere).gap);
+        let pulls =
+            Referrers { objects: registry_bindings(cache, name), gap: gaps.into_iter().flatten().next() };
         let with_registry = |binding: &Object| {
             let registry = needs(cache, binding).into_iter().filter(|it| it.kind == "Registry");
             self.node(binding).with(registry.map(|it| self.node(&it).aside()))

@@ -19,7 +19,7 @@ use solar_core::target::CachedTarget;
 
 use crate::cause::{Cause, Explanation, Object, Step};
 use crate::fleet::Phase;
-use crate::references::needs;
+use crate::references::{needs, registry_bindings};
 
 /// The reason of the event about an [`Unwritten`] status.
 pub const STATUS_NOT_WRITTEN: &str = "StatusNotWritten";
@@ -176,11 +176,8 @@ impl<'a> Facts<'a> {
         let key = IndexKey::Target(target.name.clone());
         let releases =
             self.cache.release_bindings.by(&key).map(|binding| Object::new("Release", &binding.release));
-        self.by("ReleaseBinding", &key)
-            .into_iter()
-            .chain(releases)
-            .chain(self.by("RegistryBinding", &key))
-            .collect()
+        let pulls = registry_bindings(self.cache, &target.name);
+        self.by("ReleaseBinding", &key).into_iter().chain(releases).chain(pulls).collect()
     }
 
     fn unwritten_status(self, object: &Object) -> Option<Explanation> {

@@ -5,7 +5,7 @@ use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::source;
 use solar_core::table::IndexKey;
-use solar_core::{names, registry};
+use solar_core::{names, registry, registry_binding};
 
 use crate::cause::Object;
 
@@ -42,6 +42,12 @@ pub(crate) fn needs(cache: &Cache, Object { kind, name }: &Object) -> Vec<Object
         key => referred(key),
     };
     keys.iter().filter_map(needed).collect()
+}
+
+/// Returns the RegistryBindings that name or may select `target`.
+pub(crate) fn registry_bindings(cache: &Cache, target: &ObjectName) -> Vec<Object> {
+    let bindings = registry_binding::of_target(cache, target).into_iter();
+    bindings.map(|binding| Object::new("RegistryBinding", &binding.meta.name)).collect()
 }
 
 /// Returns the RenderArtifacts that the conditions of the Target `target` name.

@@ -161,7 +161,9 @@ async fn confirm_no_secret(
     new_task: &NewReleaseTask,
 ) -> Result<(), ReconcileError> {
     let Some(watched) = app.options.target.watched.as_deref() else { return Ok(()) };
-    let bindings = app.api.list_by::<RegistryBinding>(None, "spec.targetRef.name", &target.name).await?;
+    let mut bindings = app.api.list_by::<RegistryBinding>(None, "spec.targetRef.name", &target.name).await?;
+    // Bindings with a selector have no name there.
+    bindings.extend(app.api.list_by::<RegistryBinding>(None, "spec.targetRef.name", "").await?);
     let found = target::unwatched_registry_binding(&app.cache.read(), target, &bindings, watched);
     let Some(binding) = found else { return Ok(()) };
     let message = format!(

@@ -49,6 +49,36 @@ impl Charts for StoredCharts<'_> {
     }
 }
 
+/// Also fetches the charts of workloads from the registry at `host`, which requires a login. Every pull Secret counts as
+/// that login. Other hosts are never contacted, and their charts count as fetched.
+struct Pulling<'a> {
+    charts: &'a StoredCharts<'a>,
+    host: &'a str,
+}
+
+impl Charts for Pulling<'_> {
+    fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes> {
+        self.charts.pull(url, reference)
+    }
+
+    fn fetch(&self, url: &str, reference: &Reference, pull_secret: Option<&str>) -> Result<(), String> {
+        let Some(address) = Address::parse(url).filter(|it| it.host == self.host) else { return Ok(()) };
+        if pull_secret.is_none() {
+            return Err(format!("cannot pull {url} without a pull Secret: 401 Unauthorized"));
+        }
+        let digest = match (&reference.digest, &reference.tag) {
+            (Some(digest), _) => digest.parse().ok(),
+            (None, tag) => self.charts.digest(&format!("{url}:{}", tag.as_deref().unwrap_or("latest"))),
+        };
+        let chart = digest.and_then(|digest| self.charts.chart(&address.repository, &digest));
+        chart.map(drop).ok_or_else(|| format!("cannot pull {url}: the registry has no such chart"))
+    }
+
+    fn is_ready(&self, workload: &Workload) -> bool {
+        self.charts.is_ready(workload)
+    }
+}
+
 /// A simulated cluster.
 #[derive(Debug, Default)]
 pub struct SimulatedCluster {
@@ -64,9 +94,19 @@ pub struct SimulatedCluster {
 impl SimulatedCluster {
     /// Installs the bootstrap chart at `url`. Nothing changes if it cannot be pulled.
     pub fn install(&mut self, url: &str, charts: &StoredCharts<'_>) {
-        let pulled = charts
+        self.install_from(url, charts, charts);
+    }
+
+    /// Like [`Self::install`], but also fetches the charts of workloads that lie on the host of `url`.
+    pub fn install_pulling(&mut self, url: &str, charts: &StoredCharts<'_>) {
+        let Some(address) = Address::parse(url) else { return };
+        self.install_from(url, charts, &Pulling { charts, host: &address.host });
+    }
+
+    fn install_from(&mut self, url: &str, stored: &StoredCharts<'_>, charts: &impl Charts) {
+        let pulled = stored
             .digest(url)
-            .and_then(|it| Some((charts.chart(&Address::parse(url)?.repository, &it)?, it)));
+            .and_then(|it| Some((stored.chart(&Address::parse(url)?.repository, &it)?, it)));
         let Some((chart, digest)) = pulled else { return };
         let events = self.model.install(&chart, charts);
         let digest = Some(digest.as_str().to_owned());
@@ -132,6 +172,15 @@ impl SimulatedCluster {
             message: message.map(Into::into),
             ..ReportedChart::default()
         };
+        let reported = |release: Release<'_>| match self.model.fetch_failure(release.unique_name) {
+            Some(why) => ReportedChart {
+                state: ChartState::FetchFailed,
+                message: Some(simulated(why)),
+                health: None,
+                ..entry(release, is_failing)
+            },
+            None => entry(release, is_failing),
+        };
         TargetReportSpec {
             bootstrap_version: self
                 .model
@@ -139,7 +188,7 @@ impl SimulatedCluster {
                 .and_then(|version| version.try_into().ok())
                 .unwrap_or_default(),
             bootstrap: Some(bootstrap),
-            releases: self.model.releases().map(|release| entry(release, is_failing)).collect(),
+            releases: self.model.releases().map(reported).collect(),
             ..TargetReportSpec::default()
         }
     }

@@ -12,7 +12,7 @@ use kube::runtime::watcher::{self, Event};
 use kube::{Client, ResourceExt as _};
 use oci_embedded::RegistryStore;
 use solar_api::names::SIMULATE_LABEL;
-use solar_api::{Target, TargetReportSpec};
+use solar_api::{ChartState, Target, TargetReportSpec};
 use solar_core::object::ObjectName;
 use solar_core::{retry, target_report};
 use tokio::time::Instant;
@@ -28,6 +28,8 @@ struct Edge {
     /// The last report, without its time and its crashes.
     report: TargetReportSpec,
     is_crashing: bool,
+    /// The Target while a chart cannot be fetched. The cluster tries again before each report.
+    retry: Option<Target>,
     /// When to report again; `None` while the cluster is silent.
     next: Option<Instant>,
     interval: Duration,
@@ -38,12 +40,19 @@ impl Edge {
         let mode = target.labels().get(SIMULATE_LABEL).map_or("", String::as_str);
         let url = target.status.as_ref().and_then(|status| status.chart_url.as_deref());
         let Some(url) = url.filter(|_| mode != "silent") else { return self.next = None };
-        self.cluster.install(url, &StoredCharts(vec![store]));
+        let charts = StoredCharts(vec![store]);
+        if mode == "pulling" {
+            self.cluster.install_pulling(url, &charts);
+        } else {
+            self.cluster.install(url, &charts);
+        }
         let report = TargetReportSpec {
             target_uid: target.uid(),
             requested_at: target.status.as_ref().and_then(|status| status.report_request_time.clone()),
             ..self.cluster.report(mode == "failing")
         };
+        self.retry =
+            report.releases.iter().any(|it| it.state == ChartState::FetchFailed).then(|| target.clone());
         let interval = target_report::interval(target.spec.report_interval.as_deref());
         let is_crashing = mode == "crashing";
         if self.next.is_none()
@@ -75,6 +84,9 @@ pub async fn simulate(client: Client, store: RegistryStore, clock: Clock) {
             biased;
             () = tokio::time::sleep_until(next.unwrap_or_else(Instant::now)), if next.is_some() => {
                 for (name, edge) in edges.iter_mut().filter(|(_, edge)| edge.next.is_some() && edge.next <= next) {
+                    if let Some(target) = edge.retry.take() {
+                        edge.follow(&target, &store);
+                    }
                     if let Err(problem) = agent::store(&client, name, edge.observe(clock.wall())).await {
                         edge.next = edge.next.min(Some(Instant::now() + retry::AGENT.longest));
                         tracing::debug!(%name, %problem, "a simulated cluster cannot report");

@@ -243,6 +243,7 @@ async fn apply_examples(
     let mut objects = examples::examples(registry)?;
     objects.extend(examples::descriptor_examples(registry)?);
     objects.extend(examples::discovery_examples(registry)?);
+    objects.extend(examples::own_chart_examples(registry)?);
     // Targets come after their Releases, so that their first bootstrap chart is complete.
     objects.sort_by_key(|example| example.resource.kind == "Target");
     objects.extend(examples::package_examples()?);
@@ -404,7 +405,27 @@ fn next_steps(stack: &Stack) -> String {
     ];
     let commands: Vec<_> = commands.into_iter().flatten().collect();
     let commands = commands.join("\n  ");
-    format!("\nkubeconfig: {kubeconfig}\n\nLook around:\n  {commands}\n\nCtrl-C ends it.")
+    let own_chart = if has("Registry", "own-charts") { own_chart_steps(registry) } else { String::new() };
+    format!("\nkubeconfig: {kubeconfig}\n\nLook around:\n  {commands}\n\n{own_chart}Ctrl-C ends it.")
+}
+
+/// Returns the commands that deliver a new chart to the example Targets.
+fn own_chart_steps(registry: &str) -> String {
+    format!(
+        r#"Deliver a chart of your own:
+  helm create hello && helm package hello --version 1.0.0
+  helm push hello-1.0.0.tgz oci://{registry}/charts --plain-http --username {REGISTRY_USER} --password {REGISTRY_PASSWORD}
+  echo '
+    apiVersion: solar.opendefense.cloud/v1alpha1
+    kind: Release
+    metadata: {{name: hello, namespace: fleet}}
+    spec:
+      chart: {{url: "oci://{registry}/charts/hello", version: 1.x}}
+      targetSelector: {{}}
+      targetNamespace: hello' | kubectl apply -f -
+
+"#
+    )
 }
 
 fn start_controller(

@@ -23,6 +23,9 @@ const PACKAGES: (&str, &str) =
 /// A Registry with the component that [`push_component`] pushes, and a Release of it.
 const DISCOVERY: (&str, &str) =
     ("examples/07-discovery.yaml", include_str!("../../../examples/07-discovery.yaml"));
+/// A Registry and a RegistryBinding for the user's own charts.
+const OWN_CHARTS: (&str, &str) =
+    ("examples/08-own-charts.yaml", include_str!("../../../examples/08-own-charts.yaml"));
 /// The repository of the descriptor in [`DESCRIPTORS`].
 const DESCRIPTOR_REPOSITORY: &str = "demo/component-descriptors/example.com/described";
 /// The registry's address in the files.
@@ -54,6 +57,11 @@ pub fn descriptor_examples(registry_address: &str) -> Result<Vec<Example>, Strin
 /// Returns the objects that discover and release the component of [`push_component`].
 pub(super) fn discovery_examples(registry_address: &str) -> Result<Vec<Example>, String> {
     read(&[DISCOVERY], registry_address)
+}
+
+/// Returns the objects with which one Release delivers a chart below `charts/` in the registry.
+pub(super) fn own_chart_examples(registry_address: &str) -> Result<Vec<Example>, String> {
+    read(&[OWN_CHARTS], registry_address)
 }
 
 /// Returns the PackageRevision, whose definition is optional.

@@ -24,7 +24,7 @@ const REQUIRED: [(&str, &[&str]); 12] = [
         ],
     ),
     ("Registry", &["/hostname"]),
-    ("RegistryBinding", &["/targetRef", "/targetRef/name", "/registryRef", "/registryRef/name"]),
+    ("RegistryBinding", &["/targetRef/name", "/registryRef", "/registryRef/name"]),
     ("Release", &["/componentVersionRef", "/componentVersionRef/name"]),
     ("ReleaseBinding", &["/targetRef", "/targetRef/name", "/releaseRef", "/releaseRef/name"]),
     ("Profile", &["/releaseRef", "/releaseRef/name", "/targetSelector"]),

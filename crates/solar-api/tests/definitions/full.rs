@@ -335,6 +335,19 @@ fn bindings() -> Vec<Full> {
             cells: json!(["t", "r"]),
         },
         Full {
+            kind: "RegistryBinding",
+            plural: "registrybindings",
+            spec: json!({
+                "targetSelector": {
+                    "matchLabels": { "a": "b" },
+                    "matchExpressions": [{ "key": "ring", "operator": "In", "values": ["edge"] }],
+                },
+                "registryRef": { "name": "r" },
+            }),
+            status: json!({ "conditions": [condition("Any", "True", "R")], "targetNamespaces": ["far"] }),
+            cells: json!([null, "r"]),
+        },
+        Full {
             kind: "ReleaseBinding",
             plural: "releasebindings",
             spec: json!({ "targetRef": reference("t"), "releaseRef": { "name": "web" } }),

@@ -42,6 +42,8 @@ const ONE_INPUT: &str = "spec: Invalid value: spec.release is required with type
 const NO_FLAVOR: &str = "spec: Invalid value: spec.flavor is required with spec.webhookPath: set flavor to \
                          the kind of registry that sends the webhook, or remove webhookPath";
 
+const ONE_TARGET: &str =
+    "spec: Invalid value: a RegistryBinding needs exactly one of spec.targetRef and spec.targetSelector";
 const ONE_SOURCE: &str =
     "spec.source: Invalid value: spec.source needs exactly one of init, cloneFrom, copyFrom and upgrade";
 
@@ -113,6 +115,8 @@ pub fn rules() -> Vec<Rule> {
             too_many("spec.release.input.resources"),
         ),
         ("Component", "/repository", json!("a"), Value::Null, "spec: Invalid value: a Component needs spec.repository, or spec.package without spec.semver".into()),
+        ("RegistryBinding", "/targetRef", json!({ "name": "a" }), Value::Null, ONE_TARGET.into()),
+        ("RegistryBinding", "/targetSelector", Value::Null, json!({}), ONE_TARGET.into()),
         ("Registry", "/hostname", json!("a.io"), json!("*.io"), no_host("*.io")),
         ("Registry", "/scanInterval", json!("1s"), json!("0s"), too_short("0s")),
         ("Registry", "/scanInterval", json!("1h30m"), json!("0h0.0m"), too_short("0h0.0m")),

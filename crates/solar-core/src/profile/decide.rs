@@ -10,10 +10,10 @@ use solar_api::names::{PROFILE_FINALIZER, RELEASE_REF_FINALIZER};
 
 use crate::cache::Cache;
 use crate::condition;
+use crate::grant;
 use crate::names;
 use crate::object::{Meta, ObjectName};
 use crate::profile::CachedProfile;
-use crate::reference_grant::CachedGrant;
 use crate::release_binding::CachedReleaseBinding;
 use crate::selector;
 use crate::table::IndexKey;
@@ -71,23 +71,12 @@ impl BindingStep {
 /// Returns the namespaces with Targets that Profiles of `namespace` may select: its own, and those with a
 /// ReferenceGrant for it.
 pub fn scope(cache: &Cache, namespace: &Arc<str>) -> BTreeSet<Arc<str>> {
-    let granting = cache.grants.by(&IndexKey::From(namespace.clone()));
-    let granting = granting.filter(|grant| grants(grant, namespace));
-    granting.map(|grant| grant.meta.name.namespace.clone()).chain([namespace.clone()]).collect()
+    grant::selectable(cache, "Profile", namespace)
 }
 
 /// Returns the Profiles that may select Targets of `namespace`.
 pub fn over<'a>(cache: &'a Cache, namespace: &Arc<str>) -> impl Iterator<Item = &'a Arc<CachedProfile>> {
-    let mut from = BTreeSet::from([namespace.clone()]);
-    for grant in cache.grants.by(&IndexKey::Namespace(namespace.clone())) {
-        from.extend(
-            grant
-                .from
-                .iter()
-                .map(|from| Arc::from(from.namespace.as_str()))
-                .filter(|from| grants(grant, from)),
-        );
-    }
+    let from = grant::selecting(cache, "Profile", namespace);
     from.into_iter().flat_map(|from| cache.profiles.by(&IndexKey::Namespace(from)))
 }
 
@@ -98,11 +87,6 @@ pub fn may_adopt(cache: &Cache, binding: &CachedReleaseBinding) -> bool {
     binding.controller.is_none()
         && names::ends_in_hash(&binding.meta.name.name)
         && cache.profiles.by(&namespace).next().is_some()
-}
-
-/// Returns whether `grant` allows Profiles of `namespace` to select Targets.
-fn grants(grant: &CachedGrant, namespace: &str) -> bool {
-    grant.allows("Profile", namespace, "Target")
 }
 
 /// Returns whether `profile` selects `target`. An invalid selector selects nothing.

@@ -9,7 +9,7 @@ use crate::profile::triggers::waiting_profile;
 use crate::protection::Protected;
 use crate::reference_grant::CachedGrant;
 use crate::registry::REGISTRY;
-use crate::registry_binding::REGISTRY_BINDING;
+use crate::registry_binding::triggers::{binding_and_targets, selectors_of_grant};
 use crate::release::RELEASE;
 use crate::release::triggers::targets_of_release;
 use crate::release_binding::RELEASE_BINDING;
@@ -90,9 +90,9 @@ pub(crate) fn granted(
         }
         ("RegistryBinding", "Target") => {
             for binding in cache.registry_bindings.by(&into).filter(|binding| theirs(&binding.meta.name)) {
-                add(to, REGISTRY_BINDING, &binding.meta.name);
-                add(to, TARGET, &binding.target);
+                binding_and_targets(cache, binding, to);
             }
+            selectors_of_grant(cache, from_namespace, namespace, to);
         }
         ("Profile", "Target") if cache.profiles.count(&IndexKey::Namespace(from_namespace.into())) > 0 => {
             for profile in cache.profiles.by(&IndexKey::Namespace(from_namespace.into())) {

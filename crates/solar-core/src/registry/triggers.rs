@@ -7,7 +7,7 @@ use crate::component_version::triggers::versions_on_host;
 use crate::discovery::{COMPONENT_DISCOVERY, REGISTRY_DISCOVERY, Settings};
 use crate::protection::REGISTRY_PROTECTION;
 use crate::registry::{CachedRegistry, REGISTRY};
-use crate::registry_binding::REGISTRY_BINDING;
+use crate::registry_binding::triggers::binding_and_targets;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
 use crate::table::IndexKey;
@@ -57,8 +57,7 @@ impl Triggers for CachedRegistry {
             add(to, TARGET, &target.meta.name);
         }
         for binding in cache.registry_bindings.by(&key) {
-            add(to, TARGET, &binding.target);
-            add(to, REGISTRY_BINDING, &binding.meta.name);
+            binding_and_targets(cache, binding, to);
         }
         for artifact in cache.render_artifacts.by(&key) {
             add(to, RENDER_ARTIFACT, &artifact.meta.name);

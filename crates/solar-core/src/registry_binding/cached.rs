@@ -1,8 +1,11 @@
 //! The cached part of a RegistryBinding.
 
+use std::sync::Arc;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
+use super::targets::Targets;
 use crate::actor::ActorKind;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName};
@@ -17,8 +20,10 @@ pub const REGISTRY_BINDING: ActorKind = ActorKind("RegistryBinding");
 pub struct CachedRegistryBinding {
     /// Metadata.
     pub meta: Meta,
-    /// The Target.
-    pub target: ObjectName,
+    /// The Targets.
+    pub targets: Targets,
+    /// `status.targetNamespaces` as stored.
+    pub target_namespaces: Box<[Arc<str>]>,
     /// The Registry, in the binding's namespace.
     pub registry: ObjectName,
     /// Conditions as stored.
@@ -28,8 +33,10 @@ pub struct CachedRegistryBinding {
 impl From<&api::RegistryBinding> for CachedRegistryBinding {
     fn from(binding: &api::RegistryBinding) -> Self {
         let meta = Meta::of(&binding.metadata);
+        let namespaces = binding.status.iter().flat_map(|status| &status.target_namespaces);
         Self {
-            target: ObjectName::referred(&binding.spec.target_ref, &meta.name.namespace),
+            targets: Targets::of(&binding.spec, &meta.name.namespace),
+            target_namespaces: namespaces.map(|namespace| namespace.as_str().into()).collect(),
             registry: meta.name.sibling(binding.spec.registry_ref.name.as_str()),
             conditions: binding
                 .status
@@ -46,12 +53,19 @@ impl CachedObject for CachedRegistryBinding {
         self.conditions.get()
     }
     fn share(&mut self, with: &mut Interner) {
-        with.name(&mut self.target);
+        if let Targets::Named(target) = &mut self.targets {
+            with.name(target);
+        }
         with.name(&mut self.registry);
     }
     fn index(&self) -> Vec<IndexKey> {
-        let mut keys = vec![IndexKey::Target(self.target.clone()), IndexKey::Registry(self.registry.clone())];
-        keys.extend(IndexKey::into_another(&self.meta.name, Some(&self.target)));
+        let registry = IndexKey::Registry(self.registry.clone());
+        let Some(target) = self.targets.named() else {
+            let others = self.target_namespaces.iter().cloned().map(IndexKey::Selects);
+            return others.chain([IndexKey::Namespace(self.meta.name.namespace.clone()), registry]).collect();
+        };
+        let mut keys = vec![IndexKey::Target(target.clone()), registry];
+        keys.extend(IndexKey::into_another(&self.meta.name, Some(target)));
         keys
     }
 }

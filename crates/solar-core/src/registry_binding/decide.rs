@@ -1,15 +1,17 @@
-//! The conditions of a RegistryBinding.
+//! The status of a RegistryBinding.
 
 use std::sync::Arc;
 
 use solar_api::PullOptions;
-use solar_api::conditions::registry_resolved;
+use solar_api::conditions::{registry_resolved, target_resolved};
 use solar_api::names::REGISTRY_REF_FINALIZER;
 
 use super::cached::CachedRegistryBinding;
+use super::targets::{Targets, reach, selected};
 use crate::binding::{absent, target};
 use crate::cache::Cache;
 use crate::condition::Wanted;
+use crate::grant;
 
 /// Returns the conditions of a RegistryBinding. `watched` are the watched namespaces; `None` means all.
 pub fn conditions(
@@ -42,5 +44,44 @@ pub fn conditions(
             absent("Registry", &binding.registry, meta, "spec.registryRef"),
         ),
     };
-    vec![target(cache, "RegistryBinding", &binding.meta.name, &binding.target, watched), condition]
+    vec![targets(cache, binding, watched), condition]
+}
+
+fn targets(cache: &Cache, binding: &CachedRegistryBinding, watched: Option<&[Arc<str>]>) -> Wanted {
+    use target_resolved::{INVALID_SELECTOR, NOT_GRANTED, RESOLVED, TYPE};
+    match &binding.targets {
+        Targets::Named(name) => return target(cache, "RegistryBinding", &binding.meta.name, name, watched),
+        Targets::Invalid(why) => {
+            let message =
+                format!("{why}; charts that use its pull secret stay as they are until it is corrected");
+            return Wanted::no(TYPE, INVALID_SELECTOR, message);
+        }
+        Targets::Selected(_) => {}
+    }
+    let own = &binding.meta.name.namespace;
+    let mut count = 0;
+    for namespace in reach(cache, binding) {
+        let matching = selected(cache, binding, &namespace).count();
+        if matching > 0 && !grant::allowed(cache, "RegistryBinding", own, "Target", &namespace) {
+            let message = format!(
+                "Namespace {namespace} no longer lets RegistryBindings of namespace {own} select its Targets: create a \
+                 ReferenceGrant there from RegistryBinding to Target, or delete this binding and create it again"
+            );
+            return Wanted::no(TYPE, NOT_GRANTED, message);
+        }
+        count += matching;
+    }
+    let subject = if count == 1 { "Target matches" } else { "Targets match" };
+    Wanted::yes(TYPE, RESOLVED, format!("{count} {subject} spec.targetSelector"))
+}
+
+/// Returns `status.targetNamespaces`.
+///
+/// It tells a revoked ReferenceGrant from one that never existed, because a selector names no namespace.
+pub fn target_namespaces(cache: &Cache, binding: &CachedRegistryBinding) -> Vec<String> {
+    if binding.targets.named().is_some() {
+        return Vec::new();
+    }
+    let others = reach(cache, binding).into_iter().filter(|it| *it != binding.meta.name.namespace);
+    others.filter(|it| selected(cache, binding, it).next().is_some()).map(|it| it.to_string()).collect()
 }

@@ -2,7 +2,9 @@
 
 mod cached;
 mod decide;
-mod triggers;
+mod targets;
+pub(crate) mod triggers;
 
 pub use cached::{CachedRegistryBinding, REGISTRY_BINDING};
-pub use decide::conditions;
+pub use decide::{conditions, target_namespaces};
+pub use targets::{Targets, of_target};

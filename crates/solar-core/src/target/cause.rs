@@ -14,6 +14,7 @@ use crate::condition;
 use crate::delivery::cause::{Cause, Object};
 use crate::hostname::{host_of, is_within};
 use crate::object::ObjectName;
+use crate::pull_secret::Ineffective;
 use crate::registry::CachedRegistry;
 use crate::table::IndexKey;
 
@@ -40,6 +41,9 @@ pub(super) fn of(
         reason::HELD_BACK => Some(lies_in("Release", workloads.holds.first()?.release()?)),
         reason::MISSING_REGISTRY_BINDING => {
             let unmatched = charts.unmatched.first()?;
+            if let Some(Ineffective::InvalidSelector(binding)) = &unmatched.ineffective {
+                return Some(lies_in("RegistryBinding", binding));
+            }
             Some(Cause::NoRegistryBinding {
                 host: unmatched.host.clone(),
                 release: unmatched.release.clone(),

@@ -17,6 +17,7 @@ use crate::backoff;
 use crate::condition::{self, Status, Wanted};
 use crate::hash;
 use crate::layout::MAX_BOOTSTRAP_VERSION;
+use crate::pull_secret::Ineffective;
 use crate::retry;
 
 /// `ReleasesRendered`.
@@ -95,8 +96,13 @@ fn unmatched(release_charts: &ReleaseCharts) -> Fault {
         format!("host {} of resource {} of Release {}", unmatched.host, unmatched.resource, unmatched.release)
     };
     let sentences: Vec<String> = release_charts.unmatched.iter().map(sentence).collect();
-    let advice = match release_charts.unmatched.iter().find_map(|unmatched| unmatched.ungranted.as_ref()) {
-        Some(binding) => format!(
+    let advice = match release_charts.unmatched.iter().find_map(|unmatched| unmatched.ineffective.as_ref()) {
+        Some(Ineffective::InvalidSelector(binding)) => {
+            format!(
+                "correct spec.targetSelector of RegistryBinding {binding}, or delete that RegistryBinding"
+            )
+        }
+        Some(Ineffective::NotGranted(binding)) => format!(
             "grant RegistryBinding to Target for RegistryBinding {binding}, or delete that RegistryBinding"
         ),
         None if release_charts.lost_secrets.is_empty() => "bind a Registry with that host".to_owned(),

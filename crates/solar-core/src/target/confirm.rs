@@ -127,8 +127,8 @@ pub(super) fn to_missing_target<'a>(
 /// Returns a RegistryBinding of `target` in a namespace that is not watched, if it has a grant. It may define the pull
 /// secret that a new chart would lack.
 ///
-/// `found` are the RegistryBindings of all namespaces whose `spec.targetRef.name` is the Target's. `watched` are the watched
-/// namespaces.
+/// `found` are the RegistryBindings of all namespaces whose `spec.targetRef.name` is the Target's or empty. `watched` are the
+/// watched namespaces.
 pub fn unwatched_registry_binding(
     cache: &Cache,
     target: &ObjectName,
@@ -136,9 +136,10 @@ pub fn unwatched_registry_binding(
     watched: &[Arc<str>],
 ) -> Option<ObjectName> {
     let mut found = found.iter().map(CachedRegistryBinding::from);
+    let labels = &cache.targets.get(target)?.labels;
     let is_hidden = |binding: &CachedRegistryBinding| {
         let namespace = &binding.meta.name.namespace;
-        binding.target == *target
+        binding.targets.may_include(target, labels)
             && !watched.contains(namespace)
             && grant::allowed(cache, "RegistryBinding", namespace, "Target", &target.namespace)
     };

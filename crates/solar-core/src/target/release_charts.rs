@@ -23,6 +23,7 @@ use crate::layout;
 use crate::names;
 use crate::object::ObjectName;
 use crate::pull_access::PullAccess;
+use crate::pull_secret::Ineffective;
 use crate::registry::CachedRegistry;
 use crate::release::CachedRelease;
 use crate::render_task::CachedRenderTask;
@@ -44,8 +45,8 @@ pub(super) struct Unmatched {
     /// The host; with the repository, if a RegistryBinding serves another path of it.
     pub(super) host: Box<str>,
     pub(super) resource: Box<str>,
-    /// The RegistryBinding that has lost its ReferenceGrant.
-    pub(super) ungranted: Option<ObjectName>,
+    /// The RegistryBinding that would serve it.
+    pub(super) ineffective: Option<Ineffective>,
 }
 
 /// All release charts of a Target.
@@ -106,18 +107,18 @@ impl ReleaseCharts {
     /// Returns whether a chart with `host` must wait until there is a RegistryBinding for it.
     ///
     /// It must if every host needs one, or if the last chart pulls from `host` with a Secret: the binding may only be
-    /// renamed or restored. If the binding has lost its ReferenceGrant, that is a mistake until the binding is deleted.
+    /// renamed or restored. If the binding is ineffective, that is a mistake until it is corrected or deleted.
     fn waits_for_binding(
         &mut self,
         view: &View<'_>,
         host: &str,
         has_secret: bool,
-        is_ungranted: bool,
+        is_ineffective: bool,
     ) -> bool {
         if view.options.strict {
             return true;
         }
-        if !has_secret || is_ungranted {
+        if !has_secret || is_ineffective {
             return has_secret;
         }
         let lost = Missing::PullSecret(host.into());
@@ -211,14 +212,14 @@ pub(super) fn plan(
             let mut used = last.iter().flat_map(|task| task.pull_secrets.iter());
             let used = used.find(|(it, _)| is_within(address, it));
             drops_secret |= used.is_some();
-            let ungranted = used.and_then(|(_, secret)| secrets.ungranted_for(address, secret));
-            let waits = planned.waits_for_binding(view, host, used.is_some(), ungranted.is_some());
+            let ineffective = used.and_then(|(_, secret)| secrets.ineffective_for(address, secret));
+            let waits = planned.waits_for_binding(view, host, used.is_some(), ineffective.is_some());
             let has_other_path = secrets.by_host.keys().any(|hostname| host_of(hostname) == host);
             waits.then(|| Unmatched {
                 release: release.clone(),
                 host: if has_other_path { address.clone() } else { host.into() },
                 resource: resource.clone(),
-                ungranted: ungranted.cloned(),
+                ineffective: ineffective.cloned(),
             })
         });
         if let Some(unmatched) = awaited.collect::<Vec<_>>().into_iter().next() {

@@ -9,6 +9,7 @@ use crate::profile::{self, CachedProfile, PROFILE_BINDINGS};
 use crate::protection::Protected;
 use crate::registry::REGISTRY;
 use crate::registry_binding::REGISTRY_BINDING;
+use crate::registry_binding::triggers::selectors_of_target;
 use crate::release_binding::RELEASE_BINDING;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
@@ -72,6 +73,7 @@ impl Triggers for CachedTarget {
             }
         }
         if existence_changed(metas.0, metas.1) || old.map(|t| &t.labels) != new.map(|t| &t.labels) {
+            selectors_of_target(cache, old, new, to);
             let is_news = |profile: &&Arc<CachedProfile>| {
                 profile::selects(profile, old) != profile::selects(profile, new)
             };

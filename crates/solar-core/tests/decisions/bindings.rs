@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use serde_json::json;
 use solar_api::names::{REGISTRY_REF_FINALIZER, RELEASE_REF_FINALIZER};
 use solar_core::binding::may_wait_for_target;
 use solar_core::cache::Cache;
@@ -16,7 +17,9 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::target::CachedTarget;
 
 use crate::artifacts::seconds;
-use crate::support::{at, grant, registry, registry_binding, release, release_binding, target};
+use crate::support::{
+    at, grant, labels, registry, registry_binding, release, release_binding, selecting_binding, target,
+};
 
 /// Summarises `wanted`, and checks that setting it again changes nothing.
 fn said(wanted: &[Wanted]) -> Vec<String> {
@@ -79,6 +82,38 @@ fn a_registry_binding_says_whether_target_and_registry_resolve() {
     going.meta.finalizers = vec![REGISTRY_REF_FINALIZER.into()].into();
     cache.insert(going);
     assert_eq!(says(&cache), [FOUND, "RegistryResolved True Resolved"]);
+}
+
+#[test]
+fn a_selector_counts_the_targets_of_its_own_and_of_granting_namespaces() {
+    let mut cache = Cache::default();
+    for (namespace, name, ring) in
+        [("edge", "a", "1"), ("edge", "b", "2"), ("far", "c", "1"), ("closed", "d", "1")]
+    {
+        let mut target = target(namespace, name, "charts");
+        target.metadata.labels = Some(labels(&[("ring", ring)]));
+        cache.insert(CachedTarget::from(&target));
+    }
+    cache.insert(CachedGrant::from(&grant("far", "g", &[("RegistryBinding", "edge")], &["Target"])));
+    cache.insert(CachedGrant::from(&grant("closed", "g", &[("Profile", "edge")], &["Target"])));
+    let ring = |ring: &str| json!({ "matchLabels": { "ring": ring } });
+    let invalid = json!({ "matchExpressions": [{ "key": "ring", "operator": "In" }] });
+    // The selector and the stored namespaces; the reason, the start of the message and the new namespaces.
+    for (selector, stored, reason, message, namespaces) in [
+        (json!({}), "", "Resolved", "3 Targets match", "far"),
+        (ring("1"), "", "Resolved", "2 Targets match", "far"),
+        (ring("2"), "far", "Resolved", "1 Target matches", ""),
+        (ring("3"), "closed", "Resolved", "0 Targets match", ""),
+        (ring("1"), "closed", "NotGranted", "Namespace closed no longer", "closed far"),
+        (invalid, "closed", "InvalidSelector", "spec.targetSelector.matchExpressions[0] has", "closed far"),
+        (json!(null), "", "InvalidSelector", "Exactly one of", "far"),
+    ] {
+        let mut binding = CachedRegistryBinding::from(&selecting_binding("edge", "b", selector));
+        binding.target_namespaces = stored.split_whitespace().map(Arc::from).collect();
+        let found = &solar_core::registry_binding::conditions(&cache, &binding, None)[0];
+        assert!(found.reason == reason && found.message.starts_with(message), "{message}: {found:?}");
+        assert_eq!(solar_core::registry_binding::target_namespaces(&cache, &binding).join(" "), namespaces);
+    }
 }
 
 #[test]

@@ -65,6 +65,21 @@ fn two_pull_secrets_for_one_host_are_a_conflict_that_names_both_bindings() {
 }
 
 #[test]
+fn a_selector_conflicts_with_a_reference_only_on_the_targets_that_it_selects() {
+    for (selector, conflicts) in
+        [(serde_json::json!({}), 1), (serde_json::json!({ "matchLabels": { "a": "b" } }), 0)]
+    {
+        let mut cache = Cache::default();
+        cache.insert(solar_core::target::CachedTarget::from(&support::target("edge", "berlin", "charts")));
+        registry(&mut cache, "edge", "ghcr", "ghcr.io", "pull");
+        registry(&mut cache, "edge", "two", "ghcr.io", "other");
+        bind(&mut cache, "edge", "named", "two");
+        cache.insert(CachedRegistryBinding::from(&support::selecting_binding("edge", "all", selector)));
+        assert_eq!(resolve(&cache, &berlin()).conflicts.len(), conflicts);
+    }
+}
+
+#[test]
 fn two_bindings_with_the_same_pull_secret_agree() {
     let mut cache = Cache::default();
     registry(&mut cache, "edge", "one", "ghcr.io", "pull");

@@ -74,8 +74,19 @@ pub fn registry(namespace: &str, name: &str, hostname: &str) -> api::Registry {
 }
 
 pub fn registry_binding(namespace: &str, name: &str, target: &str, registry: &str) -> api::RegistryBinding {
-    let spec = api::RegistryBindingSpec { target_ref: reference(target), registry_ref: local(registry) };
+    let spec = api::RegistryBindingSpec {
+        target_ref: reference(target),
+        registry_ref: local(registry),
+        target_selector: None,
+    };
     api::RegistryBinding { metadata: meta(namespace, name), spec, status: None }
+}
+
+/// A RegistryBinding with `selector` for the Registry `ghcr`.
+pub fn selecting_binding(namespace: &str, name: &str, selector: Value) -> api::RegistryBinding {
+    let mut binding = registry_binding(namespace, name, "", "ghcr");
+    binding.spec.target_selector = serde_json::from_value(selector).unwrap();
+    binding
 }
 
 pub fn release(namespace: &str, name: &str, version: &str) -> api::Release {

@@ -148,6 +148,12 @@ fn only_a_registry_binding_that_is_not_watched_may_still_define_a_secret() {
         (binding("far", "far/berlin"), None),
         (binding("far", BERLIN), Some(name("far/b"))),
         (binding("without-grant", BERLIN), None),
+        (support::selecting_binding("far", "b", serde_json::json!({})), Some(name("far/b"))),
+        (
+            support::selecting_binding("far", "b", serde_json::json!({ "matchLabels": { "no": "such" } })),
+            None,
+        ),
+        (support::selecting_binding("without-grant", "b", serde_json::json!({})), None),
     ];
     let mut model = Model::scene();
     let grant = support::grant("edge", "g", &[("RegistryBinding", "far")], &["Target"]);
