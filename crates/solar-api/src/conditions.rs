@@ -310,7 +310,7 @@ pub mod target_resolved {
     /// The Target's namespace is not watched.
     pub const NOT_WATCHED: &str = "NotWatched";
     /// The selector of a RegistryBinding cannot be evaluated.
-    pub const INVALID_SELECTOR: &str = super::profile_ready::INVALID_SELECTOR;
+    pub const INVALID_SELECTOR: &str = "InvalidSelector";
 }
 
 /// `ReleaseResolved` of a ReleaseBinding.
