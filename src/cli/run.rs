@@ -74,7 +74,8 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
     let lead = if options.standby { Leadership::leased() } else { Leadership::always() };
     let writes = Arc::<Writes>::default();
     let ca_file = args.controller.registry_ca_file.clone();
-    let mut ports = Ports::of_process(Api::new(client.clone()), &options, ca_file, spawner.clone())
+    let api = Api::new(client.clone()).checking_schemas();
+    let mut ports = Ports::of_process(api, &options, ca_file, spawner.clone())
         .map_err(|error| format!("--registry-ca-file: {error}"))?;
     ports.functions = args.controller.function_runner.port()?;
     ports.git = args.controller.git()?;

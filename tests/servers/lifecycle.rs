@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::json;
+use serde_json::{Value, json};
 use solar_controller::telemetry::metrics::FAMILIES;
 
 use crate::availability::until_available;
@@ -181,6 +181,62 @@ fn assert_metrics(cluster: &TestCluster, program: &Program) {
     );
     let pushes = [("operation", "push_manifest"), ("code", "201")];
     is("solar_oci_requests_total", &pushes, cluster.count("renderartifacts"));
+}
+
+/// The embedded API server would erase the field as soon as the CRD changes.
+#[test]
+fn an_outdated_crd_erases_nothing_and_stops_deliveries_until_it_is_replaced() {
+    let Some(cluster) = TestCluster::without_crds(ServerKind::Real, "outdated") else { return };
+    cluster.install_crds();
+    cluster.install_examples();
+    let release = cluster.fleet("releases/web-next");
+    let rollout = json!({ "stages": [{ "name": "all" }] });
+    cluster.patch(&release, &json!({ "spec": { "rollout": rollout } }));
+    let crd = solar_api::crds().into_iter().find(|crd| crd.spec.names.kind == "Release").unwrap();
+    let current = json!({ "spec": crd.spec });
+    let older = serde_json::from_str(&current.to_string().replace("\"rollout\":", "\"other\":")).unwrap();
+    let serve = |crd: &Value| {
+        cluster.patch(
+            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/releases.solar.opendefense.cloud",
+            crd,
+        );
+        cluster.until("the CRD is served", None, || {
+            let document =
+                cluster.get("/openapi/v3/apis/solar.opendefense.cloud/v1alpha1").unwrap_or_default();
+            solar_fleet::outdated_in_openapi(&document).is_empty() == (*crd == current)
+        });
+    };
+    let has_rollout = || cluster.get(&release).is_some_and(|it| it["spec"]["rollout"].is_object());
+
+    serve(&older);
+    let program = cluster.run("run", &[]);
+    let until = |what: &str, level: &dyn Fn() -> bool| cluster.until(what, Some(&program.log), level);
+    until("only Releases are not listed", &|| {
+        program.health("/readyz") == (503, "Release is not listed yet\n".into())
+    });
+    until("the field is named", &|| program.log.text().contains("is outdated, and lacks spec.rollout"));
+    assert!(cluster.tags().is_empty());
+    serve(&current);
+    until("the Targets are ready", &|| cluster.all_ready() && has_rollout());
+
+    // The same while it runs. No write may be on its way when the CRD is replaced.
+    let mut before = 0;
+    cluster.until("there are no more writes", Some(&program.log), || {
+        let last = std::mem::replace(&mut before, cluster.writes("run"));
+        cluster.pause(std::time::Duration::from_secs(2));
+        last == before
+    });
+    serve(&older);
+    // The Release loses a Target, so its status would be written.
+    cluster.delete(&cluster.fleet("releasebindings/staging-web-next"), "Background");
+    let is_held = |request: &str| {
+        program.log.text().lines().any(|line| line.contains(request) && line.contains("is outdated"))
+    };
+    until("the write of the Release is held", &|| is_held("patch Release "));
+    cluster.patch(&cluster.fleet("targets/edge-1"), &json!({ "spec": { "userdata": { "site": "oslo" } } }));
+    until("the delivery is held", &|| is_held("create RenderTask "));
+    serve(&current);
+    until("the Targets are ready again", &|| cluster.all_ready() && has_rollout());
 }
 
 pub fn a_missing_crd_is_reported_and_blocks_only_the_kinds_that_need_it(kind: ServerKind) {

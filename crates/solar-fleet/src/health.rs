@@ -158,20 +158,47 @@ fn unwritten(mut events: Vec<Event>, now: Timestamp) -> BTreeMap<Object, Unwritt
     refused.collect()
 }
 
+/// A CRD of this version.
+struct BuiltIn {
+    name: String,
+    kind: String,
+    schema: Value,
+}
+
+static BUILT_IN: LazyLock<Vec<BuiltIn>> = LazyLock::new(|| {
+    let crds = solar_api::crds().into_iter();
+    crds.map(|crd| BuiltIn { name: crd.name_any(), schema: schema(&crd), kind: crd.spec.names.kind })
+        .collect()
+});
+
+/// Returns a sentence for each kind that lacks a field of this version in `document`, the OpenAPI v3 document of the API
+/// group. Kinds without a CRD are left out.
+pub fn outdated_in_openapi(document: &Value) -> BTreeMap<&'static str, String> {
+    let group = solar_api::GROUP.rsplit('.').collect::<Vec<_>>().join(".");
+    let check = |BuiltIn { name, kind, schema }: &'static BuiltIn| {
+        let theirs =
+            document["components"]["schemas"].get(format!("{group}.{}.{kind}", solar_api::VERSION))?;
+        let field = &lacking(schema, theirs)?[1..];
+        Some((
+            kind.as_str(),
+            format!("CRD {name} is outdated, and lacks {field}: apply the CRDs of this version"),
+        ))
+    };
+    BUILT_IN.iter().filter_map(check).collect()
+}
+
 /// Returns a notice for each CRD that is missing, or lacks a field of this version. The API server drops or refuses such
 /// fields.
 pub async fn outdated_crds(client: &Client) -> Vec<Notice> {
-    static OURS: LazyLock<Vec<(String, Value)>> =
-        LazyLock::new(|| solar_api::crds().iter().map(|crd| (crd.name_any(), schema(crd))).collect());
     let api = Api::<CustomResourceDefinition>::all(client.clone());
-    let check = async |(name, ours): &(String, Value)| {
+    let check = async |BuiltIn { name, schema: ours, .. }: &BuiltIn| {
         let message = match timeout(TIMEOUT, api.get_opt(name)).await.ok()?.ok()? {
             Some(theirs) => format!("it is outdated, and lacks {}", &lacking(ours, &schema(&theirs))?[1..]),
             None => "it is not installed".to_owned(),
         };
         Some(Notice { subject: format!("CRD {name}"), message, advice: advice::crds() })
     };
-    join_all(OURS.iter().map(check)).await.into_iter().flatten().collect()
+    join_all(BUILT_IN.iter().map(check)).await.into_iter().flatten().collect()
 }
 
 fn schema(crd: &CustomResourceDefinition) -> Value {

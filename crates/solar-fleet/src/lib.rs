@@ -13,7 +13,7 @@ mod source;
 
 pub use deliveries::deliveries;
 pub use error::{ApiError, NotLeading, Problem, cause, chain};
-pub use health::{LEASE, outdated_crds, wrong_clock};
+pub use health::{LEASE, outdated_crds, outdated_in_openapi, wrong_clock};
 pub use kinds::{DELIVERIES, store};
 pub use namespaced::{Namespaced, kind_name};
 pub use seen::{Raw, Seen, Whole};

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use actix::Recipient;
 use futures::StreamExt as _;
@@ -30,6 +31,10 @@ use crate::messages::root::KindSynced;
 /// Everything is listed again after this many consecutive "resource version too large" errors. A few are normal,
 /// because one of several API servers may be briefly behind the others.
 const AHEAD_LIMIT: u32 = 3;
+/// Objects in one page of a list.
+const PAGE: u32 = 500;
+/// How often a list that waits for an outdated CRD checks it.
+const UNTIL_CURRENT: Duration = Duration::from_secs(2);
 
 /// The actors that the objects of a list affect. They are woken even if the list fails: the next list does not report
 /// objects that are already in the cache as changed.
@@ -101,7 +106,7 @@ impl Stream {
         // The watcher emits an event at the start of every list, even one that fails. Only a complete list or a change
         // of an object resets the backoff.
         let mut backoff = WatchBackoff::new(app.seeded_rng(&self.rng_name(kind)));
-        let watch = || watcher::watcher(api.clone(), watcher::Config::default().page_size(500));
+        let watch = || watcher::watcher(api.clone(), watcher::Config::default().page_size(PAGE));
         let mut events = pin!(watch());
         let mut ahead = 0;
         let mut listed: Option<BTreeSet<ObjectName>> = None;
@@ -110,6 +115,19 @@ impl Stream {
         // actors would otherwise be interleaved, and that memory could not be freed when the actors are passivated.
         let mut affected = Unwoken { app, keys: Affected::new() };
         while let Some(event) = events.next().await {
+            // A list under an outdated CRD lacks fields that the objects still have, and no event would bring them back.
+            // So the CRD is checked before the list, and after each of its pages has arrived.
+            let is_due = match event {
+                Ok(Event::Init | Event::InitDone) => true,
+                Ok(Event::InitApply(_)) => listed.as_ref().is_some_and(|it| it.len() % PAGE as usize == 0),
+                _ => false,
+            };
+            if is_due && let Some(objection) = app.api.objection::<K>("watch").await {
+                affected.wake();
+                self.until_crd_is_current::<K>(objection).await;
+                events.set(watch());
+                continue;
+            }
             match event {
                 Ok(Event::Init) => listed = Some(BTreeSet::new()),
                 Ok(Event::InitApply(object)) => {
@@ -197,6 +215,17 @@ impl Stream {
                     tokio::time::sleep(backoff.wait()).await;
                 }
             }
+        }
+    }
+
+    /// Waits until the CRD is no longer outdated. Meanwhile, the watch counts as interrupted.
+    async fn until_crd_is_current<K: Namespaced>(&self, objection: String) {
+        let name = (kind_name::<K>(), self.scope.clone());
+        let mut next = Some(objection);
+        while let Some(objection) = next {
+            self.app.observed.watch(&name, |state| state.interrupted(objection, false));
+            tokio::time::sleep(UNTIL_CURRENT).await;
+            next = self.app.api.objection::<K>("watch").await;
         }
     }
 

@@ -16,7 +16,8 @@ use solar_core::object::{Meta, ObjectName};
 use tokio::sync::Semaphore;
 
 use super::patch::merge_difference;
-use super::{ApiError, Problem};
+use super::schemas::Check;
+use super::{ApiError, Problem, Schemas};
 use super::{Namespaced, kind_name};
 use super::{Seen, Whole};
 use crate::adapters::leadership::Leadership;
@@ -34,6 +35,9 @@ const RETRY_DELAY: Duration = Duration::from_millis(500);
 const LONGEST_RETRY_DELAY: Duration = Duration::from_secs(5);
 /// Maximum number of objects in one page of a list.
 const PAGE: u32 = 500;
+/// The kinds that a rollout writes thousands of times. A new check of the CRDs before each write would slow it down.
+const NUMEROUS: [&str; 6] =
+    ["Target", "TargetReport", "ReleaseBinding", "RenderTask", "RenderArtifact", "RenderBinding"];
 
 /// The precondition of a write.
 #[derive(Clone, Copy, Debug)]
@@ -53,6 +57,7 @@ pub struct Api {
     client: Client,
     permits: Arc<Semaphore>,
     lead: Leadership,
+    schemas: Option<Arc<Schemas>>,
 }
 
 impl std::fmt::Debug for Api {
@@ -65,7 +70,34 @@ impl Api {
     /// Creates an API that sends requests through `client`. The client should not retry by itself;
     /// [`bounded`](super::bounded) counts the requests.
     pub fn new(client: Client) -> Self {
-        Self { client, permits: Arc::new(Semaphore::new(IN_FLIGHT)), lead: Leadership::always() }
+        Self {
+            client,
+            permits: Arc::new(Semaphore::new(IN_FLIGHT)),
+            lead: Leadership::always(),
+            schemas: None,
+        }
+    }
+
+    /// Returns the same API, restricted to kinds whose CRD is not outdated.
+    pub fn checking_schemas(self) -> Self {
+        Self { schemas: Some(Arc::new(Schemas::new(self.client.clone()))), ..self }
+    }
+
+    /// Returns what is known about the CRDs, if they are checked.
+    pub fn schemas(&self) -> Option<&Schemas> {
+        self.schemas.as_deref()
+    }
+
+    /// Returns why a request with `verb` for objects `K` must not be sent, because a CRD is outdated.
+    pub async fn objection<K: Namespaced>(&self, verb: &str) -> Option<String> {
+        let schemas = self.schemas().filter(|_| K::group(&()) == solar_api::GROUP)?;
+        match (verb, kind_name::<K>()) {
+            // Every delivery begins with a RenderTask.
+            ("create", "RenderTask") => schemas.objection(solar_fleet::DELIVERIES, Check::Recent).await,
+            ("watch", kind) => schemas.objection(&[kind], Check::New).await,
+            ("patch", kind) if !NUMEROUS.contains(&kind) => schemas.objection(&[kind], Check::New).await,
+            (_, kind) => schemas.objection(&[kind], Check::Recent).await,
+        }
     }
 
     /// Returns the same API, restricted to write only while `lead` is valid. Reads are always allowed.
@@ -280,6 +312,10 @@ impl Api {
         request: BoxFuture<'_, Result<T, kube::Error>>,
     ) -> Result<T, ApiError> {
         let kind = kind_name::<K>();
+        if let Some(objection) = self.objection::<K>(verb).await {
+            // It is retried like a request that has not reached the API server.
+            return Err(ApiError { verb, kind, name, problem: Problem::Unreachable(objection) });
+        }
         // The semaphore is never closed.
         let _permit = self.permits.acquire().await;
         let reads = matches!(verb, "get" | "list");

@@ -15,6 +15,7 @@ mod payloads;
 mod porch;
 mod requests;
 mod saved_tokens;
+mod schemas;
 mod secrets;
 
 pub use api::{Api, Expect, Listed, persistently};
@@ -28,5 +29,6 @@ pub use patch::{add_finalizer, json_patch, merge_difference, remove_finalizer};
 pub use payloads::Payloads;
 pub use porch::has_porch;
 pub use requests::{CountRequests, Counted, kind_of_plural};
+pub use schemas::Schemas;
 pub use secrets::SecretReads;
 pub use solar_fleet::{ApiError, Namespaced, Problem, Seen, Whole, cause, chain, kind_name};
