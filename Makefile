@@ -52,12 +52,19 @@ chart: ## Copy the CRDs, the alerts and the dashboard into the Helm chart, and u
 	cp deploy/monitoring/prometheus-rule.yaml deploy/monitoring/dashboard.json $(CHART)/files
 	UPDATE_DOCS=1 $(CARGO) test -q --workspace --all-features --test run -- the_readme_of_the_chart
 
-CONTAINER_TOOL ?= docker
+# docker, podman, or crane, which needs no container engine.
+CONTAINER_TOOL ?= $(firstword $(foreach tool,docker podman,$(if $(shell command -v $(tool)),$(tool))) crane)
 image: ## Build the image and push it: make image IMAGE=registry.example.com/platform/solar-controller:0.1.0
 	@case '$(IMAGE)' in *[.:]*/* | localhost/*) ;; *) \
 		echo 'Set IMAGE to a name in your registry, such as registry.example.com/platform/solar-controller:0.1.0' >&2; exit 2 ;; esac
+ifeq ($(CONTAINER_TOOL),crane)
+	@command -v crane >/dev/null || tests/tools/build.sh build crane
+	$(CARGO) build --profile dist --locked --package solar-controller --no-default-features --features otlp
+	deploy/image.sh '$(or $(CARGO_TARGET_DIR),target)/dist/solar-controller' '$(IMAGE)'
+else
 	$(CONTAINER_TOOL) build --file deploy/Dockerfile --tag '$(IMAGE)' .
 	$(CONTAINER_TOOL) push '$(IMAGE)'
+endif
 
 bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, hostile input, ui, memory of the cache
 	MIMALLOC_PURGE_DELAY=0 $(CARGO) bench --workspace --all-features

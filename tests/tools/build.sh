@@ -2,6 +2,7 @@
 # Builds the real servers and tools for the tests, once, into a cache folder.
 #
 #   build.sh          build what is missing
+#   build.sh build M  the same, only for the module M, such as crane
 #   build.sh where    print the folders of the programs, one per line, whether they are built or not
 #   build.sh missing  print what is missing; exit 1 if CI=true and something other than helm-controller is missing
 #
@@ -12,7 +13,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 # Each module has one folder, named after the hash of its go.mod. Programs in it are always complete.
-MODULES=(etcd kubernetes registry flux crds)
+MODULES=(etcd kubernetes registry flux crds crane)
 # Without HOME, the shell looks up the home directory; Go needs the variable, too.
 [ -n "${HOME:-}" ] || { unset HOME && export HOME=~; }
 cache=${SOLAR_TOOLS_DIR:-${XDG_CACHE_HOME:-$HOME/.cache}/solar-controller/tools}
@@ -47,6 +48,7 @@ parts_of() { # module
     registry) echo helm registry ;;
     flux) echo source-controller source-controller-crds ;;
     crds) echo helm-controller-crds ;;
+    crane) echo crane ;;
     esac
 }
 
@@ -96,6 +98,7 @@ make_part() { # part target
         ;;
     helm) go_build "$2" helm.sh/helm/v3/cmd/helm ;;
     registry) go_build "$2" github.com/distribution/distribution/v3/cmd/registry ;;
+    crane) go_build "$2" github.com/google/go-containerregistry/cmd/crane ;;
     source-controller) go_build "$2" github.com/fluxcd/source-controller ;;
     source-controller-crds)
         local source
@@ -173,6 +176,7 @@ missing)
     [ -z "$message" ] || [ "${CI:-}" != true ]
     ;;
 build)
+    [ $# -lt 2 ] || MODULES=("$2")
     [ -n "$(all_missing)" ] || exit 0
     find_go
     mkdir -p "$cache"

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 /// The programs that [`tool`] can find, besides the optional `helm-controller`.
-pub const PROGRAMS: [&str; 11] = [
+pub const PROGRAMS: [&str; 12] = [
     "etcd",
     "kube-apiserver",
     "kube-controller-manager",
@@ -13,6 +13,7 @@ pub const PROGRAMS: [&str; 11] = [
     "helm",
     "registry",
     "source-controller",
+    "crane",
     "docker-registry",
     "promtool",
     "curl",
