@@ -9,10 +9,14 @@ mod components;
 mod credentials;
 mod discovery;
 mod election;
+#[allow(dead_code, reason = "these tests use a part of it")]
+#[path = "../support/flux_objects.rs"]
+mod flux_objects;
 mod lifecycle;
 mod metrics;
 mod permissions;
 mod pipeline;
+mod pods;
 mod process_cleanup;
 #[path = "../support/program.rs"]
 mod program;

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 /// The programs that [`tool`] can find, besides the optional `helm-controller`.
-pub const PROGRAMS: [&str; 12] = [
+pub const PROGRAMS: [&str; 13] = [
     "etcd",
     "kube-apiserver",
     "kube-controller-manager",
@@ -18,10 +18,11 @@ pub const PROGRAMS: [&str; 12] = [
     "promtool",
     "curl",
     "chromium",
+    "bwrap",
 ];
 
 /// Programs that are also taken from the `PATH`.
-const INSTALLED: [&str; 5] = [OPTIONAL, "docker-registry", "promtool", "curl", "chromium"];
+const INSTALLED: [&str; 6] = [OPTIONAL, "docker-registry", "promtool", "curl", "chromium", "bwrap"];
 
 /// The program that may also be missing in CI: it is neither a Go module nor a Debian package.
 const OPTIONAL: &str = "helm-controller";
