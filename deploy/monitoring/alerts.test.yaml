@@ -257,6 +257,54 @@ tests:
               runbook: solar-controller docs troubleshoot#a-permission-is-missing
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-permission-is-missing
 
+  - name: Two deleted namespaces are no missing permission
+    interval: 1m
+    input_series:
+      - series: solar_api_requests_total{namespace="solar-system", job="solar", pod="a", verb="create", kind="Event", code="403"}
+        values: 0x10 15x4 30x60
+    alert_rule_test:
+      - alertname: SolarPermissionMissing
+        eval_time: 43m
+
+  - name: SolarDiscoveryFails
+    interval: 1m
+    input_series:
+      - series: solar_discovery_failures{namespace="solar-system", job="solar", pod="a", kind="Component"}
+        values: 2x90
+      # A short outage.
+      - series: solar_discovery_failures{namespace="solar-system", job="solar", pod="a", kind="Registry"}
+        values: 0x40 1x30 0x20
+    alert_rule_test:
+      - alertname: SolarDiscoveryFails
+        eval_time: 59m
+      - alertname: SolarDiscoveryFails
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: solar-system, job: solar, kind: Component }
+            exp_annotations:
+              summary: Discovery fails for a Component.
+              description: 2 objects get no new versions. Their condition Discovered says why.
+              runbook: solar-controller docs troubleshoot#a-pushed-version-does-not-appear
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-pushed-version-does-not-appear
+
+  - name: SolarCrdOutdated
+    interval: 1m
+    input_series:
+      - series: solar_outdated_crds{namespace="solar-system", job="solar", pod="a"}
+        values: 1x20
+    alert_rule_test:
+      - alertname: SolarCrdOutdated
+        eval_time: 9m
+      - alertname: SolarCrdOutdated
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: { severity: critical, namespace: solar-system, job: solar }
+            exp_annotations:
+              summary: A CRD is older than the controller.
+              description: The controller neither writes nor delivers objects of that kind. Apply the CRDs of its version.
+              runbook: solar-controller docs troubleshoot#a-crd-is-outdated
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-crd-is-outdated
+
   - name: SolarActorsRestart
     interval: 1m
     input_series:

@@ -164,6 +164,30 @@ spec:
             runbook: solar-controller docs troubleshoot#an-approval-is-overdue
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#an-approval-is-overdue
 
+        # A registry may be down for a while, and a new Component may wait for its first version.
+        - alert: SolarDiscoveryFails
+          expr: max by (namespace, job, kind) (solar_discovery_failures) > 0
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            summary: Discovery fails for a {{ $labels.kind }}.
+            description: '{{ $value }} objects get no new versions. Their condition Discovered says why.'
+            runbook: solar-controller docs troubleshoot#a-pushed-version-does-not-appear
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-pushed-version-does-not-appear
+
+        # During an upgrade, the CRDs may arrive a moment after the controller.
+        - alert: SolarCrdOutdated
+          expr: max by (namespace, job) (solar_outdated_crds) > 0
+          for: 10m
+          labels:
+            severity: critical
+          annotations:
+            summary: A CRD is older than the controller.
+            description: The controller neither writes nor delivers objects of that kind. Apply the CRDs of its version.
+            runbook: solar-controller docs troubleshoot#a-crd-is-outdated
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-crd-is-outdated
+
         # If a registry hangs, renders still end after --render-timeout (5 min), but none succeeds.
         - alert: SolarRendersStuck
           expr: |
@@ -203,10 +227,11 @@ spec:
             runbook: solar-controller docs troubleshoot#requests-to-the-kubernetes-api-fail
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#requests-to-the-kubernetes-api-fail
 
-        # A namespace that is being deleted also causes 403, but only for a moment.
+        # A namespace that is being deleted also causes 403, but only for a moment. So the refusals must go on.
         - alert: SolarPermissionMissing
           expr: |
             sum by (namespace, job, verb, kind) (increase(solar_api_requests_total{code="403"}[30m])) > 2
+            and sum by (namespace, job, verb, kind) (increase(solar_api_requests_total{code="403"}[15m])) > 0
           for: 30m
           labels:
             severity: warning

@@ -44,7 +44,7 @@ const WEIGHT: u32 = 8;
 
 const PART: &str = "the registry actor";
 /// The value of the label `kind` in metrics. Dashboards and alerts depend on it.
-const KIND: &str = "DescriptorChecker";
+pub(crate) const KIND: &str = "DescriptorChecker";
 
 /// The sender of immediate answers.
 fn key() -> ActorKey {

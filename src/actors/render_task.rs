@@ -187,7 +187,7 @@ async fn check_owner(ctx: &Context<RenderTaskKind>, task: &CachedRenderTask) -> 
     }
     let expect = Expect { uid: &task.meta.uid, resource_version: Some(&task.meta.resource_version) };
     ctx.app.api.delete::<RenderTask>(&task.meta.name, expect).await?;
-    tracing::info!(task = %task.meta.name, target = %task.owner, "deleted a RenderTask whose Target does not exist");
+    tracing::info!(task = %task.meta.name, owner = %task.owner, "deleted a RenderTask whose Target does not exist");
     Ok(())
 }
 

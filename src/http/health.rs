@@ -9,10 +9,11 @@ use http::request::Parts;
 use http_server::StatusCode;
 use metrics::gauge;
 use metrics_exporter_prometheus::PrometheusHandle;
-use solar_api::conditions::ready;
 use solar_api::conditions::rolled_out;
+use solar_api::conditions::{discovered, ready};
 use solar_core::condition;
 use solar_core::condition::Status;
+use solar_core::discovery::COMPONENT_DISCOVERY;
 use solar_core::table::IndexKey;
 use solar_core::target::{Readiness, TARGET};
 use tokio::net::TcpListener;
@@ -70,6 +71,12 @@ pub fn update_gauges(app: &App) {
     if app.options.runs(TARGET) {
         count_targets(app);
     }
+    if app.options.runs(COMPONENT_DISCOVERY) {
+        count_failing_scans(app);
+    }
+    if let Some(schemas) = app.api.schemas() {
+        gauge!("solar_outdated_crds").set(number(schemas.count_outdated()));
+    }
     let limiter = app.actors.limiter_state();
     gauge!("solar_gate_slots_in_use").set(number(limiter.running));
     // On standby, the actors of all objects wait, but not for a slot.
@@ -86,6 +93,19 @@ pub fn update_gauges(app: &App) {
     gauge!("solar_availability_tokens").set(f64::from(checks.tokens_at(app.clock.elapsed())));
     for (kind, interruption) in app.observed.interruptions(Instant::now()) {
         gauge!("solar_watch_interruption_seconds", "kind" => kind).set(interruption.as_secs_f64());
+    }
+}
+
+/// Sets the gauge of Registries and Components for which discovery fails.
+fn count_failing_scans(app: &App) {
+    let cache = app.cache.read();
+    for kind in ["Registry", "Component"] {
+        let problems = cache.table(kind).into_iter().flat_map(|table| table.by(&IndexKey::Problem));
+        let failing = problems.filter(|it| {
+            condition::find(&it.conditions(), discovered::TYPE)
+                .is_some_and(|it| it.status == Status::False.as_str())
+        });
+        gauge!("solar_discovery_failures", "kind" => kind).set(number(failing.count()));
     }
 }
 

@@ -7,6 +7,9 @@ use metrics_exporter_prometheus::{
     BuildError, Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder,
 };
 
+use crate::actors::kinds::{all_actors, kinds};
+use crate::actors::registry_actor;
+
 /// The type of a metric.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Measure {
@@ -111,6 +114,11 @@ pub const FAMILIES: &[Family] = &[
         "Tokens available for availability checks. 10 are added per second, up to 20.",
     ),
     gauge("solar_build_info", &["version"], "Always 1. The label is the version of the controller."),
+    gauge(
+        "solar_discovery_failures",
+        &["kind"],
+        "Registries and Components whose Discovered condition is False. Processes with --discovery report it, also on standby.",
+    ),
     counter(
         "solar_discovery_versions_total",
         &["result"],
@@ -133,6 +141,11 @@ pub const FAMILIES: &[Family] = &[
         "solar_oci_requests_total",
         &["operation", "code"],
         "Requests to OCI registries by operation and HTTP status, or by the kind of error if there was no response.",
+    ),
+    gauge(
+        "solar_outdated_crds",
+        &[],
+        "CRDs that lacked a field of this version at the last check. `dev` does not report it.",
     ),
     seconds(PUSH_BUCKETS, "solar_push_duration_seconds", &[], "Time to check a tag and push a chart to it."),
     seconds(
@@ -254,8 +267,29 @@ pub fn record() -> Result<PrometheusHandle, Box<dyn std::error::Error + Send + S
     let handle = recorder.handle();
     metrics::set_global_recorder(recorder).map_err(|_| "this process has a metrics recorder already")?;
     describe();
+    start_counters();
     metrics::gauge!("solar_build_info", "version" => env!("CARGO_PKG_VERSION")).set(1.0);
     Ok(handle)
+}
+
+/// Creates the series of the counters that alerts use. Prometheus sees no increase in the first sample of a series.
+fn start_counters() {
+    let objects = || kinds().iter().map(|kind| kind.name);
+    for kind in all_actors().iter().map(|kind| kind.0).chain([registry_actor::KIND]) {
+        metrics::counter!("solar_actor_restarts_total", "kind" => kind).increment(0);
+    }
+    for kind in objects() {
+        metrics::counter!("solar_watch_restarts_total", "kind" => kind).increment(0);
+    }
+    for kind in objects().chain(["Event", "Lease", "Secret"]) {
+        for verb in ["get", "list", "watch", "create", "update", "patch", "delete"] {
+            metrics::counter!("solar_api_requests_total", "verb" => verb, "kind" => kind, "code" => "403")
+                .increment(0);
+        }
+    }
+    metrics::counter!("solar_events_dropped_total").increment(0);
+    metrics::counter!("solar_renders_total", "kind" => "RenderTask", "result" => "success").increment(0);
+    metrics::counter!("solar_tag_deletions_total", "result" => "failure").increment(0);
 }
 
 fn describe() {

@@ -4,6 +4,7 @@ pub mod metrics;
 #[cfg(feature = "otlp")]
 mod otlp;
 pub(crate) mod recent;
+mod span_fields;
 pub mod traces;
 
 use std::fmt;
@@ -80,7 +81,7 @@ fn log_layer(filter: EnvFilter, format: LogFormat) -> BoxedLayer {
             .with_ansi(std::io::stderr().is_terminal())
             .fmt_fields(debug_fn(write_field).delimited(" "))
             .boxed(),
-        LogFormat::Json => lines.json().flatten_event(true).boxed(),
+        LogFormat::Json => lines.json().flatten_event(true).fmt_fields(span_fields::SpanFields).boxed(),
     };
     lines.with_filter(filter.and(discreet)).boxed()
 }

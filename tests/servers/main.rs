@@ -68,6 +68,7 @@ on_both_servers! {
     cleanup::tags_are_deleted_with_the_last_target_that_needs_them,
     cleanup::artifacts_in_a_registry_without_deletion_are_reused_and_deleted_once_deletion_is_enabled,
     metrics::promtool_accepts_the_metrics_of_a_working_controller,
+    metrics::every_counter_of_an_alert_exists_from_the_start,
     metrics::protected_metrics_need_tls_and_a_token_with_the_permission,
     lifecycle::run_renders_reports_metrics_shuts_down_and_continues_after_a_restart,
     lifecycle::a_missing_crd_is_reported_and_blocks_only_the_kinds_that_need_it,

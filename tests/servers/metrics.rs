@@ -103,6 +103,23 @@ pub fn promtool_accepts_the_metrics_of_a_working_controller(kind: ServerKind) {
 }
 
 /// A client that trusts this authority.
+pub fn every_counter_of_an_alert_exists_from_the_start(kind: ServerKind) {
+    let Some(cluster) = TestCluster::new(kind, "counters") else { return };
+    cluster.install_namespaces();
+    let program = cluster.run("run", &[]);
+    let (_, text) = get(&program.metrics, "/metrics");
+    let rules = include_str!("../../deploy/monitoring/prometheus-rule.yaml");
+    let selectors = rules.split('(').filter_map(|it| Some(it.split_once('[')?.0));
+    let counters: Vec<_> = selectors.filter(|it| it.starts_with("solar_") && it.contains("_total")).collect();
+    assert!(counters.len() >= 8, "{counters:?}");
+    for counter in counters {
+        let (name, matcher) = counter.trim_end_matches('}').split_once('{').unwrap_or((counter, ""));
+        // A pattern has no single series.
+        let label = if matcher.contains("=~") { "" } else { matcher };
+        assert!(text.lines().any(|line| line.starts_with(name) && line.contains(label)), "{counter}");
+    }
+}
+
 fn https_client(authority: &Authority) -> reqwest::Client {
     rustls::crypto::ring::default_provider().install_default().ok();
     let pem = std::fs::read(&authority.certificate).unwrap();

@@ -120,7 +120,7 @@ async fn warn_of_later_bootstrap(app: &App, artifact: &CachedRenderArtifact, end
          -p '{{\"status\":{{\"bootstrapVersion\":{highest}}}}}'",
         layout::bootstrap_tag(highest)
     );
-    tracing::warn!(target = %target.meta.name, note, "the registry has a later bootstrap chart");
+    tracing::warn!(owner = %target.meta.name, note, "the registry has a later bootstrap chart");
     let event = NewEvent { warning: true, reason: "LaterBootstrap", note };
     app.events.emit(Regarding::new("Target", &target.meta), event);
 }

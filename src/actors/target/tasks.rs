@@ -97,7 +97,7 @@ fn note_created(
     state.failed(&RecentAction::Create(task.clone()));
     let Some(cause) = error.refusal() else { return Err(error) };
     if state.refused(task, &cause, now) {
-        tracing::warn!(target = %ctx.key.object, %task, cause, "a RenderTask was refused");
+        tracing::warn!(owner = %ctx.key.object, %task, cause, "a RenderTask was refused");
     }
     Ok(Done::Refused)
 }

@@ -72,7 +72,7 @@ pub fn run(args: &AgentArgs) -> Result<(), String> {
         (agent.management)()
             .await
             .map_err(|problem| problem.replace("--kubeconfig", "--management-kubeconfig"))?;
-        tracing::info!(target = %agent.target, "the agent has started");
+        tracing::info!(reports_for = %agent.target, "the agent has started");
         tokio::select! {
             biased;
             _ = signals.next() => {}

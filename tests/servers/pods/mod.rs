@@ -179,5 +179,9 @@ fn two_replicas_and_the_agent_carry_a_rollout_through_a_change_of_the_leader() {
         assert_no_secrets(&log);
         assert!(!log.to_lowercase().contains("forbidden"), "a permission is missing: {log}");
         assert!(log.lines().all(|line| serde_json::from_str::<Value>(line).is_ok()), "not JSON: {log}");
+        assert!(
+            log.lines().all(|line| line.matches(r#""target":"#).count() == 1),
+            "a key is repeated: {log}"
+        );
     }
 }
