@@ -3,8 +3,6 @@ apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 namespace: solar-system
 resources:
-  - role.yaml
-  - role-binding.yaml
   - service.yaml
 patches:
   - target:

@@ -28,6 +28,11 @@ pub fn controlled_by<K: Namespaced>(owner: &ObjectName, uid: &str) -> OwnerRefer
     }
 }
 
+/// Like [`controlled_by`], but a deletion of the owner does not wait. That needs no permission for its finalizers.
+pub fn owned_by<K: Namespaced>(owner: &ObjectName, uid: &str) -> OwnerReference {
+    OwnerReference { block_owner_deletion: None, ..controlled_by::<K>(owner, uid) }
+}
+
 /// Makes `owner` the controller of an object that has none. Other owner references stay.
 pub async fn adopt<K: Namespaced, O: Namespaced>(
     app: &App,

@@ -37,6 +37,7 @@ pub const PAGES: &[Page] = &[
     page!("concepts"),
     page!("install"),
     page!("first-cluster"),
+    page!("applications"),
     page!("workloads"),
     page!("discovery"),
     page!("reports"),

@@ -44,6 +44,14 @@ const RARE: &[(&str, &str)] = &[
     ("delete", "releaserevisions"),
     // The test may delete the bindings of a Profile before the controller does.
     ("delete", "releasebindings"),
+    // A Release with `chart` or `targetSelector`.
+    ("create", "components"),
+    ("delete", "components"),
+    ("patch", "components/status"),
+    ("create", "componentversions"),
+    ("delete", "componentversions"),
+    ("create", "profiles"),
+    ("delete", "profiles"),
     // A repeated event.
     ("patch", "events"),
 ];
@@ -64,14 +72,14 @@ fn permitted(file: &str) -> BTreeSet<Permission> {
     permissions
 }
 
-/// Asserts that a process with discovery has used all of its role, and nothing that the roles lack.
+/// Asserts that a process with discovery has used nothing that the role lacks.
 pub fn assert_discovery(cluster: &TestCluster, who: &str) {
     let asked = cluster.requests(who).into_iter().filter(|asked| !asked.resource.is_empty());
     let asked: BTreeSet<Permission> = asked
         .map(|it| (it.verb, format!("{}/{}", it.resource, it.subresource).trim_end_matches('/').to_owned()))
         .collect();
     let extra: BTreeSet<_> = asked.difference(&permitted("cluster-role.yaml")).cloned().collect();
-    assert_eq!(extra, permitted("../discovery/role.yaml"));
+    assert_eq!(extra, BTreeSet::new());
 }
 
 /// Asserts that the roles contain exactly the permissions that a process has used: role.yaml those for its

@@ -12,6 +12,7 @@
 mod archive;
 mod chart;
 mod descriptor;
+pub mod index;
 pub mod locate;
 mod reference;
 pub mod template;

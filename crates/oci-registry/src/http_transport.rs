@@ -146,7 +146,11 @@ async fn exchange(
 ) -> Result<http::Response<Bytes>, TransportError> {
     let request = request.try_into().map_err(|error| TransportError::Unreachable(cause_of(error)))?;
     let mut response = client.execute(request).await.map_err(failure)?;
-    let mut body = BytesMut::new();
+    let length = response.content_length().map_or(0, |length| usize::try_from(length).unwrap_or(usize::MAX));
+    if length > limit && response.status().is_success() {
+        return Err(TransportError::TooLarge);
+    }
+    let mut body = BytesMut::with_capacity(length.min(limit));
     while let Some(chunk) = response.chunk().await.map_err(failure)? {
         if body.len() + chunk.len() > limit {
             if response.status().is_success() {

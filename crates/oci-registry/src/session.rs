@@ -131,7 +131,7 @@ impl RegistryClient {
     }
 
     /// Sends a request and follows redirects. Only the registry itself receives the authorization.
-    async fn follow(
+    pub(super) async fn follow(
         &self,
         call: &Call<'_>,
         message: &Message,
@@ -142,7 +142,7 @@ impl RegistryClient {
         for _ in 0..=MAX_REDIRECTS {
             let mine = authorization.filter(|_| url.origin() == registry);
             let response = self.send(call, message, &url, mine).await?;
-            if !response.status().is_redirection() {
+            if !response.status().is_redirection() || response.status() == StatusCode::NOT_MODIFIED {
                 return Ok(FinalResponse { url, response });
             }
             let safe = matches!(message.method, Method::GET | Method::HEAD);

@@ -4,6 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
+use crate::chart::HelmRepository;
 use crate::discovery::DiscoveryStatus;
 use crate::schema;
 
@@ -30,8 +31,8 @@ use crate::schema;
 )]
 #[serde(rename_all = "camelCase")]
 #[x_kube(
-    validation = Rule::new("has(self.__package__) ? !has(self.semver) : has(self.repository)")
-        .message("a Component needs spec.repository, or spec.package without spec.semver")
+    validation = Rule::new("has(self.__package__) ? !has(self.semver) : has(self.repository) || has(self.helmRepository)")
+        .message("a Component needs spec.repository or spec.helmRepository, or spec.package without spec.semver")
 )]
 pub struct ComponentSpec {
     /// Scheme of the registry, such as `oci` or `https`. This controller does not use it.
@@ -40,7 +41,7 @@ pub struct ComponentSpec {
     /// Host of the registry, with an optional port and path.
     #[schemars(length(min = 1, max = 300))]
     pub registry: String,
-    /// Repository in that registry. Required, except with `package`.
+    /// Repository in that registry. Required, except with `package` or `helmRepository`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(min = 1, max = 1024))]
     pub repository: String,
@@ -49,6 +50,9 @@ pub struct ComponentSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 256))]
     pub semver: Option<String>,
+    /// A chart in a Helm repository on the host `registry`. Discovery copies the highest version in `semver`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub helm_repository: Option<HelmRepository>,
     /// A kpt package in this namespace. Each published revision becomes a chart in `registry`, and a ComponentVersion.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub package: Option<ComponentPackage>,

@@ -21,6 +21,7 @@ pub const STALLED: &[&str] = &[
     rolled_out::INVALID,
     rolled_out::TOO_FEW_TARGETS,
     rolled_out::WITHDRAWN,
+    component_version_resolved::INVALID_CHART,
     values_valid::INVALID,
     settings_valid::INVALID,
     available::DESCRIPTOR_MISSING,
@@ -44,6 +45,7 @@ pub const REQUIRED: &[&str] = &[
     rolled_out::TYPE,
     settings_valid::TYPE,
     target_resolved::TYPE,
+    targets_bound::TYPE,
     values_valid::TYPE,
 ];
 
@@ -381,6 +383,20 @@ pub mod component_version_resolved {
     pub const NOT_GRANTED: &str = "NotGranted";
     /// The ComponentVersion's namespace is not watched.
     pub const NOT_WATCHED: &str = "NotWatched";
+    /// A field of `spec.chart` is wrong.
+    pub const INVALID_CHART: &str = "InvalidChart";
+    /// The versions of `spec.chart` are being looked up.
+    pub const LOOKING_UP: &str = "LookingUp";
+    /// The lookup has found no usable version of `spec.chart`.
+    pub const LOOKUP_FAILED: &str = "LookupFailed";
+}
+
+/// `TargetsBound` of a Release with `spec.targetSelector`. It also has the reasons of [`profile_ready`].
+pub mod targets_bound {
+    /// The condition's type.
+    pub const TYPE: &str = "TargetsBound";
+    /// The Profile for the selector is not ready yet.
+    pub const PENDING: &str = "Pending";
 }
 
 /// `ValuesValid` of a Release with `overrides` or `valuesFromTarget`.

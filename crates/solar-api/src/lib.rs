@@ -7,6 +7,7 @@
 
 #![allow(clippy::duplicated_attributes, reason = "columns of one definition share their types")]
 
+mod chart;
 mod component;
 mod component_version;
 mod discovery;
@@ -35,6 +36,7 @@ mod yaml;
 pub mod conditions;
 pub mod names;
 
+pub use chart::{ChartSource, ChartStatus, HelmRepository};
 pub use component::{Component, ComponentPackage, ComponentSpec, ComponentStatus};
 pub use component_version::{
     ComponentVersion, ComponentVersionSpec, ComponentVersionStatus, Entrypoint, EntrypointType, HelmResource,

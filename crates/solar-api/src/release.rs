@@ -4,6 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
+use crate::chart::{ChartSource, ChartStatus};
 use crate::rollout::Rollout;
 use crate::rollout_status::RolloutStatus;
 use crate::schema;
@@ -25,6 +26,7 @@ use crate::workload::{DeletionPolicy, Dependency, HelmSettings, ValuesReference,
     doc = "A ComponentVersion with the values for its installation.",
     selectable = ".spec.componentVersionRef.name",
     printcolumn(name = "ComponentVersion", type_ = "string", json_path = ".spec.componentVersionRef.name"),
+    printcolumn(name = "Chart", type_ = "string", json_path = ".status.chart.version"),
     printcolumn(
         name = "Resolved",
         type_ = "string",
@@ -46,16 +48,26 @@ use crate::workload::{DeletionPolicy, Dependency, HelmSettings, ValuesReference,
 #[serde(rename_all = "camelCase")]
 #[x_kube(
     validation = Rule::new("!has(oldSelf.uniqueName) || has(self.uniqueName)")
-        .message("spec.uniqueName cannot be removed once set: set it back, or create another Release")
+        .message("spec.uniqueName cannot be removed once set: set it back, or create another Release"),
+    validation = Rule::new("has(self.chart) != has(self.componentVersionRef)")
+        .message("a Release needs either spec.chart or spec.componentVersionRef: set exactly one")
 )]
 pub struct ReleaseSpec {
+    /// The chart to install. A Release has either this or `componentVersionRef`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chart: Option<ChartSource>,
     /// The ComponentVersion to install. Another namespace needs a ReferenceGrant there.
+    #[serde(default, skip_serializing_if = "ObjectReference::is_empty")]
     pub component_version_ref: ObjectReference,
+    /// Binds the Release to the Targets whose labels match, as a Profile does. An empty selector selects all Targets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_label_selector")]
+    pub target_selector: Option<LabelSelector>,
     /// Namespace of the workload; that of Flux by default. A change is held back while the workload runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 63))]
     pub target_namespace: Option<String>,
-    /// A Target installs only one Release with the same unique name. Defaults to the name of the component.
+    /// A Target installs only one Release with the same unique name. Defaults to the name of the component, or of `chart`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     #[x_kube(
@@ -112,13 +124,14 @@ impl ReleaseSpec {
             values_from: self.values_from.clone(),
             deletion_policy: self.deletion_policy,
             helm: self.helm.clone(),
+            never_adopts: false,
         }
     }
 
     /// Returns the spec with these settings.
     #[must_use]
     pub fn with_settings(self, settings: WorkloadSettings) -> Self {
-        let WorkloadSettings { depends_on, values_from, deletion_policy, helm } = settings;
+        let WorkloadSettings { depends_on, values_from, deletion_policy, helm, never_adopts: _ } = settings;
         Self { values_from, depends_on, deletion_policy, helm, ..self }
     }
 }
@@ -130,13 +143,16 @@ pub struct ReleaseStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `SettingsValid`, `RolledOut` and `Installed`.
+    /// The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `SettingsValid`, `TargetsBound`, `RolledOut` and `Installed`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
     /// `spec.uniqueName`, or else the name of the component.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub effective_unique_name: Option<String>,
+    /// The version that `spec.chart` stands for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chart: Option<ChartStatus>,
     /// Never set; kept for compatibility.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub render_task_ref: Option<String>,

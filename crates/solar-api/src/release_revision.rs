@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
+use crate::chart::ChartSource;
 use crate::component_version::{ComponentVersionSpec, Entrypoint, ResourceAccess};
 use crate::release::ReleaseSpec;
 use crate::schema;
@@ -39,6 +40,9 @@ pub struct ReleaseRevisionSpec {
     pub release_ref: LocalReference,
     /// As in the Release. Another namespace needs the same ReferenceGrant.
     pub component_version_ref: ObjectReference,
+    /// As in the Release, with the exact version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chart: Option<ChartSource>,
     /// As in the Release.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target_namespace: Option<String>,
@@ -70,6 +74,7 @@ impl ReleaseRevisionSpec {
         Self {
             release_ref: LocalReference { name: name.to_owned() },
             component_version_ref: release.component_version_ref.clone(),
+            chart: release.chart.clone().map(|chart| ChartSource { version: version.tag.clone(), ..chart }),
             target_namespace: release.target_namespace.clone(),
             values: release.values.clone(),
             overrides: release.overrides.clone(),
@@ -85,6 +90,7 @@ impl ReleaseRevisionSpec {
     pub fn release(&self, release: ReleaseSpec) -> ReleaseSpec {
         ReleaseSpec {
             component_version_ref: self.component_version_ref.clone(),
+            chart: self.chart.clone(),
             target_namespace: self.target_namespace.clone(),
             values: self.values.clone(),
             overrides: self.overrides.clone(),

@@ -22,6 +22,11 @@ pub struct ObjectReference {
 }
 
 impl ObjectReference {
+    /// Returns whether it names nothing, as in a field that is not set.
+    pub fn is_empty(&self) -> bool {
+        self.name.is_empty()
+    }
+
     /// Returns the namespace of the referenced object. `own` is that of the referring object.
     pub fn namespace_or<'a>(&'a self, own: &'a str) -> &'a str {
         match self.namespace.as_deref() {

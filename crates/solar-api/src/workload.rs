@@ -22,6 +22,9 @@ pub struct WorkloadSettings {
     /// As in the Release.
     #[serde(default, skip_serializing_if = "HelmSettings::is_empty")]
     pub helm: HelmSettings,
+    /// In a RenderTask: whether `helm.releaseName` is a default, so that an existing Helm release must not be upgraded.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_adopts: bool,
 }
 
 impl WorkloadSettings {
@@ -91,7 +94,7 @@ pub enum DeletionPolicy {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HelmSettings {
-    /// Name of the Helm release; `bootstrap-UNIQUENAME-COMPONENT` by default. An existing Helm release with this name
+    /// Name of the Helm release; by default `bootstrap-UNIQUENAME-COMPONENT`, or with `chart` the unique name. An existing Helm release with this name
     /// and storage namespace is upgraded in place. A change is held back while the workload runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
@@ -99,7 +102,7 @@ pub struct HelmSettings {
         regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$")
     )]
     pub release_name: Option<String>,
-    /// Namespace in which Helm stores the release; that of Flux by default. A change is held back while the workload
+    /// Namespace in which Helm stores the release; by default that of Flux, or with `chart` the target namespace. A change is held back while the workload
     /// runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
@@ -108,7 +111,7 @@ pub struct HelmSettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), regex(pattern = r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$"))]
     pub timeout: Option<String>,
-    /// Whether the chart's tests run after each installation and upgrade; true by default.
+    /// Whether the chart's tests run after each installation and upgrade; true by default, and false with `chart`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub test: Option<bool>,
     /// What happens to the CRDs in the chart's folder `crds`. By default they are created, and upgrades replace them.

@@ -269,7 +269,8 @@ macro_rules! pack_fields {
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
     api::TargetStatus { bootstrap_version, chart_url, observed_generation, report_time, report_request_time, conditions, cause }
-    api::ReleaseStatus { observed_generation, conditions, effective_unique_name, render_task_ref, targets, rollout }
+    api::ReleaseStatus { observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout }
+    api::ChartStatus { component, range, component_version, version, digest }
     api::RolloutStatus {
         phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
         report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,

@@ -28,7 +28,13 @@ pub struct Settings {
 impl Settings {
     /// Returns `None` if the Release has no settings.
     pub fn of(spec: &ReleaseSpec) -> Option<Self> {
-        let fields = Some(spec.settings()).filter(|fields| !fields.is_empty())?;
+        let mut fields = spec.settings();
+        if spec.chart.is_some() {
+            fields.helm.test.get_or_insert(false);
+        }
+        if fields.is_empty() {
+            return None;
+        }
         let fault = check(&fields, spec.target_namespace.as_deref().unwrap_or_default()).err();
         Some(Self { hash: PayloadHash::of(&fields), fault, fields })
     }

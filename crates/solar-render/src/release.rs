@@ -23,6 +23,10 @@ const TEMPLATES: [(&str, &str); 5] = [
     ("templates/release.yaml", include_str!("../templates/release/release.yaml")),
 ];
 
+/// The template that refuses an existing Helm release.
+const ADOPTION: (&str, &str) =
+    ("templates/adoption.yaml", include_str!("../templates/release/adoption.yaml"));
+
 /// The maximum length of a label value.
 pub(crate) const MAX_LABEL_VALUE: usize = 63;
 
@@ -63,7 +67,9 @@ pub fn render_release(config: &ReleaseConfig) -> Result<RenderedChart, RenderErr
         file.comment("Values of the component as YAML text, handed on as it stands.");
         file.text("valuesTemplate", template);
     }
-    chart::build("spec.release.chart", &config.chart, &TEMPLATES, file.finish(), Repeated::default())
+    let templates: Vec<_> =
+        TEMPLATES.into_iter().chain(config.settings.never_adopts.then_some(ADOPTION)).collect();
+    chart::build("spec.release.chart", &config.chart, &templates, file.finish(), Repeated::default())
 }
 
 /// Returns the settings as Flux needs them. Kustomize reads a patch that begins with `[` as JSON, even if it is YAML.
@@ -98,6 +104,15 @@ impl<'a> Entrypoint<'a> {
         let resource = find(&config.input.resources, &entrypoint.resource_name)?;
         let field =
             |name: &str| format!("spec.release.input.resources[{:?}].{name}", entrypoint.resource_name);
+        let scheme =
+            resource.repository.trim_start().split_once("://").map(|(scheme, _)| scheme.to_lowercase());
+        if let Some(scheme) = scheme.filter(|it| it == "http" && !resource.insecure) {
+            return Err(RenderError(format!(
+                "the repository of the entrypoint {:?} begins with {scheme}://, but clusters only pull from OCI registries: \
+                 for a Helm repository use spec.chart of the Release, and otherwise remove the scheme",
+                entrypoint.resource_name
+            )));
+        }
         let address = (resource.repository.as_str(), resource.insecure);
         let source = Source::new(
             field,

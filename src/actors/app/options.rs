@@ -56,6 +56,10 @@ impl Options {
     /// Returns whether actors of `kind` run.
     pub fn runs(&self, kind: ActorKind) -> bool {
         match &self.controllers {
+            // For the Components of Releases with `spec.chart`.
+            _ if kind == solar_core::discovery::COMPONENT_DISCOVERY => {
+                self.discovery || self.runs(solar_core::release::RELEASE)
+            }
             _ if solar_core::discovery::ACTORS.contains(&kind) => self.discovery,
             Some(chosen) => chosen.contains(&kind),
             None => {

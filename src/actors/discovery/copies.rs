@@ -52,6 +52,18 @@ pub(super) async fn look_after(
     version: &CachedComponentVersion,
     copy: &ChartCopy,
 ) -> Result<(), Skip> {
+    let restored =
+        source.within_budget(&version.tag, |source| async move { restore(&source, version, copy).await });
+    look_after_with(source, version, copy, restored).await
+}
+
+/// Like [`look_after`], for a copy in the Registry of `source` that `restored` pushes again.
+pub(super) async fn look_after_with(
+    source: &Repository<'_>,
+    version: &CachedComponentVersion,
+    copy: &ChartCopy,
+    restored: impl Future<Output = Result<(), Skip>>,
+) -> Result<(), Skip> {
     let app = source.app;
     let is_reported = condition::find(&version.status.get().conditions, TYPE).is_some();
     if exists(source, copy).await? {
@@ -64,8 +76,6 @@ pub(super) async fn look_after(
     if !is_reported {
         report(app, &version.meta, Some(format!("{lost}. It is being pushed again"))).await?;
     }
-    let restored =
-        source.within_budget(&version.tag, |source| async move { restore(&source, version, copy).await });
     let Err(failure) = restored.await else { return report(app, &version.meta, None).await };
     let message = format!("{lost}, and it cannot be pushed again: {}", failure.message);
     report(app, &version.meta, Some(message.clone())).await?;

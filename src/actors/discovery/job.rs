@@ -10,6 +10,7 @@ use solar_core::component_version::CachedComponentVersion;
 use solar_core::discovery::{self, Done, Job, Origin, Outcome, Scope, Skip, SkipReason, Source};
 use tokio::sync::OnceCell;
 
+use super::helm_repository::HelmChart;
 use super::objects::{self, Found};
 use super::source::Repository;
 use super::{copies, ocm};
@@ -49,6 +50,25 @@ async fn tags(
     has_deletions: bool,
 ) -> Result<Done, Skip> {
     let source = Repository::open(app, &scope.registry, repository).await?;
+    let worth_reading =
+        |tags| Done::Listed(discovery::worth_reading(&app.cache.read(), scope, repository, tags), None);
+    if let Some((component, spec)) = scope.helm_repository() {
+        let chart = HelmChart { source: &source, component, spec };
+        let tags = chart.tags().await?;
+        // Earlier revisions may still use these, and each version reports its own lost copy.
+        let earlier =
+            discovery::versions_at(&app.cache.read(), scope, repository, |it| scope.passes_over(it));
+        for (version, existing) in &earlier {
+            if let Err(skip) = chart.read(version, Some(existing)).await {
+                tracing::debug!(
+                    version,
+                    cause = skip.message,
+                    "the copy of an earlier version is not confirmed"
+                );
+            }
+        }
+        return Ok(worth_reading(tags));
+    }
     let list = source.within_budget("tags", |source| async move {
         source.client.tags(&source.endpoint, repository).await.map_err(|error| source.unlisted(&error))
     });
@@ -60,7 +80,7 @@ async fn tags(
         }
     }
     look_after_earlier(scope, &source, named).await;
-    Ok(Done::Listed(tags, None))
+    Ok(worth_reading(tags))
 }
 
 /// Looks for the copies of the versions that have left the range, or of the `named` ones. Releases may still use them.
@@ -124,6 +144,9 @@ impl Reader<'_> {
     ) -> Result<Outcome, Skip> {
         let Self { source, throttled, .. } = self;
         throttled.get().cloned().map_or(Ok(()), Err)?;
+        if let Some((component, spec)) = self.scope.helm_repository() {
+            return HelmChart { source, component, spec }.read(&self.scope.version(tag), existing).await;
+        }
         if let Some(version) = existing {
             let Origin::Discovery(label) = &version.origin else { return Ok(Outcome::Known) };
             if let Some(copy) = &version.copy {

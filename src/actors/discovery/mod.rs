@@ -2,6 +2,7 @@
 //! versions. Each runs the jobs of its [`Scan`] in the background, and writes the result to its object's status.
 
 mod copies;
+mod helm_repository;
 mod job;
 mod objects;
 mod ocm;
@@ -11,7 +12,7 @@ mod source;
 use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::marker::PhantomData;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use object_actors::{Action, Context, ReconcileReason, Reconciler};
@@ -39,13 +40,15 @@ use crate::adapters::kubernetes::{Expect, Namespaced, Regarding, kind_name};
 pub struct Shared {
     /// The hints that wait for each actor.
     hints: Mutex<BTreeMap<ActorKey, Hints>>,
+    /// The last index of each Component with a Helm repository.
+    indexes: Mutex<BTreeMap<ObjectName, Arc<helm_repository::Index>>>,
     /// Limits the writes to the API server, so that scans leave room for pushes.
     writes: Semaphore,
 }
 
 impl Default for Shared {
     fn default() -> Self {
-        Self { hints: Mutex::default(), writes: Semaphore::new(4) }
+        Self { hints: Mutex::default(), indexes: Mutex::default(), writes: Semaphore::new(4) }
     }
 }
 
@@ -60,14 +63,21 @@ pub fn deliver(app: &App, name: &ObjectName, hints: impl IntoIterator<Item = Hin
     for hint in hints {
         let receivers = discovery::receivers(&app.cache.read(), name, &hint);
         for key in receivers {
-            app.discovery.hints().entry(key.clone()).or_default().add(hint.clone());
-            app.actors.wake_for(&key, ReconcileReason::Message, Some("webhook".into()));
+            send(app, &key, hint.clone());
         }
     }
 }
 
+fn send(app: &App, to: &ActorKey, hint: Hint) {
+    app.discovery.hints().entry(to.clone()).or_default().add(hint);
+    app.actors.wake_for(to, ReconcileReason::Message, Some("webhook".into()));
+}
+
 /// Makes the scan that has found `version` read it again, and look for the copy of its chart.
 pub(super) fn look_again(app: &App, version: &CachedComponentVersion) {
+    if let Some(copier) = discovery::copier_of(version) {
+        return send(app, &copier, Hint::Everything);
+    }
     let found = discovery::hint_for(&app.cache.read(), version).filter(|_| app.options.discovery);
     if let Some((registry, hint)) = found {
         deliver(app, &registry, [hint]);
@@ -117,7 +127,10 @@ impl<K: Scanned> Reconciler for DiscoveryKind<K> {
         let app = ctx.app.clone();
         let owner = {
             let (cache, name) = (app.cache.read(), &ctx.key.object);
+            let is_on =
+                app.options.discovery || cache.components.get(name).is_some_and(|it| it.release.is_some());
             K::OWNER(&cache, name)
+                .filter(|_| is_on)
                 .filter(|it| !it.meta.terminating && cache.unreadable.get(kind_name::<K>(), name).is_none())
         };
         let due = if let Some(Owner { scope: Some(Ok(scope)), state, .. }) = &owner {
@@ -125,6 +138,9 @@ impl<K: Scanned> Reconciler for DiscoveryKind<K> {
         } else {
             ctx.memory().scan = Scan::default();
             app.discovery.hints().remove(&ctx.key);
+            if K::ACTOR == discovery::COMPONENT_DISCOVERY {
+                app.discovery.indexes.lock().unwrap_or_else(PoisonError::into_inner).remove(&ctx.key.object);
+            }
             None
         };
         // A status that cannot be written is tried again, and does not stop the scans.

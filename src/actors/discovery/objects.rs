@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use component_model::ChartMetadata;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use oci_registry::{Digest, Endpoint};
 use serde_json::json;
 use solar_api::conditions::tag_moved::{DIGEST_KEPT, TYPE};
@@ -166,6 +167,12 @@ fn digest_label(digest: &Digest) -> &str {
     label(&digest.as_str()[digest.algorithm().len() + 1..])
 }
 
+/// Returns the owner for the objects of `component`: its Release. The Component itself cannot go before its versions.
+pub(super) fn owners(app: &App, component: &ObjectName) -> Option<Vec<OwnerReference>> {
+    let (release, uid) = app.cache.read().components.get(component)?.release.clone()?;
+    Some(vec![crate::actors::references::owned_by::<solar_api::Release>(&release, &uid)])
+}
+
 /// Creates the ComponentVersion for `version` of `component`, whose tag has `digest`.
 pub(super) async fn create_version(
     app: &App,
@@ -190,6 +197,7 @@ pub(super) async fn create_version(
     object.metadata.labels =
         Some(labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
     object.metadata.annotations = found.annotation.map(|(key, value)| [(key.to_owned(), value)].into());
+    object.metadata.owner_references = owners(app, component);
     // Saves its actor a write.
     object.metadata.finalizers = app
         .options

@@ -268,25 +268,14 @@ async fn push_within(
     };
     // Before the RenderArtifact exists, because it would delete the other chart in the end.
     refuse_other(held)?;
-    let record = bind(app, (component, revision), to, &tag).await?;
+    let record = bind(app, ("Component", component, revision), to, &tag).await?;
     refuse_other(head().await?)?;
     // Even if the tag has this chart, because the registry may have lost its layer.
     app.registry
         .push(&target.endpoint, target.name, &tag, &artifact)
         .await
         .map_err(|error| target.skip(&error))?;
-    let stored = record.status.get();
-    let status = solar_api::RenderArtifactStatus {
-        digest: Some(artifact.digest().to_string()),
-        chart_url: Some(record.address()),
-        ..stored.clone()
-    };
-    let (status, expect) = (
-        record.summarized(status, app.clock.wall()),
-        Expect { uid: &record.meta.uid, resource_version: None },
-    );
-    write(app, app.api.write_status::<RenderArtifact, _>(&record.meta.name, expect, &stored, &status))
-        .await?;
+    record_push(app, &record, artifact.digest()).await?;
 
     let found = Found::of_chart(&component.name, &target.endpoint, target.name, artifact.digest(), metadata);
     let found = Found { annotation: Some((PACKAGE_CHART_ANNOTATION, tag.clone())), ..found };
@@ -324,25 +313,26 @@ async fn ensure<K: Namespaced>(app: &App, name: &ObjectName, mut object: K) -> R
 }
 
 /// Creates the RenderBinding and then the RenderArtifact, so that no push can leave a tag behind. Returns the artifact.
-async fn bind(
+pub(super) async fn bind(
     app: &App,
-    (component, revision): (&ObjectName, &ObjectName),
+    (owner_kind, component, revision): (&str, &ObjectName, &ObjectName),
     to: &Destination,
     tag: &str,
 ) -> Result<CachedRenderArtifact, Skip> {
     let coordinates = to.coordinates(tag);
     let name = component.sibling(names::artifact_at(&component.namespace, &coordinates));
     let registry_ref = Some(to.registry.meta.name.reference_from(&component.namespace));
-    let binding = RenderBinding::new(
+    let mut binding = RenderBinding::new(
         "",
         RenderBindingSpec {
             render_artifact_ref: LocalReference { name: name.name.to_string() },
-            owner_kind: "Component".to_owned(),
+            owner_kind: owner_kind.to_owned(),
             owner_name: component.name.to_string(),
             owner_namespace: component.namespace.to_string(),
             registry_ref: registry_ref.clone(),
         },
     );
+    binding.metadata.owner_references = objects::owners(app, component);
     let mut artifact = RenderArtifact::new(
         "",
         RenderArtifactSpec {
@@ -365,4 +355,25 @@ async fn bind(
         Some(stored) if *stored.coordinates == coordinates => Ok(stored),
         _ => Err(unavailable(format!("RenderArtifact {name} is being deleted, or belongs to another chart"))),
     }
+}
+
+/// Writes the `digest` of a pushed chart to its RenderArtifact.
+pub(super) async fn record_push(
+    app: &App,
+    record: &CachedRenderArtifact,
+    digest: &Digest,
+) -> Result<(), Skip> {
+    let stored = record.status.get();
+    let status = solar_api::RenderArtifactStatus {
+        digest: Some(digest.to_string()),
+        chart_url: Some(record.address()),
+        ..stored.clone()
+    };
+    let (status, expect) = (
+        record.summarized(status, app.clock.wall()),
+        Expect { uid: &record.meta.uid, resource_version: None },
+    );
+    write(app, app.api.write_status::<RenderArtifact, _>(&record.meta.name, expect, &stored, &status))
+        .await
+        .map(drop)
 }

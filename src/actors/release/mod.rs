@@ -2,7 +2,9 @@
 //! protects the version from deletion, and advances the rollout.
 
 mod rollout;
+mod shorthand;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use object_actors::{Action, Context, Reconciler};
@@ -33,6 +35,7 @@ pub struct ReleaseKind;
 pub struct ReleaseMemory {
     roster: Roster,
     failures: Failures,
+    unused: shorthand::Unused,
 }
 
 impl Reconciler for ReleaseKind {
@@ -66,6 +69,9 @@ impl Reconciler for ReleaseKind {
                 release = keep(ctx, &updated);
             }
         }
+        or_keep(shorthand::keep_profile(&app, &release).await, &mut failed)?;
+        or_keep(shorthand::keep_component(&app, &release).await, &mut failed)?;
+        let release = with_chosen_version(&app, release);
         let watched = app.options.target.watched.as_deref();
         let (resolved, version) = {
             let cache = app.cache.read();
@@ -84,7 +90,11 @@ impl Reconciler for ReleaseKind {
         let (decision, decide_again) =
             rollout::decide(&app, &release, &resolved, &mut memory, &mut failed).await;
         ctx.memory().core = memory;
-        let release = rollout::copy_cursor(ctx, release, decision.as_ref()).await?;
+        let chosen = release.content.component_version.clone();
+        let mut release = rollout::copy_cursor(ctx, release, decision.as_ref()).await?;
+        if release.content.component_version != chosen {
+            release = Arc::new(release.with_version(&chosen));
+        }
         let status = release::status(
             &app.cache.read(),
             &release,
@@ -110,7 +120,11 @@ impl Reconciler for ReleaseKind {
         }
         rollout::hand_out(ctx, decision.as_ref());
         rollout::delete_unused(&app, &release).await?;
-        failed.map(|()| count_again.into_iter().chain(decide_again).min().into())
+        let mut unused = std::mem::take(&mut ctx.memory().core.unused);
+        let deleted = shorthand::delete_unused(&app, &release, &mut unused).await;
+        ctx.memory().core.unused = unused;
+        let delete_again = deleted?;
+        failed.map(|()| count_again.into_iter().chain(decide_again).chain(delete_again).min().into())
     }
 
     fn debounce(app: &App, key: &ActorKey) -> Duration {
@@ -119,8 +133,18 @@ impl Reconciler for ReleaseKind {
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         let is_gone = app.cache.read().releases.get(&key.object).is_none();
-        is_gone || has_caught_up(app, &key.object, &mut memory.pending) && memory.core.roster.is_empty()
+        is_gone
+            || has_caught_up(app, &key.object, &mut memory.pending)
+                && memory.core.roster.is_empty()
+                && memory.core.unused.is_empty()
     }
+}
+
+/// Returns the Release with the version that its `spec.chart` stands for now. The next status names it.
+fn with_chosen_version(app: &App, release: Arc<CachedRelease>) -> Arc<CachedRelease> {
+    let chart = release.chart.as_deref().filter(|_| !release.meta.terminating);
+    let chosen = chart.and_then(|chart| release::versions::choose(&app.cache.read(), &release, chart).ok());
+    chosen.map(|version| Arc::new(release.with_version(&version.meta.name))).unwrap_or(release)
 }
 
 /// Updates the roster, and returns whether its counts can be written. Soon after a start, the stored numbers stay until all

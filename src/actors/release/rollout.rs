@@ -21,7 +21,7 @@ use super::{ReleaseKind, ReleaseMemory};
 use crate::actors::app::{App, UNTIL_LISTED};
 use crate::actors::error::ReconcileError;
 use crate::actors::pending_writes::keep;
-use crate::actors::references::controlled_by;
+use crate::actors::references::owned_by;
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
 use crate::adapters::memory::{Need, Reservation};
 
@@ -138,12 +138,15 @@ async fn advance(
     release: &CachedRelease,
     rollout: &CachedRollout,
     resolved: &Resolved,
-    ReleaseMemory { roster, failures }: &mut ReleaseMemory,
+    ReleaseMemory { roster, failures, .. }: &mut ReleaseMemory,
     state: Option<RolloutStatus>,
 ) -> Result<Decision, Halt> {
     let stages = rollout.stages.as_ref().map_err(|why| Halt::Waits(INVALID, why.clone()))?;
     if let Some(fault) = release.content.fault() {
         return Err(Halt::Waits(INVALID, fault));
+    }
+    if let Resolved::NoVersion(why) = resolved {
+        return Err(Halt::Waits(PROGRESSING, why.message.clone()));
     }
     let version = app.cache.read().component_versions.get(&release.content.component_version).cloned();
     let Some(version) = version.filter(|_| matches!(resolved, Resolved::Found { .. })) else {
@@ -217,8 +220,11 @@ async fn live(
     let whole = payloads.get::<Release>(&app.api, name, &release.meta.revision()).await?;
     let whole_version =
         payloads.get::<ComponentVersion>(&app.api, &version.meta.name, &version.meta.revision()).await?;
-    let (spec, wanted) =
+    let (mut spec, wanted) =
         (ReleaseRevisionSpec::of(&name.name, &whole.spec, &whole_version.spec), release.content.id(version));
+    if spec.chart.is_some() {
+        spec.component_version_ref = version.meta.name.reference_from(&name.namespace);
+    }
     // Otherwise one of them has changed again, which wakes this actor.
     if rollout::id_of_spec(&name.namespace, &spec) == wanted { Ok(spec) } else { Err(awaited(&wanted)) }
 }
@@ -234,8 +240,7 @@ async fn store(app: &App, release: &CachedRelease, spec: ReleaseRevisionSpec) ->
         };
     }
     let mut revision = ReleaseRevision::new(&name.name, spec);
-    let mut owner = controlled_by::<Release>(&release.meta.name, &release.meta.uid);
-    owner.block_owner_deletion = None;
+    let owner = owned_by::<Release>(&release.meta.name, &release.meta.uid);
     revision.metadata.namespace = Some(name.namespace.to_string());
     revision.metadata.owner_references = Some(vec![owner]);
     match app.api.create(&revision).await {

@@ -4,6 +4,7 @@ mod apply;
 mod changes;
 mod manifests;
 mod print;
+mod shorthand;
 mod workloads;
 mod world;
 

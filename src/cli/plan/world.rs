@@ -136,20 +136,23 @@ impl World {
         self.objects.add(kind, &raw);
         let release = self.objects.releases.get(name).filter(|_| *kind == "Release");
         release.and_then(|it| it.spec.rollout.as_ref()).map(Stages::parse).transpose()?;
+        release.map(|it| super::shorthand::check(name, &it.spec)).transpose()?;
         Ok(lost_nulls)
     }
 
     /// Does the work of the Releases and Profiles, and returns what each Target installs then.
     pub(super) fn outcome(&mut self, now: Timestamp) -> Outcome {
         let (cache, objects) = (&mut self.snapshot.cache, &self.objects);
+        let mut profiles = objects.profiles.clone();
         for release in objects.releases.values() {
             let mut release = api::Release::clone(release);
             release.metadata.finalizers = Some(vec![RELEASE_REF_FINALIZER.to_owned()]);
             // A plan shows where a rollout ends.
             release.spec.rollout = None;
-            cache.insert(CachedRelease::from(&release));
+            let release = super::shorthand::expand(cache, &mut profiles, CachedRelease::from(&release));
+            cache.insert(release);
         }
-        for mut profile in objects.profiles.values().cloned() {
+        for mut profile in profiles.into_values() {
             profile.metadata.finalizers = Some(vec![PROFILE_FINALIZER.to_owned()]);
             let profile = CachedProfile::from(&profile);
             cache.insert(profile.clone());
@@ -203,6 +206,10 @@ impl World {
         let Some(release) = outcome.releases.get(name).filter(|_| *kind == "Release") else {
             return Vec::new();
         };
+        let cached = self.snapshot.cache.releases.get(name);
+        if let Some(problem) = cached.and_then(|it| super::shorthand::mistake(&self.snapshot.cache, it)) {
+            return vec![format!("Release {name}: {problem}")];
+        }
         let accepts = |it: &&TargetOutcome| it.wanted.iter().any(|it| it.release == *name);
         let labels: Vec<_> = outcome.targets.values().filter(accepts).map(|it| &it.target.labels).collect();
         if labels.is_empty() {

@@ -213,8 +213,12 @@ impl Subject<'_> {
 
     /// Returns the revision of the spec, if its ComponentVersion can be read.
     async fn wanted(&self) -> Option<String> {
-        let (name, spec) = (&self.name, &self.release.spec);
-        let version = ObjectName::referred(&spec.component_version_ref, &name.namespace);
+        let name = &self.name;
+        let version = solar_core::release::CachedRelease::from(&self.release).content.component_version;
+        let spec = &solar_api::ReleaseSpec {
+            component_version_ref: version.reference_from(&name.namespace),
+            ..self.release.spec.clone()
+        };
         let version = get::<ComponentVersion>(self.client, &version).await.ok()?;
         Some(rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, spec, &version.spec)))
     }

@@ -2,8 +2,10 @@
 
 use serde_json::json;
 use solar_api::{
-    ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, ReleaseSpec, RolloutPhase, RolloutStatus,
+    ChartSource, ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, ReleaseSpec, RolloutPhase,
+    RolloutStatus,
 };
+use solar_core::discovery::{self, Range};
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, Action};
 
@@ -78,7 +80,28 @@ impl Subject<'_> {
             Some(_) => self.release.spec.clone(),
             None => self.set_back(id, &revision).await?,
         };
-        if spec == self.release.spec && manager.is_none() && (!now || id == state.stable) {
+        // A range skips a withdrawn version by itself, so it can go on following newer ones.
+        let range = self.release.spec.chart.as_ref().filter(|own| {
+            let is_same = spec.chart.as_ref().is_some_and(|it| (&it.url, &it.name) == (&own.url, &own.name));
+            let admits = |it: &ChartSource| {
+                Range::parse(&own.version)
+                    .ok()
+                    .zip(discovery::version(&it.version))
+                    .is_some_and(|(range, it)| range.contains(&it))
+            };
+            is_same && spec.chart.as_ref().is_some_and(admits)
+        });
+        let current =
+            self.release.status.as_ref().and_then(|it| it.chart.as_ref()).map(|it| &it.component_version);
+        let has_other_version = current.is_some_and(|it| *it != revision.component_version_ref.name);
+        if range.is_some() && (!has_other_version || withdraws && id == state.stable) {
+            spec.chart = range.cloned();
+        }
+        if spec == self.release.spec
+            && manager.is_none()
+            && !(withdraws && has_other_version)
+            && (!now || id == state.stable)
+        {
             return Ok(format!("Release {name} already has revision {id}."));
         }
         if let Some(rollout) = spec.rollout.as_mut().filter(|_| undone != id) {
@@ -104,6 +127,9 @@ impl Subject<'_> {
         let others = count(&|it| it != id && !(withdraws && it == undone));
         said.push(match manager {
             Some(manager) => format!("{manager} applies Release {name}, so its content stays: revert the commit."),
+            None if has_other_version && spec.chart == self.release.spec.chart && !now => {
+                format!("Release {name} skips that version of its chart, and follows the next one.")
+            }
             None if rollout::withdrawal(state, id).is_some() && !now => {
                 format!("Release {name} is set to revision {id}, which was withdrawn: `rollout resume` rolls it out.")
             }
@@ -137,7 +163,11 @@ impl Subject<'_> {
                 rollout::name(name, id)
             ));
         }
-        Ok(spec)
+        Ok(if spec.chart.is_some() {
+            ReleaseSpec { component_version_ref: Default::default(), ..spec }
+        } else {
+            spec
+        })
     }
 }
 

@@ -3,6 +3,7 @@
 mod bad_input;
 mod charts;
 mod components;
+mod helm_repositories;
 mod sources;
 
 use std::time::Duration;

@@ -1,5 +1,6 @@
 //! Values per cluster, staged rollouts and `plan`, with simulated clusters.
 
+mod applications;
 mod evidence;
 pub mod fleet;
 mod plan;

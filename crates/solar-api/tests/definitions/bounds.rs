@@ -326,5 +326,5 @@ fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
             count += 1;
         }
     }
-    assert_eq!(count, 24);
+    assert_eq!(count, 25);
 }

@@ -6,7 +6,7 @@ use solar_api as api;
 use crate::discovery;
 use crate::hostname::Hostname;
 use crate::interner::Interner;
-use crate::object::{Meta, ObjectName};
+use crate::object::{ControllerRef, Meta, ObjectName};
 use crate::package_revision::package_name;
 use crate::packed::Packed;
 use crate::table::{CachedObject, IndexKey};
@@ -22,6 +22,10 @@ pub struct CachedComponent {
     pub repository: Box<str>,
     /// The range of chart versions to discover.
     pub semver: Option<Box<str>>,
+    /// The Helm repository with the chart.
+    pub helm_repository: Option<Box<api::HelmRepository>>,
+    /// The name and the uid of the Release whose `spec.chart` it stands for.
+    pub release: Option<(ObjectName, Box<str>)>,
     /// The package whose revisions become charts, as [`IndexKey::Package`] names it.
     pub package: Option<ObjectName>,
     /// The annotations and the status for discovery.
@@ -47,6 +51,8 @@ impl From<&api::Component> for CachedComponent {
                 .package
                 .as_ref()
                 .map(|it| meta.name.sibling(package_name(&it.repository, &it.package_name))),
+            helm_repository: component.spec.helm_repository.clone().map(Box::new),
+            release: crate::release::shorthand::owner(&meta.name, ControllerRef::of(&component.metadata)),
             meta,
             registry: Hostname::parse(&component.spec.registry),
             repository: component.spec.repository.as_str().into(),
@@ -73,6 +79,7 @@ impl CachedObject for CachedComponent {
             IndexKey::host(namespace, host),
             discovery::location_key(namespace, host, &self.repository_on_host()),
         ];
-        places.into_iter().chain(self.package.clone().map(IndexKey::Package)).collect()
+        let owner = self.release.clone().map(|(release, _)| IndexKey::Release(release));
+        places.into_iter().chain(self.package.clone().map(IndexKey::Package)).chain(owner).collect()
     }
 }

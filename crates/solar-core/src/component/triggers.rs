@@ -13,6 +13,7 @@ impl Triggers for CachedComponent {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         let Some(name) = old.or(new).map(|component| component.meta.name.clone()) else { return };
         add(to, COMPONENT_PROTECTION, &name);
+        crate::release::shorthand::wake(cache, &name, to);
         if old.into_iter().chain(new).any(|it| it.semver.is_some() || it.discovered.status.is_some()) {
             add(to, COMPONENT_DISCOVERY, &name);
         }

@@ -49,7 +49,7 @@ pub struct CachedComponentVersion {
     pub status: Packed<api::ComponentVersionStatus>,
 }
 
-/// A chart that discovery has copied from a local blob, on the host of its descriptor.
+/// A chart that discovery has copied from a local blob or a Helm repository, on the host of its descriptor.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ChartCopy {
     /// Its repository on that host.
@@ -114,9 +114,9 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
         }
         let chart = spec.resources.get(&spec.entrypoint.resource_name);
         let origin = Origin::of(&version.metadata);
-        let is_component = matches!(origin, Origin::Discovery(_)) && spec.component_name.is_some();
+        let is_discovered = matches!(origin, Origin::Discovery(_));
         let copy =
-            chart.filter(|_| is_component).and_then(|chart| ChartCopy::of(chart, &meta.name.namespace));
+            chart.filter(|_| is_discovered).and_then(|chart| ChartCopy::of(chart, &meta.name.namespace));
         let helm = chart.and_then(|chart| chart.helm.as_ref()).filter(|helm| !helm.version.is_empty());
         let chart = chart.map(|chart| identity::chart_name(&chart.repository, chart.helm.as_ref()));
         Self {
@@ -134,6 +134,17 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             status: version.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,
         }
+    }
+}
+
+impl CachedComponentVersion {
+    /// Returns the RenderArtifact of its chart, if that is a copy from a Helm repository.
+    pub fn copy_artifact(&self) -> Option<ObjectName> {
+        let (name, copy) =
+            (&self.meta.name, self.copy.as_ref().filter(|_| self.descriptor.component_name.is_none())?);
+        let tag = copy.digest.as_str().replace("sha256:", crate::discovery::COPY_TAG_PREFIX);
+        let host = &self.descriptor.registry.as_ref()?.host;
+        Some(name.sibling(crate::names::artifact(&name.namespace, host, &copy.repository, &tag)))
     }
 }
 

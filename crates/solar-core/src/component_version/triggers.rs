@@ -33,6 +33,9 @@ impl Triggers for CachedComponentVersion {
         if !has_changed {
             return;
         }
+        for version in old.iter().chain(&new) {
+            crate::release::shorthand::wake(cache, &version.component, to);
+        }
         for release in cache.releases.by(&IndexKey::ComponentVersion(name)) {
             add(to, RELEASE, &release.meta.name);
             if release.rollout.is_none() {

@@ -20,6 +20,8 @@ use crate::values::PerCluster;
 pub struct Content {
     /// The ComponentVersion to install.
     pub component_version: ObjectName,
+    /// Whether the Release has `spec.chart`, which changes the defaults of its names.
+    pub has_chart: bool,
     /// Namespace on the target cluster; empty if none is specified.
     pub target_namespace: Box<str>,
     /// Hash of the values.
@@ -39,6 +41,7 @@ impl Content {
     pub fn of(spec: &ReleaseSpec, namespace: &Arc<str>) -> Self {
         // No `..`: a new field belongs to one of these groups.
         let ReleaseSpec {
+            chart,
             component_version_ref,
             target_namespace,
             values,
@@ -51,6 +54,7 @@ impl Content {
             deletion_policy: _,
             helm: _,
             // Not content: these reach all Targets at once.
+            target_selector: _,
             unique_name: _,
             anti_affinity: _,
             priority: _,
@@ -59,6 +63,7 @@ impl Content {
         } = spec;
         Self {
             component_version: ObjectName::referred(component_version_ref, namespace),
+            has_chart: chart.is_some(),
             target_namespace: target_namespace.as_deref().unwrap_or_default().into(),
             values: PayloadHash::of_object(values.as_ref()),
             excess: Excess::of(Field::Values, values.as_ref()),
@@ -72,8 +77,16 @@ impl Content {
     ///
     /// Ids are stored in approvals and in charts, so a field that is not set must not change them.
     pub fn id(&self, version: &CachedComponentVersion) -> String {
-        let Self { component_version, target_namespace, values, per_cluster, settings, excess: _, memory: _ } =
-            self;
+        let Self {
+            component_version,
+            has_chart,
+            target_namespace,
+            values,
+            per_cluster,
+            settings,
+            excess: _,
+            memory: _,
+        } = self;
         let mut parts = vec![
             json!(component_version.to_string()),
             json!(target_namespace),
@@ -84,6 +97,7 @@ impl Content {
             json!(version.entrypoint),
         ];
         parts.extend(settings.as_ref().map(|it| json!(it.hash.to_hex())));
+        parts.extend(has_chart.then(|| json!("chart")));
         format!("r{}", &PayloadHash::of(&parts).to_hex()[..9])
     }
 
@@ -93,6 +107,7 @@ impl Content {
         let Self {
             component_version,
             target_namespace,
+            has_chart: _,
             settings: _,
             values: _,
             per_cluster: _,
@@ -107,6 +122,11 @@ impl Content {
             fields["targetNamespace"] = json!(target_namespace);
         }
         fields
+    }
+
+    /// Returns the unique name of a Release without one.
+    pub fn default_name<'a>(&self, version: &'a CachedComponentVersion) -> &'a str {
+        if self.has_chart { &version.chart } else { &version.component.name }
     }
 
     /// Returns how the workload is installed and removed.

@@ -78,10 +78,26 @@ pub fn versions_at(
     let is_here = |version: &CachedComponentVersion| {
         subject(cache, version)
             .ok()
+            .filter(|_| scope.helm_repository().is_none())
             .is_none_or(|it| it.host == scope.registry.hostname.host && *it.repository == *repository)
     };
     let versions = versions.map(|version| (scope.version(&version.tag), version.clone()));
     versions.filter(|(tag, version)| wanted(tag) && is_here(version)).collect()
+}
+
+/// Returns the `tags` without those in the range that need no ComponentVersion. If only the highest version is wanted, the
+/// others are only read while they have one.
+pub fn worth_reading(cache: &Cache, scope: &Scope, repository: &str, mut tags: Vec<String>) -> Vec<String> {
+    if !matches!(scope.source, Source::Chart { is_highest_only: true, .. }) {
+        return tags;
+    }
+    let existing = versions_at(cache, scope, repository, |_| true);
+    let known = existing.keys().map(|version| version.replace('+', "_"));
+    let (matching, _) = scope.select(repository, tags.iter().cloned().chain(known));
+    let lower: BTreeSet<_> =
+        matching.iter().skip(1).filter(|tag| !existing.contains_key(&scope.version(tag))).collect();
+    tags.retain(|tag| !lower.contains(tag));
+    tags
 }
 
 /// Returns the versions that may have been deleted, and are not known to be missing: their tag is gone, or has moved.

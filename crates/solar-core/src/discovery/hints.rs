@@ -99,6 +99,11 @@ pub fn receivers(cache: &Cache, name: &ObjectName, hint: &Hint) -> Vec<ActorKey>
         .collect()
 }
 
+/// Returns the actor that looks after the copy of `version`, if that comes from a Helm repository.
+pub fn copier_of(version: &CachedComponentVersion) -> Option<ActorKey> {
+    version.copy_artifact().map(|_| ActorKey::new(COMPONENT_DISCOVERY, version.component.clone()))
+}
+
 /// Returns the Registry and the hint that make a scan read the tag of the OCM component `version` again.
 pub fn hint_for(cache: &Cache, version: &CachedComponentVersion) -> Option<(ObjectName, Hint)> {
     let at = subject(cache, version).ok()?;

@@ -11,9 +11,11 @@
 //! | `passed` | the tags that are not read |
 //! | `status` | the status from these results |
 //! | `existing` | the objects that a repository already has, and what a tag means for them |
+//! | `copy_target` | where the charts of a Helm repository are copied to |
 //! | `names` | the names of new objects |
 //! | `hints` | webhooks |
 
+mod copy_target;
 mod existing;
 mod hints;
 pub mod names;
@@ -23,8 +25,11 @@ mod scan;
 mod scope;
 mod status;
 
-pub use existing::{Change, Origin, change, components_at, deleted, location_key, versions_at};
-pub use hints::{Hint, Hints, forwarded, hint_for, parse_event, receivers};
+pub use copy_target::copy_target;
+pub use existing::{
+    Change, Origin, change, components_at, deleted, location_key, versions_at, worth_reading,
+};
+pub use hints::{Hint, Hints, copier_of, forwarded, hint_for, parse_event, receivers};
 pub use range::{Range, version};
 pub use scan::{Done, Job, Outcome, Scan, Skip, SkipReason};
 pub use scope::{Location, Owner, Scope, Settings, Source, State};

@@ -129,6 +129,10 @@ pub enum Source {
         component: ObjectName,
         /// The chart's repository on the host.
         repository: String,
+        /// The Helm repository, if the chart is not in an OCI registry.
+        index: Option<Box<api::HelmRepository>>,
+        /// Whether only the highest version gets a ComponentVersion.
+        is_highest_only: bool,
     },
 }
 
@@ -209,8 +213,19 @@ impl Scope {
         let build = |range| {
             let range = Range::parse(range).map_err(|why| invalid("spec.semver", why))?;
             component.registry.validate().map_err(|why| invalid("spec.registry", why))?;
-            let (host, repository) = (&component.registry.host, component.repository_on_host());
-            check_repository(&repository).map_err(|why| invalid("spec.repository", why))?;
+            let (host, index) = (&component.registry.host, component.helm_repository.clone());
+            let repository = if let Some(index) = &index {
+                let (named, path) = crate::host::split_repository(&index.url);
+                if named != **host {
+                    return Err(invalid("spec.helmRepository.url", "its host is not spec.registry"));
+                }
+                path.to_lowercase()
+            } else {
+                let repository = component.repository_on_host();
+                check_repository(&repository).map_err(|why| invalid("spec.repository", why))?;
+                repository
+            };
+            let is_highest_only = index.is_some() || component.release.is_some();
             let registry = serving(cache, &name.namespace, host, &repository).ok_or_else(|| {
                 let message = format!("No Registry in namespace {} serves {host}/{repository}: create one with the hostname {host}", name.namespace);
                 Wanted::no(TYPE, REGISTRY_NOT_CONFIGURED, message)
@@ -219,7 +234,7 @@ impl Scope {
                 mark: format!("{uid} {generation} {} {}", registry.meta.uid, registry.meta.generation),
                 interval: Some(registry.discovery.interval.unwrap_or(CHART_INTERVAL)),
                 registry: registry.clone(),
-                source: Source::Chart { component: name.clone(), repository },
+                source: Source::Chart { component: name.clone(), repository, index, is_highest_only },
                 range: Some(range),
             })
         };
@@ -246,10 +261,16 @@ impl Scope {
             let is_in = |patterns: &[String]| patterns.iter().any(|pattern| matches(pattern, name));
             (include.is_empty() || is_in(include)) && !is_in(exclude)
         };
-        check_repository(repository).is_ok()
+        (check_repository(repository).is_ok() || self.helm_repository().is_some())
             && is_within(repository, &self.registry.hostname.path)
             && self.named().is_none_or(|named| named.iter().any(|it| it == repository))
             && (self.source != Source::Descriptors || Location::of(repository).is_some_and(is_selected))
+    }
+
+    /// Returns the Component and its Helm repository, if the chart is in one.
+    pub fn helm_repository(&self) -> Option<(&ObjectName, &api::HelmRepository)> {
+        let Source::Chart { component, index, .. } = &self.source else { return None };
+        Some((component, index.as_deref()?))
     }
 
     /// Returns the version that `tag` stands for. A tag cannot contain `+`, and OCM and Helm replace it differently.

@@ -19,6 +19,12 @@ impl Triggers for CachedProfile {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         protect(to, Protected::Release, old, new, |profile| Some(profile.release.clone()));
         let Some(profile) = new.or(old) else { return };
+        if profile.meta.name == crate::release::shorthand::profile_name(&profile.release) {
+            let seen = |it: &Self| (it.meta.generation, it.status.get().conditions);
+            if old.map(seen) != new.map(seen) {
+                add(to, crate::release::RELEASE, &profile.release);
+            }
+        }
         let metas = (old.map(|p| &p.meta), new.map(|p| &p.meta));
         let is_edited =
             has_changed(metas.0, metas.1) || finalizer_changed(metas.0, metas.1, PROFILE_FINALIZER);

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use solar_api::ReleaseStatus;
 use solar_api::conditions::{
-    component_version_resolved as reason, installed, rolled_out, settings_valid, values_valid,
+    component_version_resolved as reason, installed, rolled_out, settings_valid, targets_bound, values_valid,
 };
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
+use solar_api::{ChartStatus, ReleaseStatus};
 
-use super::counts;
+use super::{counts, shorthand, versions};
 use crate::cache::Cache;
 use crate::condition::{self, Wanted};
 use crate::delivery::Roster;
@@ -35,10 +35,15 @@ pub enum Resolved {
     NotGranted,
     /// Its namespace is not watched.
     NotWatched,
+    /// `spec.chart` has no version; with the condition that says why.
+    NoVersion(Wanted),
 }
 
 /// Resolves the ComponentVersion of `release`. `watched` are the watched namespaces; `None` means all.
 pub fn resolve(cache: &Cache, release: &CachedRelease, watched: Option<&[Arc<str>]>) -> Resolved {
+    if let Some(Err(why)) = release.chart.as_ref().map(|chart| versions::choose(cache, release, chart)) {
+        return Resolved::NoVersion(why);
+    }
     let wanted = &release.content.component_version;
     // ReferenceGrants in an unwatched namespace are not seen either, so this check comes first.
     if watched.is_some_and(|watched| !watched.contains(&wanted.namespace)) {
@@ -76,7 +81,12 @@ pub fn status(
     let stored = release.status.get();
     let generation = release.meta.generation;
     let mut status = stored.clone();
-    condition::set(&mut status.conditions, &wanted(release, resolved), generation, now);
+    condition::set(&mut status.conditions, &wanted(cache, release, resolved), generation, now);
+    status.chart = chart_status(cache, release);
+    match shorthand::targets_bound(cache, release) {
+        None => status.conditions.retain(|condition| condition.type_ != targets_bound::TYPE),
+        Some(wanted) => condition::set(&mut status.conditions, &wanted, generation, now),
+    }
     match release.content.per_cluster.as_ref().map(|it| it.fault.as_deref()) {
         None => status.conditions.retain(|condition| condition.type_ != values_valid::TYPE),
         Some(fault) => condition::set(&mut status.conditions, &validity(fault), generation, now),
@@ -144,12 +154,35 @@ fn effective_unique_name(cache: &Cache, release: &CachedRelease, resolved: &Reso
         return None;
     }
     let version = cache.component_versions.get(&release.content.component_version)?;
-    Some(version.component.name.to_string())
+    Some(release.content.default_name(version).to_owned())
 }
 
-fn wanted(release: &CachedRelease, resolved: &Resolved) -> Wanted {
+fn chart_status(cache: &Cache, release: &CachedRelease) -> Option<ChartStatus> {
+    let chart = release.chart.as_ref()?;
+    let version = cache.component_versions.get(&release.content.component_version)?;
+    Some(ChartStatus {
+        component: chart.component.name.to_string(),
+        range: chart.source.version.clone(),
+        component_version: version.meta.name.name.to_string(),
+        version: version.tag.to_string(),
+        digest: version.descriptor.digest.as_deref().unwrap_or_default().to_owned(),
+    })
+}
+
+fn wanted(cache: &Cache, release: &CachedRelease, resolved: &Resolved) -> Wanted {
     let version: &ObjectName = &release.content.component_version;
     match resolved {
+        Resolved::NoVersion(why) => why.clone(),
+        Resolved::Found { .. } if let Some(chart) = &release.chart => {
+            let mut message = format!("ComponentVersion {version} was found");
+            let highest =
+                versions::matching(cache, chart).into_iter().next().filter(|it| it.meta.name != *version);
+            message.extend(highest.map(|it| format!(". Version {} is withdrawn", it.tag)));
+            message.extend(
+                versions::problem(cache, chart).map(|why| format!(". The last lookup has failed: {why}")),
+            );
+            Wanted::yes(reason::TYPE, reason::RESOLVED, message)
+        }
         Resolved::Found { .. } => {
             Wanted::yes(reason::TYPE, reason::RESOLVED, format!("ComponentVersion {version} was found"))
         }

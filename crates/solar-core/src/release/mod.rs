@@ -3,7 +3,9 @@
 mod cached;
 mod counts;
 mod decide;
+pub mod shorthand;
 pub(crate) mod triggers;
+pub mod versions;
 
 pub use cached::{CachedRelease, RELEASE};
 pub use counts::{WARM_UP, debounce};

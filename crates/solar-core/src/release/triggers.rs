@@ -48,7 +48,10 @@ impl Triggers for CachedRelease {
         if old.map(annotations) != new.map(annotations) {
             add(to, RELEASE, &name);
         }
-        if !has_changed(metas.0, metas.1) && old.map(|r| &r.labels) == new.map(|r| &r.labels) {
+        let is_same = old.zip(new).is_some_and(|(old, new)| {
+            old.labels == new.labels && old.content.component_version == new.content.component_version
+        });
+        if !has_changed(metas.0, metas.1) && is_same {
             return;
         }
         add(to, RELEASE, &name);

@@ -119,10 +119,15 @@ pub fn recover(
         live.component_version_ref =
             found.map_or(live.component_version_ref, |it| it.reference_from(&name.namespace));
     }
+    // The chart also has the defaults, which belong to the Target.
+    let (mut settings, own) = (settings.clone(), &live.settings.helm);
+    settings.never_adopts = false;
+    settings.helm.release_name.take_if(|_| own.release_name.is_none());
+    settings.helm.storage_namespace.take_if(|_| own.storage_namespace.is_none());
     Ok(ReleaseRevisionSpec {
         target_namespace: Some(namespace.clone()).filter(|it| !it.is_empty()),
         values_from_target: rules,
-        settings: settings.clone(),
+        settings,
         resources,
         entrypoint: entrypoint.clone(),
         ..live

@@ -77,8 +77,13 @@ pub fn unused(cache: &Cache, release: &CachedRelease) -> Vec<Meta> {
     let mut all: Vec<_> = cache.revisions.by(&IndexKey::Release(release.meta.name.clone())).collect();
     all.sort_by_key(|it| Reverse(it.created));
     let kept = if release.rollout.is_some() { KEPT } else { 0 };
+    // A range would follow a withdrawn version again if its revision were gone.
+    let offered = release.chart.iter().flat_map(|chart| crate::release::versions::matching(cache, chart));
+    let higher: Vec<_> =
+        offered.map(|it| &it.meta.name).take_while(|it| **it != release.content.component_version).collect();
     let is_unused = |it: &&Arc<CachedRevision>| {
-        !it.meta.terminating && (release.rollout.is_none() || !is_needed(cache, release, it))
+        let is_kept = is_needed(cache, release, it) || higher.contains(&&it.content.component_version);
+        !it.meta.terminating && (release.rollout.is_none() || !is_kept)
     };
     all.into_iter().skip(kept).filter(is_unused).map(|it| it.meta.clone()).collect()
 }

@@ -5,6 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use solar_api::WorkloadSettings;
+
 use crate::fit::fit;
 use crate::identity::{FLUX_NAMESPACE, Identity, Workload};
 use crate::layout;
@@ -13,6 +15,8 @@ use crate::render_task::InstalledRelease;
 
 /// The longest name in an identity.
 const MAX_NAME: usize = 63;
+/// The longest name of a Helm release.
+const MAX_RELEASE_NAME: usize = 53;
 
 /// An accepted release.
 #[derive(Clone, Copy, Debug)]
@@ -23,6 +27,8 @@ pub struct Claim<'a> {
     pub unique_name: &'a str,
     /// Its [chart path](layout).
     pub repository: &'a str,
+    /// Whether it has `spec.chart`, so that a new workload gets the names that `helm install` would give it.
+    pub has_chart: bool,
     /// The workload that its spec describes.
     pub workload: Workload<'a>,
 }
@@ -266,7 +272,7 @@ pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities<'a> 
         Origin::Invalid => Err(Hold::Annotation { unique_name: claim.unique_name.to_owned() }),
     });
     let mut assigned: Vec<_> = assigned.collect();
-    if claims.iter().any(|claim| !claim.workload.release_name.is_empty()) {
+    if claims.iter().any(|claim| claim.has_chart || !claim.workload.release_name.is_empty()) {
         hold_shared_releases(claims, &mut assigned);
     }
     Identities { assigned, abandoned }
@@ -280,19 +286,35 @@ fn hold_shared_releases(claims: &[Claim<'_>], assigned: &mut [Result<Assigned, H
             continue;
         };
         let needed = [
-            (FLUX_NAMESPACE, identity.release_chart_object()),
-            (claim.workload.storage(), identity.release_name()),
+            (FLUX_NAMESPACE.to_owned(), identity.release_chart_object()),
+            (identity.workload.unwrap_or(claim.workload).storage().to_owned(), identity.release_name()),
         ];
         for (namespace, name) in needed {
-            if let Some(first) = users.insert((namespace, name.clone()), claim.release) {
+            if let Some(first) = users.insert((namespace.clone(), name.clone()), claim.release) {
                 let (first, second) = (first.clone(), claim.release.clone());
-                *result = Err(Hold::SameHelmRelease { first, second, namespace: namespace.to_owned(), name });
+                *result = Err(Hold::SameHelmRelease { first, second, namespace, name });
             }
         }
     }
 }
 
 impl Assigned {
+    /// Returns the `stated` settings with the names of the identity, or `None` if they have all of them.
+    pub fn complete(&self, stated: &WorkloadSettings) -> Option<WorkloadSettings> {
+        let workload = Identity::parse(&self.identity)?.workload?;
+        let lacking = |stated: &Option<String>, name: &str| {
+            (stated.is_none() && !name.is_empty()).then(|| name.to_owned())
+        };
+        let name = lacking(&stated.helm.release_name, workload.release_name);
+        let storage = lacking(&stated.helm.storage_namespace, workload.storage_namespace);
+        (name.is_some() || storage.is_some()).then(|| {
+            let mut settings = WorkloadSettings { never_adopts: name.is_some(), ..stated.clone() };
+            settings.helm.release_name = name.or(settings.helm.release_name);
+            settings.helm.storage_namespace = storage.or(settings.helm.storage_namespace);
+            settings
+        })
+    }
+
     fn new(identity: Identity<'_>, claim: &Claim<'_>, is_assumed: bool) -> Self {
         Self {
             identity: identity.to_string(),
@@ -333,7 +355,8 @@ fn pair<'a, K: Ord>(
 
 /// Returns the identity under which `claim` upgrades the workload with `identity`.
 fn in_place<'a>(identity: Identity<'a>, claim: &Claim<'a>) -> Result<Identity<'a>, Hold> {
-    let (running, wanted) = (identity.workload.unwrap_or(claim.workload), claim.workload);
+    let running = identity.workload.unwrap_or(claim.workload);
+    let wanted = with_names(claim.workload, running.release_name, running.storage_namespace);
     let (release, unique_name) = (claim.release.clone(), claim.unique_name.to_owned());
     if running.namespace != wanted.namespace {
         return Err(Hold::Namespace { release, unique_name, running: running.namespace.to_owned() });
@@ -359,13 +382,29 @@ fn in_place<'a>(identity: Identity<'a>, claim: &Claim<'a>) -> Result<Identity<'a
     Ok(Identity { workload: Some(Workload { chart: wanted.chart, ..running }), ..identity })
 }
 
+/// Returns `workload` with these names for its Helm release, unless it states its own.
+fn with_names<'a>(workload: Workload<'a>, name: &'a str, storage: &'a str) -> Workload<'a> {
+    let or = |stated: &'a str, other| if stated.is_empty() { other } else { stated };
+    Workload {
+        release_name: or(workload.release_name, name),
+        storage_namespace: or(workload.storage_namespace, storage),
+        ..workload
+    }
+}
+
 /// Returns the identity of a new workload, and adds its names to `taken`. It is named after the unique name, with a number
 /// if that is taken.
 fn new_workload(claim: &Claim<'_>, taken: &mut BTreeSet<String>, is_assumed: bool) -> Assigned {
     let release_chart = layout::chart_name(claim.repository);
+    let short = claim.unique_name.get(..MAX_RELEASE_NAME).unwrap_or(claim.unique_name).trim_end_matches('-');
+    let workload = if claim.has_chart {
+        with_names(claim.workload, short, claim.workload.namespace)
+    } else {
+        claim.workload
+    };
     let (mut name, mut number) = (claim.unique_name.to_owned(), 1);
     loop {
-        let identity = Identity { name: &name, release_chart, workload: Some(claim.workload) };
+        let identity = Identity { name: &name, release_chart, workload: Some(workload) };
         if !identity.helm_releases().any(|name| taken.contains(&name)) {
             taken.extend(identity.helm_releases());
             return Assigned::new(identity, claim, is_assumed);

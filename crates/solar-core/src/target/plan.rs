@@ -263,6 +263,8 @@ pub struct NewReleaseTask {
     pub component_version_revision: Revision,
     /// The component in the name of the workload's HelmRelease.
     pub component: String,
+    /// The settings of the Release, with their defaults.
+    pub settings: Box<api::WorkloadSettings>,
     /// The pull secret for the address of each resource.
     pub pull_secrets: BTreeMap<Box<str>, Option<PullAccess>>,
     /// Whether the last chart pulls from a host with a Secret that no RegistryBinding defines any more.

@@ -146,6 +146,11 @@ impl ReleaseChart {
             pull_secrets: self.secrets.clone(),
             drops_secret: self.drops_secret,
             component: self.assigned.component.clone(),
+            settings: Box::new(
+                self.assigned
+                    .complete(release.content.settings())
+                    .unwrap_or_else(|| release.content.settings().clone()),
+            ),
             chart: chart_config(
                 &self.assigned.release_chart,
                 coordinates,
@@ -255,7 +260,8 @@ fn release_chart(
         entrypoint: &bound.version.entrypoint,
         values,
         target_namespace: &bound.release.content.target_namespace,
-        settings: bound.release.content.settings.as_ref().map(|it| it.hash),
+        settings: (assigned.complete(bound.release.content.settings()).map(|it| PayloadHash::of(&it)))
+            .or_else(|| bound.release.content.settings.as_ref().map(|it| it.hash)),
         pull_secrets: &secrets,
     };
     let release = &bound.release.meta.name;

@@ -41,7 +41,7 @@ impl BoundRelease {
     /// Returns the unique name, which no two installed releases may share.
     pub(super) fn unique_name(&self) -> &str {
         let given = self.release.unique_name.as_deref().filter(|name| !name.is_empty());
-        given.unwrap_or(&self.version.component.name)
+        given.unwrap_or_else(|| self.release.content.default_name(&self.version))
     }
 }
 
@@ -336,6 +336,11 @@ fn look_up(
     let Some(release) = view.cache.releases.get(&binding.release) else {
         return Err(format!("Release {} of ReleaseBinding {name} does not exist", binding.release));
     };
+    let has_no_version =
+        release.chart.as_ref().is_some_and(|it| it.component == release.content.component_version);
+    if has_no_version && release.rollout.as_ref().is_none_or(|it| it.state.is_none()) {
+        return Err(format!("Release {} has no version of its chart: its status says why", binding.release));
+    }
     let revision = release.rollout.as_ref().map(|it| pick(view, record, &binding.release, it)).transpose()?;
     let release = match &revision {
         Some(it) => Arc::new(CachedRelease { content: it.content.clone(), ..CachedRelease::clone(release) }),

@@ -39,7 +39,7 @@ pub fn release_task(
         },
         target_namespace: release.spec.target_namespace.clone().unwrap_or_default(),
         values: values::merged(&release.spec, &target.labels),
-        settings: release.spec.settings(),
+        settings: (*order.settings).clone(),
     };
     let spec = api::RenderTaskSpec {
         type_: api::RenderTaskType::Release,

@@ -33,8 +33,9 @@ pub(super) fn plan(view: &View<'_>, owned: &Owned, record: &Record, releases: &R
         release: &bound.release.meta.name,
         unique_name: bound.unique_name(),
         repository,
+        has_chart: bound.release.content.has_chart,
         workload: Workload::new(
-            &bound.version.component.name,
+            if bound.release.content.has_chart { bound.unique_name() } else { &bound.version.component.name },
             &bound.release.content.target_namespace,
             &bound.version.chart,
             &bound.release.content.settings().helm,

@@ -108,6 +108,7 @@ rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec
             observed_generation: None,
             conditions: conditions.clone(),
             effective_unique_name: a.clone(),
+            chart: a.clone().map(|version| api::ChartStatus { version, ..Default::default() }),
             render_task_ref: b.clone(),
         })?;
         comes_back(api::ComponentVersionStatus {

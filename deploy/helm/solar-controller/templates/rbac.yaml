@@ -25,6 +25,10 @@ rules:
   - apiGroups: [solar.opendefense.cloud]
     resources: [releaserevisions]
     verbs: [get, list, watch, create, delete]
+  # For `chart` and `targetSelector` in a Release.
+  - apiGroups: [solar.opendefense.cloud]
+    resources: [components, componentversions, profiles]
+    verbs: [create, delete]
   # Some clusters require this for owner references with blockOwnerDeletion.
   - apiGroups: [solar.opendefense.cloud]
     resources: [targets/finalizers, profiles/finalizers]
@@ -49,6 +53,7 @@ rules:
       - releasebindings/status
       - registrybindings/status
       - profiles/status
+      - components/status
       - componentversions/status
       - registries/status
     verbs: [patch]

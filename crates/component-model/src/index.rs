@@ -1,0 +1,156 @@
+//! The `index.yaml` of a Helm repository. It is read event by event, and only the entries of one chart are kept.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use granit_parser::{Event, Parser};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use crate::{Invalid, MAX_DEPTH, invalid};
+
+/// The largest index, in bytes.
+pub const MAX_INDEX: usize = 128 << 20;
+/// The most versions of one chart.
+const MAX_ENTRIES: usize = 20_000;
+/// The most bytes of a version, a digest and an address together.
+const MAX_ENTRY: usize = 4_096;
+
+/// One version of a chart.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct IndexEntry {
+    /// Its version.
+    pub version: String,
+    /// The SHA-256 of its archive in hexadecimal digits; empty if the index has none.
+    pub digest: String,
+    /// The first address of its archive, which may be relative to the repository.
+    pub url: String,
+}
+
+/// Returns the versions of `chart` in an index, which is YAML or JSON.
+pub fn entries(index: &[u8], chart: &str) -> Result<Vec<IndexEntry>, Invalid> {
+    let Ok(text) = str::from_utf8(index) else { return invalid("it is not UTF-8 text") };
+    let text = text.trim_start_matches('\u{feff}');
+    let found = match text.trim_start().bytes().next() {
+        Some(b'<') => {
+            return invalid("it is a web page, such as a login page: check the address and the credentials");
+        }
+        Some(b'{') => of_json(text, chart)?,
+        _ => of_yaml(text, chart)?,
+    };
+    let Some(found) = found else { return invalid("it has no `entries`: check the address") };
+    if found.len() > MAX_ENTRIES {
+        return invalid(format!("it has more than {MAX_ENTRIES} versions of the chart"));
+    }
+    let is_usable = |it: &IndexEntry| it.version.len() + it.digest.len() + it.url.len() <= MAX_ENTRY;
+    Ok(found.into_iter().filter(is_usable).collect())
+}
+
+fn of_json(text: &str, chart: &str) -> Result<Option<Vec<IndexEntry>>, Invalid> {
+    #[derive(Deserialize)]
+    struct Index<'a> {
+        #[serde(borrow)]
+        entries: Option<BTreeMap<String, &'a RawValue>>,
+    }
+    #[derive(Deserialize)]
+    struct Entry {
+        version: String,
+        digest: Option<String>,
+        urls: Option<Vec<String>>,
+    }
+    let broken = |error: serde_json::Error| Invalid(format!("it is not valid JSON in line {}", error.line()));
+    let Some(charts) = serde_json::from_str::<Index<'_>>(text).map_err(broken)?.entries else {
+        return Ok(None);
+    };
+    let listed: Vec<Entry> =
+        serde_json::from_str(charts.get(chart).map_or("[]", |it| it.get())).map_err(broken)?;
+    let entry = |Entry { version, digest, urls }| IndexEntry {
+        version,
+        digest: digest.unwrap_or_default(),
+        url: urls.into_iter().flatten().next().unwrap_or_default(),
+    };
+    Ok(Some(listed.into_iter().map(entry).collect()))
+}
+
+/// A collection that the parser is in.
+enum Level<'a> {
+    List,
+    /// A mapping, with the key whose value comes next.
+    Mapping(Option<Cow<'a, str>>),
+}
+
+fn of_yaml(text: &str, chart: &str) -> Result<Option<Vec<IndexEntry>>, Invalid> {
+    use Level::{List, Mapping};
+    let mut path: Vec<Level<'_>> = Vec::new();
+    let mut found: Option<Vec<IndexEntry>> = None;
+    for event in Parser::new_from_str(text) {
+        let (event, _) = event
+            .or_else(|error| invalid(format!("it is not valid YAML in line {}", error.marker().line())))?;
+        let scalar = match event {
+            Event::MappingStart(..) | Event::SequenceStart(..) => {
+                if path.len() == MAX_DEPTH {
+                    return invalid("it is nested too deeply");
+                }
+                if let [Mapping(Some(top)), rest @ ..] = &path[..]
+                    && top == "entries"
+                {
+                    let found = found.get_or_insert_default();
+                    if matches!(rest, [Mapping(Some(name)), List] if name == chart)
+                        && found.len() <= MAX_ENTRIES
+                    {
+                        found.push(IndexEntry::default());
+                    }
+                }
+                path.push(if matches!(event, Event::MappingStart(..)) { Mapping(None) } else { List });
+                continue;
+            }
+            Event::MappingEnd | Event::SequenceEnd => path.pop().and(None),
+            Event::Scalar(text, ..) => Some(text),
+            Event::Alias(_) => None,
+            _ => continue,
+        };
+        if let (Some(value), Some(entry)) = (&scalar, found.as_mut().and_then(|it| it.last_mut()))
+            && let [Mapping(Some(top)), Mapping(Some(name)), List, Mapping(Some(key)), rest @ ..] = &path[..]
+            && top == "entries"
+            && name == chart
+        {
+            match (&**key, rest) {
+                ("version", []) => entry.version = value.to_string(),
+                ("digest", []) => entry.digest = value.to_string(),
+                ("urls", [List]) if entry.url.is_empty() => entry.url = value.to_string(),
+                _ => {}
+            }
+        }
+        if let Some(Mapping(key)) = path.last_mut() {
+            *key = if key.is_none() { Some(scalar.unwrap_or(Cow::Borrowed(""))) } else { None };
+        }
+    }
+    Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_entries_of_the_chart_are_read_however_the_index_is_saved() {
+        let yaml = "apiVersion: v1\nentries:\n  other:\n  - version: 9.0.0\n  web:\n  - dependencies:\n    - {name: a, version: 7.0.0}\n    \
+                    description: |\n      version: 8.0.0\n    digest: ab\n    urls:\n    - web.tgz\n    - mirror.tgz\n    version: 1.10\n";
+        let json = r#"{"entries":{"other":[{"version":"9"}],"web":[{"version":"1.10","digest":"ab","urls":["web.tgz"]}]}}"#;
+        let expected = IndexEntry { version: "1.10".into(), digest: "ab".into(), url: "web.tgz".into() };
+        for text in [yaml, json, &format!("\u{feff}---\n{yaml}").replace('\n', "\r\n")] {
+            assert_eq!(entries(text.as_bytes(), "web").unwrap(), std::slice::from_ref(&expected), "{text}");
+            assert_eq!(entries(text.as_bytes(), "none").unwrap(), []);
+        }
+        for (text, said) in [
+            ("\n<!DOCTYPE html><title>Sign in</title>", "login page"),
+            ("Please sign in", "no `entries`"),
+            ("", "no `entries`"),
+            (r#"{"error":"denied"}"#, "no `entries`"),
+            ("entries:\n  web: [{version: 1", "not valid YAML"),
+            (&json[..40], "not valid JSON"),
+        ] {
+            assert!(entries(text.as_bytes(), "web").unwrap_err().0.contains(said), "{text}");
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! The Registry that gets the copies of charts from a Helm repository.
+
+use std::sync::Arc;
+
+use solar_api::HelmRepository;
+
+use crate::cache::Cache;
+use crate::registry::CachedRegistry;
+use crate::table::IndexKey;
+
+/// Returns the Registry in `copyTo`, or else the only one with credentials beside `source`. Of several, it is the only
+/// one that Targets use.
+///
+/// # Errors
+/// Says what to set.
+pub fn copy_target(
+    cache: &Cache,
+    source: &CachedRegistry,
+    repository: &HelmRepository,
+) -> Result<Arc<CachedRegistry>, String> {
+    let own = &source.meta.name;
+    if let Some(named) = &repository.copy_to {
+        let name = own.sibling(&*named.name);
+        let found = cache.registries.get(&name).cloned();
+        return found.ok_or_else(|| format!("Registry {name} does not exist: create it, or correct copyTo"));
+    }
+    let all = cache.registries.by(&IndexKey::Namespace(own.namespace.clone()));
+    let (used, others): (Vec<_>, Vec<_>) = all
+        .filter(|it| it.solar_secret.is_some())
+        .partition(|it| cache.targets.count(&IndexKey::Registry(it.meta.name.clone())) > 0);
+    let others: Vec<_> = others.into_iter().filter(|it| it.meta.name != *own).collect();
+    match (&used[..], &others[..]) {
+        ([only], _) | ([], [only]) => Ok(Arc::clone(only)),
+        _ => Err(format!(
+            "the chart has to be copied to an OCI registry, and namespace {} has none or several with push credentials: \
+             name a Registry in copyTo",
+            own.namespace
+        )),
+    }
+}

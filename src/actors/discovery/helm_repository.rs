@@ -1,0 +1,231 @@
+//! Reads a Helm repository, and copies its charts to a Registry, so that clusters only pull from OCI registries.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
+
+use component_model::index::{self, IndexEntry, MAX_INDEX};
+use component_model::{ChartMetadata, MAX_CHART, PackagedChart};
+use oci_registry::{Artifact, Digest, File, OciErrorKind};
+use solar_api::HelmRepository;
+use solar_core::component::package::Destination;
+use solar_core::component_version::{CachedComponentVersion, ChartCopy};
+use solar_core::discovery::SkipReason::{InvalidChart, Unavailable};
+use solar_core::discovery::{self, COPY_TAG_PREFIX, Outcome, Skip};
+use solar_core::object::ObjectName;
+use solar_core::registry::serving;
+use solar_core::{host, layout};
+use url::Url;
+
+use super::objects::{self, Found};
+use super::source::{Repository, unavailable};
+use super::{copies, package};
+
+/// The entries of one chart, as the last download has shown them.
+#[derive(Debug)]
+pub(super) struct Index {
+    url: Url,
+    etag: Option<String>,
+    entries: Vec<IndexEntry>,
+}
+
+/// The chart of one Component.
+pub(super) struct HelmChart<'a> {
+    pub source: &'a Repository<'a>,
+    pub component: &'a ObjectName,
+    pub spec: &'a HelmRepository,
+}
+
+impl HelmChart<'_> {
+    fn last_index(&self) -> Option<Arc<Index>> {
+        let indexes = self.source.app.discovery.indexes.lock().unwrap_or_else(PoisonError::into_inner);
+        indexes.get(self.component).cloned()
+    }
+
+    /// Reads the index unless it is unchanged, and returns the versions as tags.
+    pub async fn tags(&self) -> Result<Vec<String>, Skip> {
+        let url = Url::parse(&format!("{}/index.yaml", self.spec.url.trim_end_matches('/')))
+            .map_err(|why| unavailable(format!("the address of the Helm repository is not valid: {why}")))?;
+        let last = self.last_index().filter(|it| it.url == url);
+        let (url, last) = (&url, &last);
+        let read = self.source.within_budget("index", |source| async move {
+            let etag = last.as_ref().and_then(|it| it.etag.as_deref());
+            let (text, etag) = match (download(&source, url, etag, MAX_INDEX).await?, last) {
+                (File::Content(text, etag), _) => (text, etag),
+                (_, last) => return last.clone().ok_or_else(|| unavailable(format!("{url} has no content"))),
+            };
+            let chart = self.spec.chart.clone();
+            let entries = source.compute(Unavailable, move |_| index::entries(&text, &chart)).await;
+            let entries = entries.map_err(|skip| {
+                unavailable(format!("{url} is not the index of a Helm repository: {}", skip.message))
+            })?;
+            Ok(Arc::new(Index { url: url.clone(), etag, entries }))
+        });
+        let index = read.await?;
+        let tags = index.entries.iter().map(|it| it.version.replace('+', "_")).collect();
+        let mut indexes = self.source.app.discovery.indexes.lock().unwrap_or_else(PoisonError::into_inner);
+        indexes.insert(self.component.clone(), index);
+        Ok(tags)
+    }
+
+    /// Creates the ComponentVersion for `version`, or looks after the copy of the `existing` one.
+    pub async fn read(
+        &self,
+        version: &str,
+        existing: Option<&CachedComponentVersion>,
+    ) -> Result<Outcome, Skip> {
+        let (source, app) = (self.source, self.source.app);
+        let Some(existing) = existing else {
+            let registry =
+                discovery::copy_target(&app.cache.read(), source.registry, self.spec).map_err(unavailable)?;
+            let path = layout::component_repository(&self.component.namespace, &self.component.name);
+            let to = &Destination { repository: registry.repository(&path), registry };
+            let create = source.within_budget(version, |source| async move {
+                let (artifact, metadata) = self.fetch(&source, version).await?;
+                let target = self.push(to, &artifact).await?;
+                let found = Found::of_chart(
+                    &self.component.name,
+                    &target.endpoint,
+                    target.name,
+                    artifact.digest(),
+                    metadata,
+                );
+                objects::create_version(app, self.component, version, artifact.digest(), found).await
+            });
+            return create.await.map(|()| Outcome::Known);
+        };
+        let (Some(copy), Some(at)) = (&existing.copy, &existing.descriptor.registry) else {
+            return Ok(Outcome::Known);
+        };
+        let registry =
+            serving(&app.cache.read(), &self.component.namespace, &at.host, &copy.repository).cloned();
+        let registry = registry
+            .ok_or_else(|| unavailable(format!("no Registry serves the copy at {at}: create one")))?;
+        let to = &Destination { repository: copy.repository.clone(), registry };
+        let holder = Repository::open(app, &to.registry, &to.repository).await?;
+        let restore = source
+            .within_budget(version, |source| async move { self.restore(&source, version, copy, to).await });
+        copies::look_after_with(&holder, existing, copy, restore).await.map(|()| Outcome::Known)
+    }
+
+    async fn restore(
+        &self,
+        source: &Repository<'_>,
+        version: &str,
+        copy: &ChartCopy,
+        to: &Destination,
+    ) -> Result<(), Skip> {
+        let (artifact, _) = self.fetch(source, version).await?;
+        if *artifact.digest() != copy.digest {
+            return Err(unavailable("the repository has other content for this version now"));
+        }
+        self.push(to, &artifact).await.map(drop)
+    }
+
+    /// Downloads the archive of `version`, and checks it against the index.
+    async fn fetch(&self, source: &Repository<'_>, version: &str) -> Result<(Artifact, ChartMetadata), Skip> {
+        let index = self.last_index();
+        let listed = index
+            .as_ref()
+            .and_then(|it| Some((&it.url, it.entries.iter().find(|it| it.version == version)?)));
+        let (base, entry) = listed.ok_or_else(|| unavailable("the index does not list this version"))?;
+        let invalid = |why: String| Skip::new(InvalidChart, why);
+        let url = base.join(&entry.url).ok().filter(|it| !entry.url.is_empty() && it.has_host());
+        let url = url.ok_or_else(|| invalid("the index has no valid address for its archive".to_owned()))?;
+        if !["http", "https"].contains(&url.scheme()) {
+            return Err(invalid(format!(
+                "the index points at {}: use that as the chart's url, without its tag",
+                shown(&url)
+            )));
+        }
+        let expected = format!("sha256:{}", entry.digest.trim_start_matches("sha256:").to_lowercase());
+        let expected: Digest =
+            expected.parse().map_err(|_| invalid("the index has no digest for its archive".to_owned()))?;
+
+        // Each host needs a Registry, and only gets the credentials of that one.
+        let (host, path) = host::split_repository(&shown(&url));
+        let path = path.to_lowercase();
+        let registry = serving(&source.app.cache.read(), &self.component.namespace, &host, &path).cloned();
+        let registry = registry.ok_or_else(|| {
+            let namespace = &self.component.namespace;
+            unavailable(format!(
+                "its archive is on {host}: create a Registry with that hostname in namespace {namespace}"
+            ))
+        })?;
+        let holder = Repository::open(source.app, &registry, &path).await?;
+        let holder = Repository { reservation: source.reservation.clone(), ..holder };
+        let File::Content(archive, _) = download(&holder, &url, None, MAX_CHART).await? else {
+            return Err(unavailable(format!("{} has no content", shown(&url))));
+        };
+        if !expected.is_of(&archive) {
+            let found = Digest::of(&archive);
+            // An upload may still be in progress, so this is tried again.
+            return Err(unavailable(format!(
+                "{} has the digest {found}, but the index says {expected}",
+                shown(&url)
+            )));
+        }
+        let PackagedChart { metadata, config, tgz } = source
+            .compute(InvalidChart, move |allowance| PackagedChart::of_blob_within(&archive, allowance))
+            .await?;
+        Ok((Artifact::chart(config, tgz, &BTreeMap::new()), metadata))
+    }
+
+    /// Pushes a copy. A RenderArtifact deletes it when the Release no longer needs it.
+    async fn push<'t>(&'t self, to: &'t Destination, artifact: &Artifact) -> Result<Repository<'t>, Skip> {
+        let app = self.source.app;
+        let tag = format!("{COPY_TAG_PREFIX}{}", artifact.digest().as_str().trim_start_matches("sha256:"));
+        let target = Repository::open(app, &to.registry, &to.repository).await?;
+        let record =
+            package::bind(app, ("ComponentVersion", self.component, self.component), to, &tag).await?;
+        app.registry
+            .push(&target.endpoint, target.name, &tag, artifact)
+            .await
+            .map_err(|error| target.skip(&error))?;
+        package::record_push(app, &record, artifact.digest()).await?;
+        Ok(target)
+    }
+}
+
+/// Returns `url` without a login or a query, which may contain a token.
+fn shown(url: &Url) -> String {
+    format!("{}://{}", url.scheme(), &url[url::Position::BeforeHost..url::Position::AfterPath])
+}
+
+/// Downloads a file from the host of `source`, within its memory.
+async fn download(
+    source: &Repository<'_>,
+    url: &Url,
+    etag: Option<&str>,
+    limit: usize,
+) -> Result<File, Skip> {
+    let (shown, allowance, registry) = (shown(url), source.allowance(), &source.registry.meta.name);
+    if url.scheme() != source.endpoint.scheme() {
+        let is_plain = url.scheme() == "http";
+        return Err(unavailable(format!("{shown} needs plainHTTP: {is_plain} in Registry {registry}")));
+    }
+    let too_large = |exceeded| unavailable(format!("{shown} is too large: {exceeded}"));
+    let room = allowance.left();
+    match source.client.file(&source.endpoint, url, etag, limit.min(room)).await {
+        Ok(File::Content(content, etag)) => {
+            allowance.take(content.len()).map_err(too_large)?;
+            Ok(File::Content(content, etag))
+        }
+        Ok(unchanged) => Ok(unchanged),
+        Err(error) if matches!(error.kind, OciErrorKind::TooLarge { .. }) => {
+            if room < limit {
+                allowance.exceed().map_err(too_large)?;
+            }
+            Err(unavailable(format!("{shown} is larger than {} MiB", limit >> 20)))
+        }
+        Err(error) => {
+            let cause = error.kind.to_string().replace("the registry", "the server");
+            let message = crate::actors::access::with_advice(
+                source.app,
+                format!("{shown}: {cause}"),
+                &error,
+                Some(registry),
+            );
+            Err(Skip { message: unavailable(message).message, ..source.skip(&error) })
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! What the controller would make of `spec.chart` and `spec.targetSelector` of a Release.
+
+use std::collections::BTreeMap;
+
+use solar_api as api;
+use solar_core::cache::Cache;
+use solar_core::component_version::CachedComponentVersion;
+use solar_core::object::ObjectName;
+use solar_core::profile;
+use solar_core::release::shorthand::{self, Chart};
+use solar_core::release::{CachedRelease, versions};
+
+/// Refuses a spec that the API server or the controller would refuse.
+pub(super) fn check(name: &ObjectName, spec: &api::ReleaseSpec) -> Result<(), String> {
+    if spec.chart.is_some() != spec.component_version_ref.is_empty() {
+        return Err(
+            "a Release needs either spec.chart or spec.componentVersionRef: set exactly one".to_owned()
+        );
+    }
+    spec.chart.iter().try_for_each(|source| Chart::new(name, source).component_spec().map(drop))
+}
+
+/// Brings the Profile of `release` in line with its selector, and returns the Release with its version.
+pub(super) fn expand(
+    cache: &mut Cache,
+    profiles: &mut BTreeMap<ObjectName, api::Profile>,
+    release: CachedRelease,
+) -> CachedRelease {
+    let name = shorthand::profile_name(&release.meta.name);
+    match (shorthand::profile(&release), profiles.get_mut(&name)) {
+        (Some(wanted), Some(stored)) if wanted.spec != stored.spec => {
+            stored.spec = wanted.spec;
+            stored.metadata.generation = stored.metadata.generation.map(|generation| generation + 1);
+        }
+        (Some(mut wanted), None) => {
+            (wanted.metadata.uid, wanted.metadata.generation) = (Some(format!("Profile {name}")), Some(1));
+            profiles.insert(name, wanted);
+        }
+        (None, Some(stored)) => {
+            stored.metadata.deletion_timestamp.clone_from(&stored.metadata.creation_timestamp);
+        }
+        _ => {}
+    }
+    let Some(chart) = release.chart.as_deref().filter(|it| it.component == release.content.component_version)
+    else {
+        return release;
+    };
+    let known = versions::matching(cache, chart).first().map(|it| it.meta.name.clone());
+    release.with_version(&known.unwrap_or_else(|| assume(cache, chart)))
+}
+
+/// Adds a version for a chart that the controller has yet to look up, and returns its name.
+fn assume(cache: &mut Cache, chart: &Chart) -> ObjectName {
+    let (source, name) =
+        (&chart.source, chart.component.sibling(format!("{} {}", chart.name(), chart.source.version)));
+    let helm = api::HelmResource {
+        name: chart.name().to_owned(),
+        version: source.version.clone(),
+        ..Default::default()
+    };
+    let resource =
+        api::ResourceAccess { repository: source.url.clone(), helm: Some(helm), ..Default::default() };
+    let revision = api::ReleaseRevisionSpec {
+        component_ref: api::LocalReference { name: chart.component.name.to_string() },
+        resources: [("chart".to_owned(), resource)].into(),
+        entrypoint: api::Entrypoint { resource_name: "chart".to_owned(), ..Default::default() },
+        ..Default::default()
+    };
+    let mut version = api::ComponentVersion::new(&name.name, revision.component_version());
+    version.metadata.namespace = Some(name.namespace.to_string());
+    cache.insert(CachedComponentVersion::from(&version));
+    name
+}
+
+/// Returns why the selector of `release` would unbind no Target.
+pub(super) fn mistake(cache: &Cache, release: &CachedRelease) -> Option<String> {
+    let stuck = shorthand::stored_profile(cache, &release.meta.name).filter(|it| !profile::unbinds(it))?;
+    stuck.status.get().conditions.into_iter().find(|it| it.type_ == "Ready").map(|it| it.message)
+}
