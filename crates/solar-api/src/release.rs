@@ -26,7 +26,6 @@ use crate::workload::{DeletionPolicy, Dependency, HelmSettings, ValuesReference,
     doc = "A ComponentVersion with the values for its installation.",
     selectable = ".spec.componentVersionRef.name",
     printcolumn(name = "ComponentVersion", type_ = "string", json_path = ".spec.componentVersionRef.name"),
-    printcolumn(name = "Chart", type_ = "string", json_path = ".status.chart.version"),
     printcolumn(
         name = "Resolved",
         type_ = "string",
@@ -43,6 +42,7 @@ use crate::workload::{DeletionPolicy, Dependency, HelmSettings, ValuesReference,
     ),
     printcolumn(name = "Stage", type_ = "string", json_path = ".status.rollout.stage"),
     printcolumn(name = "Progress", type_ = "string", json_path = ".status.rollout.progress"),
+    printcolumn(name = "Chart", type_ = "string", json_path = ".status.chart.version"),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 )]
 #[serde(rename_all = "camelCase")]

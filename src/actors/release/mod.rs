@@ -69,7 +69,6 @@ impl Reconciler for ReleaseKind {
                 release = keep(ctx, &updated);
             }
         }
-        or_keep(shorthand::keep_profile(&app, &release).await, &mut failed)?;
         or_keep(shorthand::keep_component(&app, &release).await, &mut failed)?;
         let release = with_chosen_version(&app, release);
         let watched = app.options.target.watched.as_deref();
@@ -85,6 +84,7 @@ impl Reconciler for ReleaseKind {
             let held = protect::<ComponentVersion>(&app, &version, COMPONENT_VERSION_REF_FINALIZER).await;
             or_keep(held, &mut failed)?;
         }
+        or_keep(shorthand::keep_profile(&app, &release, &resolved).await, &mut failed)?;
         let (is_counted, count_again) = count_targets(ctx, &release);
         let mut memory = std::mem::take(&mut ctx.memory().core);
         let (decision, decide_again) =

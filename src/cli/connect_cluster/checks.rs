@@ -47,6 +47,12 @@ pub(super) fn may_follow(
     let is_own = target.is_some_and(|target| {
         is_chart_of(name) || target.spec.former_names.iter().any(|it| is_chart_of(&name.sibling(it.as_str())))
     });
+    if target.is_none() && current == url {
+        return Err(format!(
+            "the cluster follows Target {name}, which does not exist. A new one without its labels or bindings would \
+             uninstall workloads: create the Target as it was, and run this again"
+        ));
+    }
     if is_own || current == url {
         return Ok(());
     }

@@ -155,7 +155,11 @@ fn one_release_binds_by_labels_with_plain_names_and_leaves_nothing_behind() {
         pass(MOMENT).await;
         let (entry, input) = delivered(&sim, "c-1", "shop");
         let expected = json!({ "releaseName": "shop", "storageNamespace": "sales", "test": false });
-        assert_eq!((&input["settings"]["helm"], &input["settings"]["neverAdopts"]), (&expected, &json!(true)), "{input}");
+        assert_eq!(
+            (&input["settings"]["helm"], &input["settings"]["neverAdopts"]),
+            (&expected, &json!(true)),
+            "{input}"
+        );
         assert_eq!(delivered(&sim, "r-1", "shop").0, Value::Null);
 
         let patch = async |spec: Value| {

@@ -25,7 +25,7 @@ const REQUIRED: [(&str, &[&str]); 12] = [
     ),
     ("Registry", &["/hostname"]),
     ("RegistryBinding", &["/targetRef/name", "/registryRef", "/registryRef/name"]),
-    ("Release", &["/componentVersionRef", "/componentVersionRef/name"]),
+    ("Release", &["/componentVersionRef/name"]),
     ("ReleaseBinding", &["/targetRef", "/targetRef/name", "/releaseRef", "/releaseRef/name"]),
     ("Profile", &["/releaseRef", "/releaseRef/name", "/targetSelector"]),
     (

@@ -147,12 +147,18 @@ fn rollout_status() -> Value {
     })
 }
 
+fn chart_source() -> Value {
+    json!({ "url": "https://h/charts", "name": "web", "version": "1.x", "copyTo": { "name": "charts" } })
+}
+
 fn release_revision() -> Full {
     Full {
         kind: "ReleaseRevision",
         plural: "releaserevisions",
         spec: with_settings(json!({
             "releaseRef": { "name": "web" },
+            "chart": chart_source(),
+            "neverAdopts": true,
             "componentVersionRef": reference("web-1"),
             "targetNamespace": "apps",
             "values": any(),
@@ -177,7 +183,7 @@ fn release_input() -> Value {
         },
         "targetNamespace": "apps",
         "values": any(),
-        "settings": with_settings(json!({})),
+        "settings": with_settings(json!({ "neverAdopts": true })),
     })
 }
 
@@ -233,7 +239,8 @@ fn catalog() -> Vec<Full> {
         Full {
             kind: "Component",
             plural: "components",
-            spec: json!({ "scheme": "oci", "registry": "ghcr.io", "repository": "a/b", "semver": "1.x" }),
+            spec: json!({ "scheme": "oci", "registry": "ghcr.io", "repository": "a/b", "semver": "1.x",
+                "helmRepository": { "url": "https://ghcr.io", "chart": "web", "copyTo": { "name": "charts" } } }),
             status: json!({ "conditions": [condition("Discovered", "True", "Scanned")], "discovery": scanned() }),
             cells: json!(["ghcr.io", "a/b", "Scanned"]),
         },
@@ -308,7 +315,17 @@ fn catalog() -> Vec<Full> {
                 "targets": { "installed": 4, "installing": 3, "failed": 2, "unknown": 1 },
                 "rollout": rollout_status(),
             }),
-            cells: json!(["web-1", "True", 4, 3, 2, 1, "Paused", "canary", "4/10"]),
+            cells: json!(["web-1", "True", 4, 3, 2, 1, "Paused", "canary", "4/10", null]),
+        },
+        Full {
+            kind: "Release",
+            plural: "releases",
+            spec: json!({ "chart": chart_source(), "targetSelector": selector(), "priority": 0 }),
+            status: json!({
+                "conditions": [],
+                "chart": { "component": "web", "range": "1.x", "componentVersion": "web-1", "version": "1.0.0", "digest": "d" },
+            }),
+            cells: json!([null, null, null, null, null, null, null, null, null, "1.0.0"]),
         },
         release_revision(),
         Full {

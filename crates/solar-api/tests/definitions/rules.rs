@@ -370,3 +370,16 @@ fn a_render_task_has_exactly_the_input_that_its_type_names() {
         assert_eq!(said, refusal("RenderTask", "bad", &[fault]));
     });
 }
+
+#[test]
+fn a_release_has_either_a_chart_or_a_version() {
+    run(async |api| {
+        let chart = json!({ "url": "oci://h/web", "version": "1.x" });
+        for spec in
+            [json!({ "priority": 1 }), json!({ "chart": chart, "componentVersionRef": { "name": "web-1" } })]
+        {
+            let said = api.create("releases", &object("Release", "either", &spec)).await.unwrap_err();
+            assert!(said.contains("either spec.chart or spec.componentVersionRef"), "{said}");
+        }
+    });
+}

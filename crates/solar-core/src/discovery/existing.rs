@@ -88,14 +88,19 @@ pub fn versions_at(
 /// Returns the `tags` without those in the range that need no ComponentVersion. If only the highest version is wanted, the
 /// others are only read while they have one.
 pub fn worth_reading(cache: &Cache, scope: &Scope, repository: &str, mut tags: Vec<String>) -> Vec<String> {
-    if !matches!(scope.source, Source::Chart { is_highest_only: true, .. }) {
-        return tags;
-    }
+    let Source::Chart { component, is_highest_only: true, .. } = &scope.source else { return tags };
+    // A Release that has left this address would only delete a new version again.
+    let owner = cache.components.get(component).and_then(|it| cache.releases.get(&it.release.as_ref()?.0));
+    let is_followed =
+        owner.is_none_or(|it| it.chart.as_ref().is_some_and(|chart| chart.component == *component));
     let existing = versions_at(cache, scope, repository, |_| true);
     let known = existing.keys().map(|version| version.replace('+', "_"));
     let (matching, _) = scope.select(repository, tags.iter().cloned().chain(known));
-    let lower: BTreeSet<_> =
-        matching.iter().skip(1).filter(|tag| !existing.contains_key(&scope.version(tag))).collect();
+    let lower: BTreeSet<_> = matching
+        .iter()
+        .skip(is_followed.into())
+        .filter(|tag| !existing.contains_key(&scope.version(tag)))
+        .collect();
     tags.retain(|tag| !lower.contains(tag));
     tags
 }

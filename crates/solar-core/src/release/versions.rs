@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use jiff::Timestamp;
+use solar_api::RolloutStatus;
 use solar_api::conditions::component_version_resolved::{INVALID_CHART, LOOKING_UP, LOOKUP_FAILED, TYPE};
 use solar_api::conditions::discovered;
 
@@ -27,12 +29,20 @@ pub fn matching<'a>(cache: &'a Cache, chart: &Chart) -> Vec<&'a Arc<CachedCompon
     versions.into_iter().map(|(_, version)| version).collect()
 }
 
+/// Returns the state of the rollout after its last request. An undo edits the spec, too, and both must count together.
+fn requested_state(release: &CachedRelease) -> Option<RolloutStatus> {
+    let rollout = release.rollout.as_ref()?;
+    let mut state = rollout.state.clone()?;
+    if let Some(request) = &rollout.request {
+        request.apply(&mut state, Timestamp::UNIX_EPOCH);
+    }
+    Some(state)
+}
+
 /// Returns the ComponentVersions that were withdrawn together with a revision of `release`.
-pub(crate) fn withdrawn(cache: &Cache, release: &CachedRelease) -> Vec<ObjectName> {
-    let Some(state) = release.rollout.as_ref().and_then(|it| it.state.as_ref()) else { return Vec::new() };
+fn withdrawn(cache: &Cache, release: &ObjectName, state: &RolloutStatus) -> Vec<ObjectName> {
     let version_of = |id: &String| {
-        rollout::find(cache, &rollout::name(&release.meta.name, id))
-            .map(|it| it.content.component_version.clone())
+        rollout::find(cache, &rollout::name(release, id)).map(|it| it.content.component_version.clone())
     };
     let stable = version_of(&state.stable);
     let versions = state.withdrawn.iter().filter_map(|it| version_of(&it.revision));
@@ -48,16 +58,24 @@ pub fn choose(
     chart: &Chart,
 ) -> Result<Arc<CachedComponentVersion>, Wanted> {
     chart.component_spec().map_err(|why| Wanted::no(TYPE, INVALID_CHART, why))?;
-    let (versions, withdrawn) = (matching(cache, chart), withdrawn(cache, release));
-    let current = release.rollout.as_ref().and_then(|it| it.state.as_ref()).map(|it| &it.revision);
+    let (versions, state) = (matching(cache, chart), requested_state(release));
+    let withdrawn =
+        state.as_ref().map(|state| withdrawn(cache, &release.meta.name, state)).unwrap_or_default();
+    let current = state.as_ref().map(|state| &state.revision);
     let is_offered = |version: &&&Arc<CachedComponentVersion>| {
         !withdrawn.contains(&version.meta.name)
             || Some(&release.with_version(&version.meta.name).content.id(version)) == current
     };
     let best = versions.iter().find(is_offered).or(versions.first()).copied();
-    // After an edit of the range, a version that happens to be known need not be the highest.
-    let is_settled = release.content.component_version != chart.component || lookup(cache, chart).is_some();
-    best.filter(|_| is_settled).cloned().ok_or_else(|| match problem(cache, chart) {
+    // After an edit of the range, a known version need not be the highest match. Without a lookup, none is a step back.
+    let is_settled = |best: &&Arc<CachedComponentVersion>| {
+        let mut known = cache.component_versions.by(&IndexKey::Component(chart.component.clone()));
+        let is_newest = known.all(|it| discovery::version(&it.tag) <= discovery::version(&best.tag));
+        release.content.component_version != chart.component
+            || *best.tag == *chart.source.version
+            || lookup(cache, chart).is_some_and(|result| result.is_ok() || is_newest)
+    };
+    best.filter(is_settled).cloned().ok_or_else(|| match problem(cache, chart) {
         Some(problem) => Wanted::no(TYPE, LOOKUP_FAILED, problem),
         None => Wanted::no(
             TYPE,

@@ -10,7 +10,7 @@ use crate::cache::Cache;
 use crate::delivery::roster::members;
 use crate::hash::PayloadHash;
 use crate::layout;
-use crate::object::{Meta, ObjectName};
+use crate::object::Meta;
 use crate::release::CachedRelease;
 use crate::table::IndexKey;
 use crate::target::newest_bootstrap;
@@ -114,10 +114,13 @@ pub fn recover(
             IndexKey::Component(release.content.component_version.sibling(&*live.component_ref.name));
         let hash = PayloadHash::of(&resources);
         let mut versions = cache.component_versions.by(&component);
-        let found: Option<&ObjectName> =
-            versions.find(|it| it.resources == hash && it.entrypoint == *entrypoint).map(|it| &it.meta.name);
+        let found = versions.find(|it| it.resources == hash && it.entrypoint == *entrypoint);
         live.component_version_ref =
-            found.map_or(live.component_version_ref, |it| it.reference_from(&name.namespace));
+            found.map_or(live.component_version_ref, |it| it.meta.name.reference_from(&name.namespace));
+        live.chart = live
+            .chart
+            .zip(found)
+            .map(|(chart, it)| api::ChartSource { version: it.tag.to_string(), ..chart });
     }
     // The chart also has the defaults, which belong to the Target.
     let (mut settings, own) = (settings.clone(), &live.settings.helm);

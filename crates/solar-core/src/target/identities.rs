@@ -298,6 +298,15 @@ fn hold_shared_releases(claims: &[Claim<'_>], assigned: &mut [Result<Assigned, H
     }
 }
 
+impl<'a> Claim<'a> {
+    /// Returns its workload with the names that it gets if it continues none.
+    fn when_new(&self) -> Workload<'a> {
+        let name =
+            self.unique_name.get(..MAX_RELEASE_NAME).unwrap_or(self.unique_name).trim_end_matches(['-', '.']);
+        if self.has_chart { with_names(self.workload, name, self.workload.namespace) } else { self.workload }
+    }
+}
+
 impl Assigned {
     /// Returns the `stated` settings with the names of the identity, or `None` if they have all of them.
     pub fn complete(&self, stated: &WorkloadSettings) -> Option<WorkloadSettings> {
@@ -334,7 +343,7 @@ fn continued<'a>(installed: &'a [InstalledRelease], claims: &[Claim<'a>]) -> Vec
         let identity = Identity::parse(&it.identity)?;
         Some((identity.workload?.storage(), identity.release_name()))
     };
-    let wants = |it: &Claim<'a>| Some((it.workload.storage(), it.workload.release_name.to_owned()));
+    let wants = |it: &Claim<'a>| Some((it.when_new().storage(), it.workload.release_name.to_owned()));
     pair(&mut continued, (installed, has), (claims, wants));
     continued
 }
@@ -396,15 +405,9 @@ fn with_names<'a>(workload: Workload<'a>, name: &'a str, storage: &'a str) -> Wo
 /// if that is taken.
 fn new_workload(claim: &Claim<'_>, taken: &mut BTreeSet<String>, is_assumed: bool) -> Assigned {
     let release_chart = layout::chart_name(claim.repository);
-    let short = claim.unique_name.get(..MAX_RELEASE_NAME).unwrap_or(claim.unique_name).trim_end_matches('-');
-    let workload = if claim.has_chart {
-        with_names(claim.workload, short, claim.workload.namespace)
-    } else {
-        claim.workload
-    };
     let (mut name, mut number) = (claim.unique_name.to_owned(), 1);
     loop {
-        let identity = Identity { name: &name, release_chart, workload: Some(workload) };
+        let identity = Identity { name: &name, release_chart, workload: Some(claim.when_new()) };
         if !identity.helm_releases().any(|name| taken.contains(&name)) {
             taken.extend(identity.helm_releases());
             return Assigned::new(identity, claim, is_assumed);

@@ -270,6 +270,7 @@ fn cache(host: Option<&str>) -> Cache {
     let spec = solar_api::ComponentSpec {
         semver: None,
         package: None,
+        helm_repository: None,
         scheme: "oci".into(),
         registry: "https://Component.example:443/".into(),
         repository: "some/where/component-descriptors/acme.org/from-component".into(),
@@ -312,6 +313,7 @@ fn the_descriptor_name_is_taken_from_the_repository_of_the_component() {
         let spec = solar_api::ComponentSpec {
             semver: None,
             package: None,
+            helm_repository: None,
             scheme: "oci".into(),
             registry: "descriptors.example".into(),
             repository: repository.into(),

@@ -40,6 +40,7 @@ fn outcome_after(
         names.iter().map(|(release, _)| format!("edge/edge/release-{release}")).collect();
     let claims: Vec<_> = (0..claims.len())
         .map(|at| Claim {
+            has_chart: false,
             release: &objects[at],
             unique_name: names[at].1,
             repository: &repositories[at],
