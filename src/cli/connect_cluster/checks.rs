@@ -115,7 +115,7 @@ mod tests {
         let target =
             Target::new("a", TargetSpec { former_names: vec!["old".into()], ..TargetSpec::default() });
         for (exists, current, is_allowed) in [
-            (false, url("here", "a"), true),
+            (false, url("here", "a"), false),
             (false, url("there", "a"), false),
             (true, url("there", "a"), true),
             (true, url("here", "old"), true),
