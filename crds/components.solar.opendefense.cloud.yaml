@@ -35,6 +35,39 @@ spec:
           spec:
             description: A software component in a registry. Its versions are ComponentVersions.
             properties:
+              helmRepository:
+                description: >-
+                  A chart in a Helm repository on the host `registry`. Discovery copies the
+                  highest version in `semver`.
+                nullable: true
+                properties:
+                  chart:
+                    description: Name of the chart.
+                    maxLength: 250
+                    minLength: 1
+                    type: string
+                  copyTo:
+                    description: The Registry that gets the copies. By default the one that Targets use.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-map-type: atomic
+                  url:
+                    description: Address of the repository, without `/index.yaml`.
+                    maxLength: 1024
+                    pattern: ^https?://[^@?#\s]+$
+                    type: string
+                required:
+                - chart
+                - url
+                type: object
               package:
                 description: >-
                   A kpt package in this namespace. Each published revision becomes a chart in
@@ -61,7 +94,9 @@ spec:
                 minLength: 1
                 type: string
               repository:
-                description: Repository in that registry. Required, except with `package`.
+                description: >-
+                  Repository in that registry. Required, except with `package` or
+                  `helmRepository`.
                 maxLength: 1024
                 minLength: 1
                 type: string
@@ -82,8 +117,10 @@ spec:
             - registry
             type: object
             x-kubernetes-validations:
-            - message: a Component needs spec.repository, or spec.package without spec.semver
-              rule: "has(self.__package__) ? !has(self.semver) : has(self.repository)"
+            - message: >-
+                a Component needs spec.repository or spec.helmRepository, or spec.package
+                without spec.semver
+              rule: "has(self.__package__) ? !has(self.semver) : has(self.repository) || has(self.helmRepository)"
           status:
             description: The observed state of a Component whose versions the controller creates.
             nullable: true

@@ -34,6 +34,45 @@ spec:
           spec:
             description: Everything that determines the charts of a Release at one time.
             properties:
+              chart:
+                description: As in the Release, with the exact version.
+                nullable: true
+                properties:
+                  copyTo:
+                    description: >-
+                      The Registry that gets the copies of charts from a Helm repository. By default
+                      the one that Targets use.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-map-type: atomic
+                  name:
+                    description: Name of the chart in a Helm repository.
+                    maxLength: 250
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  url:
+                    description: "`oci://HOST/PATH/NAME`, or `https://HOST/PATH` of a Helm repository. A Registry in this namespace must match it."
+                    maxLength: 1024
+                    pattern: ^(oci|https?)://[^@?#\s]+$
+                    type: string
+                  version:
+                    description: A version, or a range such as `6.7.x`, which follows the highest match.
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                required:
+                - url
+                - version
+                type: object
               componentRef:
                 description: As in the ComponentVersion.
                 properties:
@@ -251,7 +290,7 @@ spec:
                     type: array
                   releaseName:
                     description: |-
-                      Name of the Helm release; `bootstrap-UNIQUENAME-COMPONENT` by default. An existing Helm release with this name
+                      Name of the Helm release; by default `bootstrap-UNIQUENAME-COMPONENT`, or with `chart` the unique name. An existing Helm release with this name
                       and storage namespace is upgraded in place. A change is held back while the workload runs.
                     maxLength: 53
                     minLength: 1
@@ -266,7 +305,7 @@ spec:
                     type: string
                   storageNamespace:
                     description: |-
-                      Namespace in which Helm stores the release; that of Flux by default. A change is held back while the workload
+                      Namespace in which Helm stores the release; by default that of Flux, or with `chart` the target namespace. A change is held back while the workload
                       runs.
                     maxLength: 63
                     minLength: 1
@@ -279,7 +318,7 @@ spec:
                   test:
                     description: >-
                       Whether the chart's tests run after each installation and upgrade; true by
-                      default.
+                      default, and false with `chart`.
                     nullable: true
                     type: boolean
                   timeout:
@@ -291,6 +330,9 @@ spec:
                     pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                     type: string
                 type: object
+              neverAdopts:
+                description: "In a RenderTask: whether `helm.releaseName` is a default, so that an existing Helm release must not be upgraded."
+                type: boolean
               overrides:
                 description: As in the Release.
                 items:

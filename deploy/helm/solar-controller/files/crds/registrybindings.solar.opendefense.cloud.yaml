@@ -27,10 +27,10 @@ spec:
     name: v1alpha1
     schema:
       openAPIV3Schema:
-        description: Provides a Target with the pull secret for a registry's host.
+        description: Provides Targets with the pull secret for a registry's host.
         properties:
           spec:
-            description: Provides a Target with the pull secret for a registry's host.
+            description: Provides Targets with the pull secret for a registry's host.
             properties:
               registryRef:
                 description: The Registry, in this namespace.
@@ -45,7 +45,9 @@ spec:
                 type: object
                 x-kubernetes-map-type: atomic
               targetRef:
-                description: The Target. Another namespace needs a ReferenceGrant there.
+                description: >-
+                  The Target. Another namespace needs a ReferenceGrant there. Required, except
+                  with `targetSelector`.
                 properties:
                   name:
                     description: Name of the object.
@@ -61,10 +63,45 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              targetSelector:
+                description: >-
+                  Selects the Targets, instead of `targetRef`. An empty selector selects all
+                  Targets.
+                nullable: true
+                properties:
+                  matchExpressions:
+                    description: Requirements that must all be met.
+                    items:
+                      properties:
+                        key:
+                          description: The label key.
+                          type: string
+                        operator:
+                          description: In, NotIn, Exists or DoesNotExist.
+                          type: string
+                        values:
+                          description: The values for In and NotIn; empty for Exists and DoesNotExist.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - key
+                      - operator
+                      type: object
+                    type: array
+                  matchLabels:
+                    additionalProperties:
+                      type: string
+                    description: Labels that an object must have, with their values.
+                    type: object
+                type: object
+                x-kubernetes-map-type: atomic
             required:
             - registryRef
-            - targetRef
             type: object
+            x-kubernetes-validations:
+            - message: a RegistryBinding needs exactly one of spec.targetRef and spec.targetSelector
+              rule: has(self.targetRef) != has(self.targetSelector)
           status:
             default:
               observedGeneration: -1
@@ -113,6 +150,13 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              targetNamespaces:
+                description: >-
+                  The other namespaces with selected Targets. A namespace stays listed after it
+                  has revoked its ReferenceGrant.
+                items:
+                  type: string
+                type: array
             type: object
         required:
         - spec

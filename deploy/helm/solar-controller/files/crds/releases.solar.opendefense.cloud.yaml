@@ -42,6 +42,9 @@ spec:
     - jsonPath: .status.rollout.progress
       name: Progress
       type: string
+    - jsonPath: .status.chart.version
+      name: Chart
+      type: string
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -84,6 +87,45 @@ spec:
                     type: object
                 type: object
                 x-kubernetes-map-type: atomic
+              chart:
+                description: The chart to install. A Release has either this or `componentVersionRef`.
+                nullable: true
+                properties:
+                  copyTo:
+                    description: >-
+                      The Registry that gets the copies of charts from a Helm repository. By default
+                      the one that Targets use.
+                    nullable: true
+                    properties:
+                      name:
+                        description: Name of the object.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                    required:
+                    - name
+                    type: object
+                    x-kubernetes-map-type: atomic
+                  name:
+                    description: Name of the chart in a Helm repository.
+                    maxLength: 250
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  url:
+                    description: "`oci://HOST/PATH/NAME`, or `https://HOST/PATH` of a Helm repository. A Registry in this namespace must match it."
+                    maxLength: 1024
+                    pattern: ^(oci|https?)://[^@?#\s]+$
+                    type: string
+                  version:
+                    description: A version, or a range such as `6.7.x`, which follows the highest match.
+                    maxLength: 256
+                    minLength: 1
+                    type: string
+                required:
+                - url
+                - version
+                type: object
               componentVersionRef:
                 description: The ComponentVersion to install. Another namespace needs a ReferenceGrant there.
                 properties:
@@ -282,7 +324,7 @@ spec:
                     type: array
                   releaseName:
                     description: |-
-                      Name of the Helm release; `bootstrap-UNIQUENAME-COMPONENT` by default. An existing Helm release with this name
+                      Name of the Helm release; by default `bootstrap-UNIQUENAME-COMPONENT`, or with `chart` the unique name. An existing Helm release with this name
                       and storage namespace is upgraded in place. A change is held back while the workload runs.
                     maxLength: 53
                     minLength: 1
@@ -297,7 +339,7 @@ spec:
                     type: string
                   storageNamespace:
                     description: |-
-                      Namespace in which Helm stores the release; that of Flux by default. A change is held back while the workload
+                      Namespace in which Helm stores the release; by default that of Flux, or with `chart` the target namespace. A change is held back while the workload
                       runs.
                     maxLength: 63
                     minLength: 1
@@ -310,7 +352,7 @@ spec:
                   test:
                     description: >-
                       Whether the chart's tests run after each installation and upgrade; true by
-                      default.
+                      default, and false with `chart`.
                     nullable: true
                     type: boolean
                   timeout:
@@ -574,10 +616,43 @@ spec:
                 maxLength: 63
                 nullable: true
                 type: string
+              targetSelector:
+                description: >-
+                  Binds the Release to the Targets whose labels match, as a Profile does. An
+                  empty selector selects all Targets.
+                nullable: true
+                properties:
+                  matchExpressions:
+                    description: Requirements that must all be met.
+                    items:
+                      properties:
+                        key:
+                          description: The label key.
+                          type: string
+                        operator:
+                          description: In, NotIn, Exists or DoesNotExist.
+                          type: string
+                        values:
+                          description: The values for In and NotIn; empty for Exists and DoesNotExist.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - key
+                      - operator
+                      type: object
+                    type: array
+                  matchLabels:
+                    additionalProperties:
+                      type: string
+                    description: Labels that an object must have, with their values.
+                    type: object
+                type: object
+                x-kubernetes-map-type: atomic
               uniqueName:
                 description: >-
                   A Target installs only one Release with the same unique name. Defaults to the
-                  name of the component.
+                  name of the component, or of `chart`.
                 maxLength: 63
                 minLength: 1
                 nullable: true
@@ -657,23 +732,49 @@ spec:
                   type: object
                 maxItems: 64
                 type: array
-            required:
-            - componentVersionRef
             type: object
             x-kubernetes-validations:
             - message: "spec.uniqueName cannot be removed once set: set it back, or create another Release"
               rule: "!has(oldSelf.uniqueName) || has(self.uniqueName)"
+            - message: "a Release needs either spec.chart or spec.componentVersionRef: set exactly one"
+              rule: has(self.chart) != has(self.componentVersionRef)
           status:
             default:
               observedGeneration: -1
             description: The resolved references of the Release.
             nullable: true
             properties:
+              chart:
+                description: The version that `spec.chart` stands for.
+                nullable: true
+                properties:
+                  component:
+                    description: The Component that the controller keeps for the address.
+                    type: string
+                  componentVersion:
+                    description: The ComponentVersion.
+                    type: string
+                  digest:
+                    description: The digest by which clusters fetch it.
+                    type: string
+                  range:
+                    description: The value of `spec.chart.version` for which the version was chosen.
+                    type: string
+                  version:
+                    description: The version of the chart.
+                    type: string
+                required:
+                - component
+                - componentVersion
+                - digest
+                - range
+                - version
+                type: object
               conditions:
                 default: []
                 description: >-
                   The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`,
-                  `SettingsValid`, `RolledOut` and `Installed`.
+                  `SettingsValid`, `TargetsBound`, `RolledOut` and `Installed`.
                 items:
                   properties:
                     lastTransitionTime:

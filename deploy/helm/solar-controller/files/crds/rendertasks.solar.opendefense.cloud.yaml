@@ -662,7 +662,7 @@ spec:
                             type: array
                           releaseName:
                             description: |-
-                              Name of the Helm release; `bootstrap-UNIQUENAME-COMPONENT` by default. An existing Helm release with this name
+                              Name of the Helm release; by default `bootstrap-UNIQUENAME-COMPONENT`, or with `chart` the unique name. An existing Helm release with this name
                               and storage namespace is upgraded in place. A change is held back while the workload runs.
                             maxLength: 53
                             minLength: 1
@@ -677,7 +677,7 @@ spec:
                             type: string
                           storageNamespace:
                             description: |-
-                              Namespace in which Helm stores the release; that of Flux by default. A change is held back while the workload
+                              Namespace in which Helm stores the release; by default that of Flux, or with `chart` the target namespace. A change is held back while the workload
                               runs.
                             maxLength: 63
                             minLength: 1
@@ -690,7 +690,7 @@ spec:
                           test:
                             description: >-
                               Whether the chart's tests run after each installation and upgrade; true by
-                              default.
+                              default, and false with `chart`.
                             nullable: true
                             type: boolean
                           timeout:
@@ -702,6 +702,9 @@ spec:
                             pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                             type: string
                         type: object
+                      neverAdopts:
+                        description: "In a RenderTask: whether `helm.releaseName` is a default, so that an existing Helm release must not be upgraded."
+                        type: boolean
                       valuesFrom:
                         description: As in the Release.
                         items:
