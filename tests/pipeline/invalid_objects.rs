@@ -244,7 +244,7 @@ fn invalid_specs() -> Vec<(&'static str, Value, &'static str)> {
             "terraform",
         ),
         ("Component", json!({ "scheme": "oci" }), "registry"),
-        ("Release", json!({ "uniqueName": "x" }), "componentVersionRef"),
+        ("Release", json!({ "chart": { "version": "1.x" } }), "url"),
         ("Release", json!({ "componentVersionRef": { "name": "web-1" }, "priority": "high" }), "high"),
         ("Registry", json!({ "plainHTTP": true }), "hostname"),
         ("Registry", json!({ "hostname": 7 }), "7"),

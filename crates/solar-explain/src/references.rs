@@ -26,6 +26,14 @@ pub(crate) fn needs(cache: &Cache, Object { kind, name }: &Object) -> Vec<Object
     let needed = |key: &IndexKey| match key {
         // These are the former names of a Target.
         IndexKey::Target(_) if *kind == "Target" => None,
+        // A Component does not need its owner, and a Release says itself why its chart has no version.
+        IndexKey::Release(_) if *kind == "Component" => None,
+        IndexKey::ComponentVersion(version)
+            if *kind == "Release"
+                && cache.releases.get(name)?.chart.as_ref().is_some_and(|it| it.component == *version) =>
+        {
+            None
+        }
         // A revision does not need its source any more once it has files.
         IndexKey::PackageSource(from) => source::is_waiting(&cache.package_revisions.get(name)?.object)
             .then(|| Object::new("PackageRevision", from)),

@@ -10,7 +10,7 @@ use solar_api::HelmRepository;
 use solar_core::component::package::Destination;
 use solar_core::component_version::{CachedComponentVersion, ChartCopy};
 use solar_core::discovery::SkipReason::{InvalidChart, Unavailable};
-use solar_core::discovery::{self, COPY_TAG_PREFIX, Outcome, Skip};
+use solar_core::discovery::{self, Outcome, Skip};
 use solar_core::object::ObjectName;
 use solar_core::registry::serving;
 use solar_core::{host, layout};
@@ -173,7 +173,7 @@ impl HelmChart<'_> {
     /// Pushes a copy. A RenderArtifact deletes it when the Release no longer needs it.
     async fn push<'t>(&'t self, to: &'t Destination, artifact: &Artifact) -> Result<Repository<'t>, Skip> {
         let app = self.source.app;
-        let tag = format!("{COPY_TAG_PREFIX}{}", artifact.digest().as_str().trim_start_matches("sha256:"));
+        let tag = discovery::helm_copy_tag(artifact.digest());
         let target = Repository::open(app, &to.registry, &to.repository).await?;
         let record =
             package::bind(app, ("ComponentVersion", self.component, self.component), to, &tag).await?;

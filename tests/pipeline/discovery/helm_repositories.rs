@@ -89,8 +89,7 @@ fn the_highest_version_is_checked_copied_restored_and_deleted_when_nothing_needs
         let said = || sim.condition("Release", "fleet", "web", "ComponentVersionResolved").unwrap().2;
         let version =
             || sim.server.get_object("Release", "fleet", "web").unwrap()["status"]["chart"]["version"].take();
-        let copies =
-            || sim.store.all_tags().into_keys().filter(|(_, tag)| tag.starts_with("content-")).count();
+        let copies = || sim.store.all_tags().into_keys().filter(|(_, tag)| tag.starts_with("helm-")).count();
 
         web.put(INDEX, "<html>Sign in</html>");
         let chart = json!({ "url": "https://helm.example/Stable/", "name": "web", "version": "1.x" });
@@ -106,6 +105,9 @@ fn the_highest_version_is_checked_copied_restored_and_deleted_when_nothing_needs
         web.publish("1.0.0", "");
         pass(SCAN).await;
         assert_eq!((version(), copies(), sim.all_ready()), (json!("1.0.0"), 1, true), "{}", said());
+
+        let ready = sim.condition("Registry", "fleet", "helm", "Ready").unwrap().2;
+        assert!(ready.contains("Helm repository"), "{ready}");
 
         web.log.lock().unwrap().clear();
         pass(SCAN).await;
@@ -129,14 +131,14 @@ fn the_highest_version_is_checked_copied_restored_and_deleted_when_nothing_needs
         assert!(said().contains("but the index says") && version() == "1.0.0", "{}", said());
         web.publish("1.1.0", "https://files.example/");
         pass(SCAN).await;
-        assert_eq!((version(), copies()), (json!("1.1.0"), 2));
+        assert_eq!(version(), "1.1.0");
         assert!(web.log.lock().unwrap().iter().all(|it| !(it.0.contains("files.example") && it.2)));
 
         for minor in 2..8 {
             web.publish(&format!("1.{minor}.0"), "");
             pass(Duration::from_hours(1)).await;
         }
-        assert!((2..=5).contains(&copies()), "{} copies of 8 versions", copies());
+        assert!((1..=2).contains(&copies()), "{} copies of 8 versions: {}", copies(), sim.describe());
         sim.delete(&format!("{}/releasebindings/edge-web", crate::scene::HERE)).await;
         sim.delete(&format!("{}/releases/web", crate::scene::HERE)).await;
         pass(Duration::from_hours(1)).await;

@@ -51,6 +51,7 @@ fn text(length: u64, schema: &Value) -> Value {
         Some(pattern) if pattern.contains("[smhd]") => {
             json!(format!("{}d{}", "1".repeat(1 + length % 2), "1s".repeat(length / 2 - 1)))
         }
+        Some(pattern) if pattern.contains("https?") => json!(format!("{:a<length$}", "http://")),
         _ => json!("a".repeat(length)),
     }
 }

@@ -42,6 +42,8 @@ const ONE_INPUT: &str = "spec: Invalid value: spec.release is required with type
 const NO_FLAVOR: &str = "spec: Invalid value: spec.flavor is required with spec.webhookPath: set flavor to \
                          the kind of registry that sends the webhook, or remove webhookPath";
 
+const ONE_CHART: &str =
+    "spec: Invalid value: a Release needs either spec.chart or spec.componentVersionRef: set exactly one";
 const ONE_TARGET: &str =
     "spec: Invalid value: a RegistryBinding needs exactly one of spec.targetRef and spec.targetSelector";
 const ONE_SOURCE: &str =
@@ -114,7 +116,9 @@ pub fn rules() -> Vec<Rule> {
             many(5_001, &resource),
             too_many("spec.release.input.resources"),
         ),
-        ("Component", "/repository", json!("a"), Value::Null, "spec: Invalid value: a Component needs spec.repository, or spec.package without spec.semver".into()),
+        ("Component", "/repository", json!("a"), Value::Null, "spec: Invalid value: a Component needs spec.repository or spec.helmRepository, or spec.package without spec.semver".into()),
+        ("Release", "/componentVersionRef", json!({ "name": "a" }), Value::Null, ONE_CHART.into()),
+        ("Release", "/chart", Value::Null, json!({ "url": "oci://h/web", "version": "1.x" }), ONE_CHART.into()),
         ("RegistryBinding", "/targetRef", json!({ "name": "a" }), Value::Null, ONE_TARGET.into()),
         ("RegistryBinding", "/targetSelector", Value::Null, json!({}), ONE_TARGET.into()),
         ("Registry", "/hostname", json!("a.io"), json!("*.io"), no_host("*.io")),
@@ -368,18 +372,5 @@ fn a_render_task_has_exactly_the_input_that_its_type_names() {
         let said = api.create(plural, &object("RenderTask", "bad", &without)).await.unwrap_err();
         let fault = "spec.bootstrap.input.releases.web.digest: Required value";
         assert_eq!(said, refusal("RenderTask", "bad", &[fault]));
-    });
-}
-
-#[test]
-fn a_release_has_either_a_chart_or_a_version() {
-    run(async |api| {
-        let chart = json!({ "url": "oci://h/web", "version": "1.x" });
-        for spec in
-            [json!({ "priority": 1 }), json!({ "chart": chart, "componentVersionRef": { "name": "web-1" } })]
-        {
-            let said = api.create("releases", &object("Release", "either", &spec)).await.unwrap_err();
-            assert!(said.contains("either spec.chart or spec.componentVersionRef"), "{said}");
-        }
     });
 }

@@ -36,6 +36,7 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
                 "Rollout",
                 "Stage",
                 "Progress",
+                "Chart",
             ],
             &[".spec.componentVersionRef.name"],
         ),

@@ -21,6 +21,13 @@ impl Triggers for CachedComponent {
             add(to, PACKAGE_CHARTS, &name);
         }
         if has_changed(old.map(|c| &c.meta), new.map(|c| &c.meta)) {
+            for component in old.into_iter().chain(new).filter(|it| it.helm_repository.is_some()) {
+                for registry in
+                    cache.registries.by(&IndexKey::host(&name.namespace, &component.registry.host))
+                {
+                    add(to, crate::registry::REGISTRY, &registry.meta.name);
+                }
+            }
             for version in cache.component_versions.by(&IndexKey::Component(name)) {
                 add(to, COMPONENT_VERSION, &version.meta.name);
             }

@@ -142,7 +142,7 @@ impl CachedComponentVersion {
     pub fn copy_artifact(&self) -> Option<ObjectName> {
         let (name, copy) =
             (&self.meta.name, self.copy.as_ref().filter(|_| self.descriptor.component_name.is_none())?);
-        let tag = copy.digest.as_str().replace("sha256:", crate::discovery::COPY_TAG_PREFIX);
+        let tag = crate::discovery::helm_copy_tag(&copy.digest);
         let host = &self.descriptor.registry.as_ref()?.host;
         Some(name.sibling(crate::names::artifact(&name.namespace, host, &copy.repository, &tag)))
     }
@@ -165,7 +165,11 @@ impl CachedObject for CachedComponentVersion {
             vec![IndexKey::Component(self.component.clone()), IndexKey::Namespace(namespace.clone())];
         // A version without a host of its own is found through its Component.
         keys.extend(self.descriptor.registry.iter().map(|named| IndexKey::host(namespace, &named.host)));
-        keys.extend(crate::component::package::artifact(self).map(IndexKey::Artifact));
+        keys.extend(
+            crate::component::package::artifact(self)
+                .or_else(|| self.copy_artifact())
+                .map(IndexKey::Artifact),
+        );
         keys
     }
 }

@@ -35,6 +35,7 @@ impl Triggers for CachedComponentVersion {
         }
         for version in old.iter().chain(&new) {
             crate::release::shorthand::wake(cache, &version.component, to);
+            version.copy_artifact().iter().for_each(|artifact| add(to, RENDER_ARTIFACT, artifact));
         }
         for release in cache.releases.by(&IndexKey::ComponentVersion(name)) {
             add(to, RELEASE, &release.meta.name);

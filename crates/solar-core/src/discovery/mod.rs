@@ -37,7 +37,7 @@ pub use status::{PROBLEM_EVENT, status};
 
 use crate::actor::ActorKind;
 
-/// The beginning of the tags of copied charts. Their digest follows.
+/// The beginning of the tags of charts that were local blobs. Their digest follows. They are never deleted.
 pub const COPY_TAG_PREFIX: &str = "content-";
 /// The actors that discover the OCM components of a Registry.
 pub const REGISTRY_DISCOVERY: ActorKind = ActorKind("RegistryDiscovery");
@@ -45,3 +45,8 @@ pub const REGISTRY_DISCOVERY: ActorKind = ActorKind("RegistryDiscovery");
 pub const COMPONENT_DISCOVERY: ActorKind = ActorKind("ComponentDiscovery");
 /// The actors that `--discovery` starts.
 pub const ACTORS: [ActorKind; 2] = [REGISTRY_DISCOVERY, COMPONENT_DISCOVERY];
+
+/// Returns the tag for the copy of a chart from a Helm repository. Its digest is part of it, so none is overwritten.
+pub fn helm_copy_tag(digest: &oci_names::Digest) -> String {
+    digest.as_str().replace("sha256:", "helm-")
+}

@@ -319,7 +319,7 @@ pub fn next(
         let conditions = summary.updated(&stored, wanted, registry.meta.generation, wall)?;
         Some(RegistryStep::Write(conditions, cause.cloned()))
     };
-    if let Some(ready) = without_a_check(registry, &scope, interval) {
+    if let Some(ready) = without_a_check(cache, registry, &scope, interval) {
         return written(&ready, None).unwrap_or(RegistryStep::Wait(None));
     }
     let subject = Subject::new(registry, &scope);
@@ -353,13 +353,22 @@ pub fn next(
 }
 
 /// Returns the condition `Ready` if the spec or the options determine it without a check.
-fn without_a_check(registry: &CachedRegistry, scope: &Scope, interval: Option<Duration>) -> Option<Wanted> {
+fn without_a_check(
+    cache: &Cache,
+    registry: &CachedRegistry,
+    scope: &Scope,
+    interval: Option<Duration>,
+) -> Option<Wanted> {
     if let Err(problem) = registry.hostname.validate() {
         let message = format!("spec.hostname is not valid: {problem}");
         return Some(Wanted::no(summary::READY, registry_resolved::INVALID_HOSTNAME, message));
     }
     let unchecked = |message| Some(Wanted::yes(summary::READY, reason::NOT_CHECKED, message));
+    let on_host = IndexKey::host(&registry.meta.name.namespace, &registry.hostname.host);
     match scope {
+        Scope::Login if cache.components.by(&on_host).any(|it| it.helm_repository.is_some()) => {
+            unchecked("The host has a Helm repository, whose lookups check the login")
+        }
         // Only target clusters use this Registry. The controller may not even be able to reach it.
         Scope::Login if registry.solar_secret.is_none() => {
             unchecked("There is no login to check, because spec.solarSecretRef is not set")

@@ -194,7 +194,7 @@ fn plan_live(
     if let Some(wait) = wait_for_writes(memory, now) {
         return wait;
     }
-    // The version of a package has lost its binding, and the files of its chart may be gone.
+    // The version of a package or a Helm repository has lost its binding, and the source of its chart may be gone.
     if cache.component_versions.count(&crate::table::IndexKey::Artifact(artifact.meta.name.clone())) > 0 {
         return ArtifactStep::Wait(None);
     }
