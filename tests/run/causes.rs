@@ -123,6 +123,7 @@ const CONDITIONS: [(&str, &str, &str); 20] = [
     ("render_task", "RenderTask", "JobFailed"),
     ("rolled_out", "Release", "RolledOut"),
     ("settings_valid", "Release", "SettingsValid"),
+    ("targets_bound", "Release", "TargetsBound"),
     ("target_resolved", "ReleaseBinding", "TargetResolved"),
     ("values_valid", "Release", "ValuesValid"),
 ];

@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use solar_core::actor::ActorKind;
+use solar_core::component_version::COMPONENT_VERSION;
 use solar_core::component_version::availability::AvailabilityOptions;
 use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
+use solar_core::release::RELEASE;
 use solar_core::render_artifact::ArtifactOptions;
 use solar_core::target::TargetOptions;
 
@@ -56,9 +58,9 @@ impl Options {
     /// Returns whether actors of `kind` run.
     pub fn runs(&self, kind: ActorKind) -> bool {
         match &self.controllers {
-            // For the Components of Releases with `spec.chart`.
+            // For the Components of Releases with `spec.chart`. The actors of versions watch the same kinds.
             _ if kind == solar_core::discovery::COMPONENT_DISCOVERY => {
-                self.discovery || self.runs(solar_core::release::RELEASE)
+                self.discovery || self.runs(RELEASE) && self.runs(COMPONENT_VERSION)
             }
             _ if solar_core::discovery::ACTORS.contains(&kind) => self.discovery,
             Some(chosen) => chosen.contains(&kind),

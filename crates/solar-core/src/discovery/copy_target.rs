@@ -31,10 +31,12 @@ pub fn copy_target(
     let others: Vec<_> = others.into_iter().filter(|it| it.meta.name != *own).collect();
     match (&used[..], &others[..]) {
         ([only], _) | ([], [only]) => Ok(Arc::clone(only)),
-        _ => Err(format!(
-            "the chart has to be copied to an OCI registry, and namespace {} has none or several with push credentials: \
-             name a Registry in copyTo",
-            own.namespace
-        )),
+        _ => {
+            let names: Vec<_> = used.iter().chain(&others).map(|it| &*it.meta.name.name).collect();
+            Err(format!(
+                "the chart has to be copied to an OCI registry: set copyTo to a Registry with push credentials ({})",
+                if names.is_empty() { "there is none".to_owned() } else { names.join(", ") }
+            ))
+        }
     }
 }

@@ -82,7 +82,8 @@ pub fn status(
     let generation = release.meta.generation;
     let mut status = stored.clone();
     condition::set(&mut status.conditions, &wanted(cache, release, resolved), generation, now);
-    status.chart = chart_status(cache, release);
+    // While an edit has no match, the earlier choice stays visible. Its range shows that it is outdated.
+    status.chart = chart_status(cache, release).or(status.chart.filter(|_| release.chart.is_some()));
     match shorthand::targets_bound(cache, release) {
         None => status.conditions.retain(|condition| condition.type_ != targets_bound::TYPE),
         Some(wanted) => condition::set(&mut status.conditions, &wanted, generation, now),
