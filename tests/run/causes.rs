@@ -104,7 +104,7 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
 }
 
 /// The modules of `solar_api::conditions`, with an object that has the condition.
-const CONDITIONS: [(&str, &str, &str); 20] = [
+const CONDITIONS: [(&str, &str, &str); 21] = [
     ("accepted", "ReleaseBinding", "Accepted"),
     ("available", "ComponentVersion", "Available"),
     ("bootstrap_ready", "Target", "BootstrapReady"),

@@ -89,12 +89,7 @@ fn the_names_of_a_helm_release_are_identity() {
         ("they are recorded", &[], &[("red store", "app/shop/app/store/shop")], &[NAMED.1]),
         ("a name is added", &[BLUE], &[("blue web", "app/shop/app/web/")], &["held with releaseName \"\""]),
         ("the default is spelled out", &[BLUE], &[("blue web", "app/shop/app/bootstrap-web-app/")], &[KEPT]),
-        (
-            "they are removed",
-            &[NAMED],
-            &[("red store", "app/shop/app")],
-            &["held with releaseName \"store\""],
-        ),
+        ("they are removed", &[NAMED], &[("red store", "app/shop/app")], &[NAMED.1]),
         (
             "the storage moves",
             &[NAMED],
