@@ -76,10 +76,9 @@ fn a_release_with_a_chart_gets_plain_names_follows_its_range_and_adopts_nothing(
     let mut second = release("second");
     second["uniqueName"] = "taken".into();
     story.create("Release", "second", second);
+    let releases = || story.items("/apis/helm.toolkit.fluxcd.io/v2/namespaces/shorthand/helmreleases");
     story.until("the installation is refused", || {
-        story.get("HelmRelease", "bootstrap-taken")["status"]
-            .to_string()
-            .contains("Set spec.helm.releaseName")
+        releases().iter().any(|it| it["status"].to_string().contains("Set spec.helm.releaseName"))
     });
-    assert!(story.get("HelmRelease", "bootstrap-taken-taken")["spec"].is_null());
+    assert!(releases().iter().all(|it| it["metadata"]["name"] != "bootstrap-taken-taken"));
 }
