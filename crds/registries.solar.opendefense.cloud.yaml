@@ -111,6 +111,21 @@ spec:
                 x-kubernetes-validations:
                 - message: "spec.scanInterval must be longer than zero: use a duration such as 30m, or remove the field"
                   rule: duration(self) > duration('0s')
+              signingSecretRef:
+                description: |-
+                  Secret in this namespace with one or two entries of at least 32 random bytes. If it is set, the bootstrap charts of
+                  each Target are signed with keys that are derived from them.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-map-type: atomic
               solarSecretRef:
                 description: >-
                   Secret in this namespace with the credentials to push and delete charts, and to
@@ -326,6 +341,12 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              signingSecretVersion:
+                description: |-
+                  The resource version of the signing Secret when it was last read, or `absent`. When it changes, charts are signed
+                  again.
+                nullable: true
+                type: string
             type: object
         required:
         - spec

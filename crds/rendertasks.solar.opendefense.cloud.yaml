@@ -829,6 +829,11 @@ spec:
                 - type
                 type: object
                 x-kubernetes-map-type: atomic
+              certificates:
+                additionalProperties:
+                  type: string
+                description: The certificates of the chart's signatures, in PEM.
+                type: object
               chartURL:
                 description: "`oci://` address of the pushed chart."
                 nullable: true
@@ -881,6 +886,10 @@ spec:
                 type: integer
               observedRenderRequest:
                 description: The last value of the render request annotation that was processed.
+                nullable: true
+                type: string
+              signedWith:
+                description: Name and version of the Registry's signing Secret when the chart was signed.
                 nullable: true
                 type: string
             type: object

@@ -135,6 +135,13 @@ spec:
                 - type
                 type: object
                 x-kubernetes-map-type: atomic
+              certificates:
+                additionalProperties:
+                  type: string
+                description: |-
+                  The certificates with which the cluster verifies its bootstrap charts, in PEM. There is one for each entry of the
+                  Registry's signing Secret.
+                type: object
               chartURL:
                 description: "`oci://` address of the bootstrap chart. Absent until the first one is ready."
                 nullable: true

@@ -96,6 +96,17 @@ pub enum AccessError {
         /// The host.
         host: String,
     },
+    /// The Secret in `spec.signingSecretRef` gives no keys.
+    #[error(
+        "the signing Secret {secret} cannot be used, because {problem}: give it one or two entries from \
+         `openssl rand -hex 32`"
+    )]
+    SigningSecret {
+        /// The Secret.
+        secret: ObjectName,
+        /// What is wrong with it.
+        problem: String,
+    },
     /// The Secret could not be read.
     #[error(transparent)]
     Api(#[from] ApiError),
@@ -107,6 +118,7 @@ impl AccessError {
         match self {
             Self::SecretNotFound(secret)
             | Self::Secret { secret, .. }
+            | Self::SigningSecret { secret, .. }
             | Self::UnboundSecret { secret, .. } => {
                 Some(Cause::Secret { name: secret.clone(), registry: None })
             }

@@ -33,6 +33,7 @@ pub mod render_artifact;
 pub mod render_pool;
 pub mod render_task;
 pub mod root;
+mod signing;
 pub mod target;
 pub mod target_report;
 mod unreadable;

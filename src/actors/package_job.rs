@@ -175,7 +175,9 @@ impl PackageJob {
         match cause {
             Some(message) => Err(JobOutcome::Failed { fault: Fault::Input, message }),
             // The actor finds the result in the content.
-            None => Ok(JobOutcome::Succeeded { digest: String::new(), chart_url: String::new() }),
+            None => {
+                Ok(JobOutcome::Succeeded { digest: String::new(), chart_url: String::new(), signed: None })
+            }
         }
     }
 

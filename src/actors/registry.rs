@@ -63,26 +63,10 @@ impl Reconciler for RegistryStatusKind {
         if unreadable::report::<_, Registry>(ctx).await? {
             return Ok(Action::await_change());
         }
-        let interval = ctx.app.options.registry_check_interval;
-        for _ in 0..MAX_STEPS {
-            let Some(registry) = observe(ctx) else { return Ok(Action::await_change()) };
-            let now = ctx.app.now();
-            let step = {
-                let (cache, memory) = (ctx.app.cache.read(), ctx.memory());
-                registry::next(&cache, &registry, &memory.core, interval, now, ctx.app.clock.wall())
-            };
-            match step {
-                RegistryStep::Wait(until) => return Ok(until.map(|until| until.duration_since(now)).into()),
-                RegistryStep::Check(scope, extent) => {
-                    ctx.memory().core.running = true;
-                    let host = registry.hostname.host.clone();
-                    ctx.run_in_background(&host, check(ctx.app.clone(), registry, scope, extent));
-                    return Ok(Action::await_change());
-                }
-                RegistryStep::Write(conditions, cause) => report(ctx, &registry, conditions, cause).await?,
-            }
-        }
-        Err(ReconcileError::Endless(MAX_STEPS))
+        // A Secret that cannot be read does not hold up the checks.
+        let next_read = follow_signing_secret(ctx).await;
+        let next_check = take_steps(ctx).await?;
+        Ok([next_read?, next_check].into_iter().flatten().min().into())
     }
 
     fn may_forget(app: &App, key: &ActorKey, _: &mut Self::Memory) -> bool {
@@ -108,6 +92,55 @@ impl Explain for RegistryStatusKind {
             }
         })
     }
+}
+
+/// Takes the steps that the core plans. Returns when the next one is due.
+async fn take_steps(ctx: &mut Context<RegistryStatusKind>) -> Result<Option<Duration>, ReconcileError> {
+    let interval = ctx.app.options.registry_check_interval;
+    for _ in 0..MAX_STEPS {
+        let Some(registry) = observe(ctx) else { return Ok(None) };
+        let now = ctx.app.now();
+        let step = {
+            let (cache, memory) = (ctx.app.cache.read(), ctx.memory());
+            registry::next(&cache, &registry, &memory.core, interval, now, ctx.app.clock.wall())
+        };
+        match step {
+            RegistryStep::Wait(until) => return Ok(until.map(|until| until.duration_since(now))),
+            RegistryStep::Check(scope, extent) => {
+                ctx.memory().core.running = true;
+                let host = registry.hostname.host.clone();
+                ctx.run_in_background(&host, check(ctx.app.clone(), registry, scope, extent));
+                return Ok(None);
+            }
+            RegistryStep::Write(conditions, cause) => report(ctx, &registry, conditions, cause).await?,
+        }
+    }
+    Err(ReconcileError::Endless(MAX_STEPS))
+}
+
+/// Writes the version of the signing Secret to the status. Returns when to read it again.
+async fn follow_signing_secret(
+    ctx: &Context<RegistryStatusKind>,
+) -> Result<Option<Duration>, ReconcileError> {
+    let Some(registry) = observe(ctx) else { return Ok(None) };
+    let version = match &registry.signing {
+        None => None,
+        Some(secret) => match access::read_secret(&ctx.app, &secret.name).await {
+            Ok(found) => found.metadata.resource_version,
+            Err(AccessError::Api(error)) => return Err(error.into()),
+            Err(_) => Some("absent".to_owned()),
+        },
+    };
+    if version != registry.signing_secret_version {
+        let status = |signing_secret_version| RegistryStatus { signing_secret_version, ..Default::default() };
+        let (old, new) = (status(registry.signing_secret_version.clone()), status(version));
+        let meta = &registry.meta;
+        let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
+        if let Some(written) = write_status::<_, Registry, _>(ctx, expect, &old, &new).await? {
+            keep(ctx, &written);
+        }
+    }
+    Ok(registry.signing.is_some().then_some(registry::SIGNING_SECRET_INTERVAL))
 }
 
 /// Processes the result of a background task.
@@ -146,8 +179,8 @@ async fn report(
         cause,
         observed_generation: observed_generation(conditions),
         conditions: conditions.to_vec(),
-        // The actor of discovery writes it.
-        discovery: None,
+        // The other fields have their own writes.
+        ..RegistryStatus::default()
     };
     let meta = &registry.meta;
     let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };

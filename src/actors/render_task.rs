@@ -111,6 +111,7 @@ fn view<'a>(app: &App, cache: &'a Cache, task: &CachedRenderTask, fingerprint: &
         artifact: cache.render_artifacts.get(task.artifact()).map(AsRef::as_ref),
         bound: is_bound(cache, task),
         fingerprint,
+        signing: render_task::signing_secret(cache, task),
         lost_grace: render_task::is_lost(cache, task).then(|| app.options.artifact.restore_grace()),
     }
 }
@@ -133,7 +134,8 @@ fn fingerprint(cache: &Cache, task: &CachedRenderTask) -> String {
     }
     // A Target's grant applies to the tasks that it owns.
     let kind = if is_owned_by_target(task) { "Target" } else { "RenderTask" };
-    access::fingerprint(cache, kind, &task.meta.name.namespace, task.registry.as_ref())
+    let access = access::fingerprint(cache, kind, &task.meta.name.namespace, task.registry.as_ref());
+    access + render_task::signing_secret(cache, task).map_or("", |secret| &secret.version)
 }
 
 fn handle_messages(ctx: &mut Context<RenderTaskKind>, task: Option<&CachedRenderTask>) {

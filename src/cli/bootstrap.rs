@@ -18,6 +18,7 @@ use solar_core::{condition, layout};
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
 use crate::cli::agent::manifests::agent_manifests;
 use crate::cli::connect::{ConnectArgs, Connection, TargetArgs, explain};
+use crate::cli::trust;
 
 /// Flags of `bootstrap`.
 #[derive(Debug, Args)]
@@ -95,6 +96,7 @@ fn manifests(
     text.extend(needs);
     let secret = registry.pull.as_ref().map(pull_fields).unwrap_or_default();
     let insecure = if registry.plain_http { "  insecure: true\n" } else { "" };
+    let verify = if registry.signing.is_some() { trust::verify_field() } else { String::new() };
     let (url, namespace, interval) = (quoted(url), quoted(namespace), quoted(interval));
     let objects = format!(
         r#"---
@@ -106,7 +108,7 @@ metadata:
 spec:
   interval: {interval}
   url: {url}
-{insecure}{secret}  layerSelector:
+{insecure}{secret}{verify}  layerSelector:
     mediaType: application/vnd.cncf.helm.chart.content.v1.tar+gzip
     operation: copy
   ref:
@@ -215,7 +217,12 @@ pub fn run(args: &BootstrapArgs) -> Result<(), String> {
 
 async fn read(connection: &Connection, name: &ObjectName, args: &BootstrapArgs) -> Result<String, String> {
     let target: Target = get(connection, name).await?;
-    let Objects { yaml, url, registry, .. } = objects(connection, name, &target, args).await?;
+    let Objects { mut yaml, url, registry, .. } = objects(connection, name, &target, args).await?;
+    if registry.spec.signing_secret_ref.is_some() {
+        // The Secret comes before the first object, so that Flux finds it at once.
+        let secret = crate::cli::agent::account::yaml(&trust::secret(&target, &args.flux_namespace)?)?;
+        yaml = yaml.replacen("\n---\n", &format!("\n---\n{}\n---\n", secret.trim_end()), 1);
+    }
     if !is_pushed(&target, &url) {
         let status = target.status.as_ref();
         let ready = status.and_then(|status| condition::find(&status.conditions, ready::TYPE));
@@ -247,7 +254,8 @@ pub(super) struct Objects {
     pub secrets: BTreeSet<String>,
 }
 
-/// Returns the objects for the cluster of `target`, which does not have to be stored yet.
+/// Returns the objects for the cluster of `target`, which does not have to be stored yet. So they lack the
+/// [Secret with its certificates](trust::secret).
 pub(super) async fn objects(
     connection: &Connection,
     name: &ObjectName,

@@ -25,6 +25,7 @@ pub mod rollout;
 pub mod run;
 pub mod status;
 pub mod trace;
+mod trust;
 pub mod ui;
 
 use std::fmt::Display;

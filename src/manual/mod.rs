@@ -41,6 +41,7 @@ pub const PAGES: &[Page] = &[
     page!("workloads"),
     page!("discovery"),
     page!("reports"),
+    page!("signing"),
     page!("ui"),
     page!("changes"),
     page!("rollouts"),

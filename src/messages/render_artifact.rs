@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use solar_api::ChartSignatures;
 use solar_core::coordinates::Coordinates;
 use solar_core::object::ObjectName;
 use solar_core::render_artifact::{Owner, PushDecision, PushRequest, Written};
@@ -46,12 +47,23 @@ pub enum ArtifactMessage {
         /// Receives the answer, unless the job has ended.
         reply: oneshot::Sender<PushDecision>,
     },
+    /// A job is about to push signatures.
+    RecordSignatures {
+        /// The ticket's id.
+        ticket: u64,
+        /// What to add to the status.
+        signatures: Vec<ChartSignatures>,
+        /// Receives all signatures in the status, once it is written.
+        reply: oneshot::Sender<Vec<ChartSignatures>>,
+    },
     /// The tag holds the chart with this digest.
     Pushed {
         /// The ticket's id.
         ticket: u64,
         /// Digest of the manifest that the tag holds.
         digest: String,
+        /// Its signatures, if the job has signed it. It has deleted all others.
+        signatures: Option<Box<ChartSignatures>>,
         /// Notified once the digest is in the status.
         done: oneshot::Sender<()>,
     },

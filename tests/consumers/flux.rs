@@ -57,16 +57,16 @@ pub async fn post(client: &Client, path: &str, object: &Value) -> Result<Value, 
 }
 
 /// An installation of the controller, and a source-controller as on a target cluster.
-struct Edge {
-    installation: Installation,
+pub struct Edge {
+    pub installation: Installation,
     helm: Helm,
-    source: Process,
+    pub source: Process,
 }
 
 const LOGIN: [&str; 5] = ["--username", "solar", "--password", "solar-dev", "--plain-http"];
 
 impl Edge {
-    fn start() -> Option<Self> {
+    pub fn start() -> Option<Self> {
         let definitions = test_bed::crds_of_flux()?;
         let (helm, kubectl) = (Helm::find()?, test_bed::tool("kubectl")?);
         let program = test_bed::tool("source-controller")?;
@@ -96,19 +96,19 @@ impl Edge {
         Some(Self { installation, helm, source })
     }
 
-    fn apply(&self, objects: &[Value]) {
+    pub fn apply(&self, objects: &[Value]) {
         let file = self.installation.folder.join("applied.json");
         let list = json!({ "apiVersion": "v1", "kind": "List", "items": objects });
         std::fs::write(&file, list.to_string()).unwrap();
         self.installation.ok(&["apply", "-f", file.to_str().unwrap()]);
     }
 
-    fn get(&self, namespace: &str, what: &str) -> Value {
+    pub fn get(&self, namespace: &str, what: &str) -> Value {
         serde_json::from_str(&self.installation.ok(&["get", what, "-n", namespace, "-o", "json"])).unwrap()
     }
 
     /// Waits; a failure shows the state of all objects.
-    fn until(&self, what: &str, level: impl FnMut() -> bool) {
+    pub fn until(&self, what: &str, level: impl FnMut() -> bool) {
         let told = wait_until(what, level);
         told.unwrap_or_else(|late| {
             let resources = ["ocirepositories -n edge", "renderartifacts,targets -n fleet"];
@@ -137,7 +137,7 @@ impl Edge {
     }
 
     /// Creates a Target with one release, whose chart is in the same registry and needs the same pull secret.
-    fn deploy(&self) {
+    pub fn deploy(&self) {
         let host = &self.installation.registry;
         self.installation.ok(&[
             "apply",
@@ -225,7 +225,7 @@ impl Edge {
     }
 
     /// Waits until the Target is ready with this version of its bootstrap chart.
-    fn until_ready(&self, version: u64) {
+    pub fn until_ready(&self, version: u64) {
         self.until("the Target is ready", || {
             let target = self.get("fleet", "target/edge");
             let conditions = target["status"]["conditions"].as_array().cloned().unwrap_or_default();

@@ -23,4 +23,7 @@ mod readme;
 mod reports;
 mod rollouts;
 mod settings;
+#[path = "../support/signing.rs"]
+mod signatures;
+mod signing;
 mod story;

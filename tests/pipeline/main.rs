@@ -43,6 +43,9 @@ mod restore;
 mod rollouts;
 mod scene;
 mod settings;
+#[path = "../support/signing.rs"]
+mod signatures;
+mod signing;
 #[path = "../support/status_edits.rs"]
 mod status_edits;
 #[path = "../support/mod.rs"]

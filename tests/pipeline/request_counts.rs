@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 use tokio::time::Instant;
 use tower::ServiceExt as _;
 
+use crate::signatures::{signing_secret, signs};
 use crate::support::{Simulation, on_paused_time, options, ports, start, test_servers};
 
 fn target(name: &str) -> serde_json::Value {
@@ -116,6 +117,35 @@ fn a_new_target_with_three_shared_releases_stays_within_the_budget() {
         );
         sim.shut_down().await;
     });
+}
+
+#[test]
+fn a_signature_costs_six_requests_to_the_registry_and_one_write() {
+    let cost = |is_signed: bool| {
+        on_paused_time(move || async move {
+            let sim = Simulation::new();
+            install_platform(&sim);
+            if is_signed {
+                sim.server.install(signing_secret("platform", &["first"])).unwrap();
+                sim.patch("registries", "platform", "charts", signs()).await;
+            }
+            add_target(&sim, "first");
+            tokio::time::sleep(Duration::from_secs(70)).await;
+            sim.server.reset_requests();
+            sim.store.clear_log();
+            add_target(&sim, "second");
+            tokio::time::sleep(Duration::from_secs(5)).await;
+            assert!(sim.all_ready());
+            let mut counted = requests(&sim);
+            // Concurrent jobs share the reads of Secrets, and the charts of the examples cause the event `UnpinnedChart`.
+            counted.retain(|what, _| !what.contains("secrets") && !what.contains("events"));
+            let cost = (sim.store.log().len(), counted.values().sum::<usize>());
+            sim.shut_down().await;
+            cost
+        })
+    };
+    let (registry, api) = cost(false);
+    assert_eq!(cost(true), (registry + 6, api + 1));
 }
 
 /// The numbers of Targets in two fleets that are compared.

@@ -21,6 +21,9 @@ mod rollouts;
 #[allow(dead_code, reason = "the rollouts use a part of it")]
 #[path = "../pipeline/scene.rs"]
 mod scene;
+mod signatures;
+#[path = "../support/signing.rs"]
+mod signing;
 mod story;
 #[path = "../support/mod.rs"]
 mod support;

@@ -35,9 +35,19 @@ impl Repository {
         self.manifests.get_key_value(digest)
     }
 
+    /// Returns the manifests that have a subject, each with the digest of that.
+    pub(super) fn referrers(&self) -> impl Iterator<Item = (&Digest, &StoredManifest, Digest)> {
+        self.manifests.iter().filter_map(|(digest, it)| Some((digest, it, subject_of(&it.bytes)?)))
+    }
+
     fn collect(&mut self) {
-        let tagged: BTreeSet<&Digest> = self.tags.values().collect();
-        self.manifests.retain(|digest, _| tagged.contains(digest));
+        let (mut kept, mut reached) = (BTreeSet::new(), self.tags.values().cloned().collect::<Vec<_>>());
+        while let Some(digest) = reached.pop() {
+            if let Some(manifest) = self.manifests.get(&digest).filter(|_| kept.insert(digest)) {
+                reached.extend(manifests_in(&manifest.bytes));
+            }
+        }
+        self.manifests.retain(|digest, _| kept.contains(digest));
         let named: BTreeSet<Digest> = self.manifests.values().flat_map(|m| blobs_in(&m.bytes)).collect();
         self.blobs.retain(|digest, _| named.contains(digest) || self.in_flight.contains(digest));
     }
@@ -171,7 +181,7 @@ impl Content {
         }
     }
 
-    /// Removes everything without a tag, on disk too.
+    /// Removes everything that no tag leads to, on disk too.
     fn collect(&mut self) {
         self.repositories.values_mut().for_each(Repository::collect);
         self.size = self.repositories.values().map(Repository::size).sum();
@@ -201,6 +211,11 @@ pub(super) fn blobs_in(manifest: &[u8]) -> Vec<Digest> {
 /// Returns the digests of the manifests in an index.
 pub(super) fn manifests_in(manifest: &[u8]) -> Vec<Digest> {
     digests_in(manifest, &["manifests"])
+}
+
+/// Returns the digest of the manifest that a signature or another referrer is about.
+pub(super) fn subject_of(manifest: &[u8]) -> Option<Digest> {
+    digests_in(manifest, &["subject"]).pop()
 }
 
 fn digests_in(manifest: &[u8], fields: &[&str]) -> Vec<Digest> {

@@ -5,7 +5,7 @@
 //! ([`Access`]), inject faults ([`Fault`]) and list its requests ([`RegistryStore::log`]).
 //!
 //! The content is kept in memory and optionally in a folder ([`RegistryStore::open`]). Its size is limited; when the
-//! limit is reached, content without a tag is removed.
+//! limit is reached, content that no tag leads to is removed.
 //!
 //! ```
 //! use oci_embedded::RegistryStore;
@@ -167,6 +167,11 @@ impl RegistryStore {
         state.registry.tokens.revoke_all();
     }
 
+    /// Serves the referrers API from now on. Without this, the registry answers 404 like distribution.
+    pub fn enable_referrers(&self) {
+        self.lock().registry.has_referrers = true;
+    }
+
     /// Performs all deletions that were accepted.
     pub fn settle(&self) {
         self.lock().registry.settle();
@@ -206,6 +211,17 @@ impl RegistryStore {
         let state = self.lock();
         let found = state.registry.content.repository(repository)?.resolve(reference);
         found.map(|(_, manifest)| manifest.bytes.clone())
+    }
+
+    /// Returns each manifest that has a subject, with or without a tag: its repository, its digest and its subject.
+    pub fn referrers(&self) -> Vec<(String, Digest, Digest)> {
+        let state = self.lock();
+        let content = &state.registry.content;
+        let repositories = content.names().filter_map(|name| Some((name, content.repository(name)?)));
+        let referrers = repositories.flat_map(|(name, held)| {
+            held.referrers().map(move |(digest, _, subject)| (name.clone(), digest.clone(), subject))
+        });
+        referrers.collect()
     }
 
     /// Returns the bytes of a blob.

@@ -8,11 +8,13 @@ use oci_registry::{Digest, MANIFEST_LIMIT, MANIFEST_MEDIA_TYPE, Reference};
 
 use super::access::{self, Access, Tokens};
 use super::behaviour::{Behaviour, DigestDelete, TagDelete};
-use super::content::{Content, Full, StoredManifest, blobs_in, manifests_in};
+use super::content::{Content, Full, Repository, StoredManifest, blobs_in, manifests_in, subject_of};
 use super::request::{ParsedRequest, RegistryOperation};
 use super::response::{ErrorResponse, Reply, json, plain, with};
 
 const DIGEST: HeaderName = HeaderName::from_static("docker-content-digest");
+const SUBJECT: HeaderName = HeaderName::from_static("oci-subject");
+const INDEX_TYPE: &str = "application/vnd.oci.image.index.v1+json";
 const MAX_UPLOADS: usize = 1000;
 
 /// A deletion that was accepted but not performed yet.
@@ -25,6 +27,7 @@ pub(super) enum Deletion {
 pub(super) struct Registry {
     pub(super) behaviour: Behaviour,
     pub(super) access: Access,
+    pub(super) has_referrers: bool,
     pub(super) content: Content,
     pub(super) tokens: Tokens,
     /// Accepted deletions, and how many requests are handled before each of them.
@@ -39,6 +42,7 @@ impl Registry {
         Self {
             behaviour,
             access,
+            has_referrers: false,
             content: Content::new(limit),
             tokens: Tokens::default(),
             accepted: Vec::new(),
@@ -98,7 +102,8 @@ impl Registry {
         match request.operation {
             RegistryOperation::Ping => Ok(json(200, &serde_json::json!({}))),
             RegistryOperation::Catalog => Ok(self.catalog(request)),
-            RegistryOperation::Tags => self.tags(request),
+            RegistryOperation::Tags if request.reference.is_empty() => self.tags(request),
+            RegistryOperation::Tags => self.referrers(request),
             RegistryOperation::HeadManifest | RegistryOperation::GetManifest => self.manifest(request),
             RegistryOperation::PutManifest => self.put_manifest(request),
             RegistryOperation::DeleteTag => self.delete_tag(request),
@@ -130,6 +135,26 @@ impl Registry {
         let body = serde_json::json!({ "name": name, "tags": tags });
         let path = format!("/v2/{name}/tags/list");
         Ok(with_next(json(200, &body), more.then(|| page.last()).flatten(), &path, request))
+    }
+
+    fn referrers(&self, request: &ParsedRequest) -> Reply {
+        if !self.has_referrers {
+            return Err(ErrorResponse::new(404, "UNSUPPORTED"));
+        }
+        let all = self.content.repository(&request.repository).into_iter().flat_map(Repository::referrers);
+        let entries = all.filter(|(.., subject)| subject.as_str() == request.reference).map(|(digest, stored, _)| {
+            let manifest: serde_json::Value = serde_json::from_slice(&stored.bytes).unwrap_or_default();
+            serde_json::json!({
+                "mediaType": stored.media_type,
+                "digest": digest.as_str(),
+                "size": stored.bytes.len(),
+                "artifactType": manifest.get("artifactType").unwrap_or(&manifest["config"]["mediaType"]),
+                "annotations": manifest.get("annotations").cloned().unwrap_or_else(|| serde_json::json!({})),
+            })
+        });
+        let entries: Vec<_> = entries.collect();
+        let index = serde_json::json!({ "schemaVersion": 2, "mediaType": INDEX_TYPE, "manifests": entries });
+        Ok(body(&index.to_string().into(), false, INDEX_TYPE))
     }
 
     fn manifest(&self, request: &ParsedRequest) -> Reply {
@@ -174,7 +199,10 @@ impl Registry {
         let manifest = StoredManifest { bytes: request.body.clone(), media_type };
         let digest = self.content.put_manifest(name, tag, manifest).map_err(full)?;
         let location = format!("/v2/{name}/manifests/{}", reference.as_str());
-        let response = with(plain(201, Bytes::new()), header::LOCATION, &location);
+        let mut response = with(plain(201, Bytes::new()), header::LOCATION, &location);
+        if let Some(subject) = self.has_referrers.then(|| subject_of(&request.body)).flatten() {
+            response = with(response, SUBJECT, subject.as_str());
+        }
         Ok(if self.behaviour.states_digest { with(response, DIGEST, digest.as_str()) } else { response })
     }
 

@@ -16,7 +16,7 @@ pub enum RegistryOperation {
     Ping,
     /// `GET /v2/_catalog`
     Catalog,
-    /// `GET .../tags/list`
+    /// `GET .../tags/list`, or `GET .../referrers/<digest>` with the digest as its reference
     Tags,
     /// `HEAD .../manifests/...`
     HeadManifest,
@@ -174,6 +174,7 @@ fn route(method: &Method, path: &str) -> (RegistryOperation, String, String) {
         [.., "blobs", "uploads", id] => (3, upload(method), id),
         [.., "manifests", reference] => (2, manifest(method, reference), reference),
         [.., "blobs", digest] => (2, blob(method), digest),
+        [.., "referrers", digest] if *method == Method::GET => (2, RegistryOperation::Tags, digest),
         _ => return plain(RegistryOperation::Unknown),
     };
     let repository = segments[..segments.len() - length].join("/");

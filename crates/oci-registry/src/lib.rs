@@ -39,6 +39,7 @@ mod retry;
 mod retry_after;
 mod same_registry;
 mod session;
+mod signatures;
 mod tags;
 mod transport;
 mod types;
@@ -59,7 +60,10 @@ pub use oci_names::{Credentials, Digest, InvalidName, Reference, check_repositor
 pub use proxy::{InvalidProxy, ProxyRules};
 pub use same_registry::SameRegistryError;
 pub use session::Timeouts;
+pub use signatures::{Signatures, StoredSignatures};
 pub use tags::Catalog;
 pub use transport::{Transport, TransportError, is_conclusive};
 pub use types::{DeleteOutcome, Endpoint, Manifest};
-pub use untag::{UntagError, UntagOutcome, UntagProgress, UntagRequest, check_deletion, untag};
+pub use untag::{
+    UntagError, UntagOutcome, UntagProgress, UntagRequest, check_deletion, delete_signatures, untag,
+};

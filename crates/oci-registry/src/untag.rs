@@ -12,6 +12,7 @@ use super::artifact::{Artifact, is_placeholder_manifest};
 use super::auth::Access;
 use super::call::{Call, SMALL_BODY};
 use super::error::{OciError, OciErrorKind, Operation};
+use super::signatures::StoredSignatures;
 use super::types::Endpoint;
 use super::{DeleteOutcome, Digest, Reference, RegistryClient};
 
@@ -159,6 +160,28 @@ pub async fn untag(
     let registry = &registry.for_push();
     let attempt = Attempt { registry, request, marker: Artifact::marker(request.repository, request.tag) };
     attempt.run(progress).await
+}
+
+/// Makes one attempt to delete signatures: the tag of their index, and then their manifests. `progress` is that of the
+/// signed artifact's tag, and only notes writes without a response.
+pub async fn delete_signatures(
+    registry: &RegistryClient,
+    endpoint: &Endpoint,
+    repository: &str,
+    signatures: &StoredSignatures,
+    progress: &mut UntagProgress,
+) -> Result<(), UntagError> {
+    let request = UntagRequest { endpoint, repository, tag: &signatures.tag(), expected: None };
+    let mut of_index = UntagProgress::default();
+    // In case the future is dropped.
+    let earlier = progress.unanswered_write.replace(Instant::now());
+    let untagged = untag(registry, &request, &mut of_index).await;
+    progress.unanswered_write = of_index.unanswered_write.or(earlier);
+    untagged?;
+    for digest in &signatures.manifests {
+        progress.write(registry.discard(endpoint, repository, digest)).await?;
+    }
+    Ok(())
 }
 
 /// Checks whether the registry deletes manifests of `repository`: deletes a digest that cannot exist.

@@ -59,7 +59,7 @@ pub use registry_binding::{RegistryBinding, RegistryBindingSpec, RegistryBinding
 pub use release::{Release, ReleaseSpec, ReleaseStatus, TargetCounts};
 pub use release_binding::{ReleaseBinding, ReleaseBindingSpec, ReleaseBindingStatus};
 pub use release_revision::{ReleaseRevision, ReleaseRevisionSpec};
-pub use render_artifact::{RenderArtifact, RenderArtifactSpec, RenderArtifactStatus};
+pub use render_artifact::{ChartSignatures, RenderArtifact, RenderArtifactSpec, RenderArtifactStatus};
 pub use render_binding::{RenderBinding, RenderBindingSpec};
 pub use render_task::{
     BootstrapConfig, BootstrapInput, BootstrapRelease, ChartConfig, PullOptions, ReleaseConfig, ReleaseInput,

@@ -71,6 +71,10 @@ pub struct RegistrySpec {
     /// Secret in this namespace with the credentials to push and delete charts, and to read components.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub solar_secret_ref: Option<LocalReference>,
+    /// Secret in this namespace with one or two entries of at least 32 random bytes. If it is set, the bootstrap charts of
+    /// each Target are signed with keys that are derived from them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signing_secret_ref: Option<LocalReference>,
     /// Name of the pull secret on the target clusters. If it is absent or empty, charts are pulled anonymously.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 253))]
@@ -150,4 +154,8 @@ pub struct RegistryStatus {
     /// The result of discovery.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub discovery: Option<DiscoveryStatus>,
+    /// The resource version of the signing Secret when it was last read, or `absent`. When it changes, charts are signed
+    /// again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signing_secret_version: Option<String>,
 }

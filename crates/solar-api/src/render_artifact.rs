@@ -2,6 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::{CustomResource, KubeSchema};
+use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::schema;
@@ -82,6 +83,9 @@ pub struct RenderArtifactStatus {
     /// Digest of the chart. Absent before the first push, and after the tag was lost or overwritten.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub digest: Option<String>,
+    /// The signatures that may be in the registry. They are deleted with the tag.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub signatures: Vec<ChartSignatures>,
     /// The conditions `Ready` and `OCICleanup`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
@@ -89,4 +93,13 @@ pub struct RenderArtifactStatus {
     /// Why the tag is not deleted, if the reason of the condition does not say it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<StatusCause>,
+}
+
+/// The signatures of one chart.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct ChartSignatures {
+    /// Digest of the signed chart.
+    pub chart: String,
+    /// Digests of the index, and then of the signatures that it lists.
+    pub manifests: Vec<String>,
 }

@@ -365,4 +365,10 @@ pub struct RenderTaskStatus {
     /// The last value of the render request annotation that was processed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_render_request: Option<String>,
+    /// Name and version of the Registry's signing Secret when the chart was signed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub signed_with: Option<String>,
+    /// The certificates of the chart's signatures, in PEM.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub certificates: BTreeMap<String, String>,
 }

@@ -1,5 +1,7 @@
 //! [`Target`].
 
+use std::collections::BTreeMap;
+
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
@@ -87,6 +89,10 @@ pub struct TargetStatus {
     /// `oci://` address of the bootstrap chart. Absent until the first one is ready.
     #[serde(default, rename = "chartURL", skip_serializing_if = "Option::is_none")]
     pub chart_url: Option<String>,
+    /// The certificates with which the cluster verifies its bootstrap charts, in PEM. There is one for each entry of the
+    /// Registry's signing Secret.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub certificates: BTreeMap<String, String>,
     /// Generation of the spec that the conditions describe.
     #[serde(default)]
     pub observed_generation: i64,

@@ -1,5 +1,6 @@
 //! A compact encoding for values that are stored long and read rarely. Encoded values can be compared directly.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::marker::PhantomData;
 use std::sync::Arc;
@@ -250,6 +251,20 @@ impl<T: Pack> Pack for Vec<T> {
     }
 }
 
+impl Pack for BTreeMap<String, String> {
+    fn write(&self, to: &mut Vec<u8>) {
+        (self.len() as u64).write(to);
+        for (key, value) in self {
+            key.write(to);
+            value.write(to);
+        }
+    }
+
+    fn read(from: &mut &[u8]) -> Option<Self> {
+        (0..u64::read(from)?).map(|_| Some((String::read(from)?, String::read(from)?))).collect()
+    }
+}
+
 /// Packs a struct field by field. A new field causes a compile error until it is listed here.
 macro_rules! pack_fields {
     ($($type:ty { $($field:ident),* })*) => {
@@ -268,7 +283,7 @@ macro_rules! pack_fields {
 
 pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
-    api::TargetStatus { bootstrap_version, chart_url, observed_generation, report_time, report_request_time, conditions, cause }
+    api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause }
     api::ReleaseStatus { observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout }
     api::ChartStatus { component, range, component_version, version, digest }
     api::RolloutStatus {
@@ -283,7 +298,11 @@ pack_fields! {
     api::TargetCounts { installed, installing, failed, unknown }
     api::ComponentVersionStatus { observed_generation, conditions, descriptor_missing_since, observed_recheck }
     api::ProfileStatus { observed_generation, matched_targets, conditions, cause }
-    api::RenderTaskStatus { observed_generation, conditions, cause, chart_url, digest, attempts, observed_render_request }
-    api::RenderArtifactStatus { observed_generation, chart_url, digest, conditions, cause }
+    api::RenderTaskStatus {
+        observed_generation, conditions, cause, chart_url, digest, attempts, observed_render_request, signed_with,
+        certificates
+    }
+    api::RenderArtifactStatus { observed_generation, chart_url, digest, signatures, conditions, cause }
+    api::ChartSignatures { chart, manifests }
     api::StatusCause { type_, kind, namespace, name, host }
 }

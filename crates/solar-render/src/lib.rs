@@ -1,7 +1,7 @@
 //! Renders Helm charts for releases and bootstraps. Equal inputs give equal bytes.
 //!
 //! [`render`] turns the spec of a RenderTask into a [`RenderedChart`]: its files, the packaged chart, and the
-//! annotations for the OCI manifest. This crate does no I/O and reads no clock.
+//! annotations for the OCI manifest. [`TargetKeys`] signs it. This crate does no I/O and reads no clock.
 //!
 //! # User input is never evaluated
 //! The templates are constant files of this crate (`templates/`), so all charts of a kind have the same templates. User
@@ -27,6 +27,7 @@
 //! golden tests check the bytes.
 
 mod bootstrap;
+mod certificate;
 mod chart;
 mod check;
 mod data_file;
@@ -37,6 +38,7 @@ mod package;
 mod read;
 mod release;
 mod resources;
+mod signing;
 mod source;
 mod text;
 mod values_json;
@@ -51,6 +53,7 @@ pub use package::{ChartFiles, unpack};
 pub use read::{BootstrapContent, ReleaseContent, read_bootstrap, read_release};
 pub use release::render_release;
 pub use resources::{render_package, render_resources};
+pub use signing::{Envelope, InvalidKeys, TRUST_POLICY, TargetKeys};
 pub use values_template::check_values;
 
 /// Renders the chart for a RenderTask. All errors are caused by the input.

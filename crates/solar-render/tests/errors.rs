@@ -4,7 +4,7 @@ mod common;
 
 use serde_json::{Value, json};
 use solar_api::{BootstrapConfig, EntrypointType, ReleaseConfig, RenderTaskSpec, RenderTaskType};
-use solar_render::{render, render_bootstrap, render_release};
+use solar_render::{TargetKeys, render, render_bootstrap, render_release};
 
 type Change<T> = fn(&mut T);
 
@@ -362,4 +362,20 @@ fn a_component_name_is_shortened_to_fit_into_a_label() {
     let label = component["label"].as_str().expect("a label");
     assert!(label.len() == 62 && label.starts_with(&format!("{}-", "a".repeat(53))), "{label}");
     assert_eq!(component["name"].as_str(), Some(config.input.component.name.as_str()));
+}
+
+#[test]
+fn a_signing_secret_needs_one_or_two_entries_of_32_bytes() {
+    let (enough, short, long_name) = (&[7; 32][..], &[7; 31][..], "n".repeat(250));
+    for (entries, error) in [
+        (vec![("a", enough)], None),
+        (vec![("a", enough), ("b", enough)], None),
+        (vec![], Some("it has 0 entries, but needs one or two")),
+        (vec![("a", enough), ("b", enough), ("c", enough)], Some("it has 3 entries, but needs one or two")),
+        (vec![("a", enough), ("b", short)], Some("its entry b has fewer than 32 bytes")),
+        (vec![(&*long_name, enough)], Some("the name of an entry has more than 249 characters")),
+    ] {
+        let found = TargetKeys::derive(entries, "fleet", "edge-1").err().map(|error| error.to_string());
+        assert_eq!(found.as_deref(), error);
+    }
 }

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use solar_core::content::TEMPLATE_VERSION;
 use solar_core::hash::sha256_hex;
 use solar_render::{
-    ReleaseContent, RenderedChart, read_bootstrap, read_release, render_bootstrap, render_release,
+    ReleaseContent, RenderedChart, TargetKeys, read_bootstrap, read_release, render_bootstrap, render_release,
 };
 
 /// Returns all outputs of a chart by file name.
@@ -136,4 +136,29 @@ fn what_a_chart_installs_can_be_read_from_its_package() {
         (read_release(&bootstrap), read_bootstrap(&release), read_bootstrap(b"text")),
         (None, None, None)
     );
+}
+
+/// The same derivation and certificate as Python's `cryptography` makes them. **Never update this:** clusters would refuse
+/// all new charts.
+const CERTIFICATE: &str = "\
+-----BEGIN CERTIFICATE-----
+MIIBTDCB9KADAgECAgEBMAoGCCqGSM49BAMCMBsxGTAXBgNVBAMMEHNvbGFyLWNv
+bnRyb2xsZXIwIBcNNzAwMTAxMDAwMDAwWhgPOTk5OTEyMzEyMzU5NTlaMBsxGTAX
+BgNVBAMMEHNvbGFyLWNvbnRyb2xsZXIwWTATBgcqhkjOPQIBBggqhkjOPQMBBwNC
+AATJEm/bIGp0x+Tkc8FOhzWwzrkwMiApu7yUXzuG3VxCXrlZjjsVcBCMOVxTCwOy
+Zh+RcJRtbVQp9cds6bOBzzRxoycwJTAOBgNVHQ8BAf8EBAMCB4AwEwYDVR0lBAww
+CgYIKwYBBQUHAwMwCgYIKoZIzj0EAwIDRwAwRAIgTWv7jeECkbOKg94+k1kfqMze
+4xhxT+XTekeVB8dOjrMCIElOhTJkifAgnJ5UyKxHzbVTILuDMwY4lO7CVMG8N9fT
+-----END CERTIFICATE-----
+";
+
+#[test]
+fn the_certificate_of_a_target_never_changes() {
+    let keys = |name| {
+        TargetKeys::derive([("first", &b"sesame-0123456789abcdef0123456789"[..])], "fleet", name).unwrap()
+    };
+    assert_eq!(keys("edge-1").certificates(), [("first.crt".to_owned(), CERTIFICATE.to_owned())].into());
+    assert_ne!(keys("edge-2").certificates()["first.crt"], CERTIFICATE);
+    assert_eq!(keys("edge-1").sign("type", "sha256:00", 1), keys("edge-1").sign("type", "sha256:00", 1));
+    assert_eq!(format!("{:?}", keys("edge-1")), r#"["first"]"#);
 }

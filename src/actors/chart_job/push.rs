@@ -3,29 +3,33 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use oci_registry::{Digest, Endpoint, OciErrorKind, Reference, chart_layer, is_placeholder_manifest};
+use oci_registry::{
+    Artifact, Digest, Endpoint, OciError, OciErrorKind, Reference, StoredSignatures, chart_layer,
+    is_placeholder_manifest,
+};
 use solar_api::conditions::{render_task as reason, summary};
 use solar_api::{RenderTask, RenderTaskType};
 use solar_core::actor::ActorKey;
 use solar_core::condition;
 use solar_core::delivery::cause::Cause;
 use solar_core::object::ObjectName;
-use solar_core::registry::REGISTRY;
+use solar_core::registry::{REGISTRY, SigningSecret};
 use solar_core::render_artifact::{Owner, PushDecision, PushRequest, Written};
-use solar_core::render_task::{CachedRenderTask, JobOutcome, is_owned_by_target};
+use solar_core::render_task::{self, CachedRenderTask, JobOutcome, Signed, is_owned_by_target};
+use solar_render::TargetKeys;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use super::{ChartJob, ReadyChart};
-use crate::actors::access;
 use crate::actors::error::JobEnd;
+use crate::actors::{access, signing};
 use crate::adapters::traces::TRACES_ONLY;
 use crate::messages::registry::CredentialsUsed;
 use crate::messages::render_artifact::ArtifactMessage;
 
 /// Delay before a task tries again while another job is pushing its artifact.
-const BUSY: Duration = Duration::from_secs(1);
+pub(super) const BUSY: Duration = Duration::from_secs(1);
 /// Delay before a task tries again while its tag is being deleted.
 const TAG_BEING_DELETED: Duration = Duration::from_secs(5);
 /// The largest existing chart that is fetched for comparison, in bytes.
@@ -38,6 +42,13 @@ pub(super) struct Push {
     pub(super) chart: Arc<ReadyChart>,
 }
 
+/// A chart in the tag that has the rendered files.
+struct Existing {
+    digest: Digest,
+    /// Its package, with the rendered config and annotations. If the Registry signs, this has `digest`.
+    content: Artifact,
+}
+
 impl Push {
     pub(super) async fn run(&self) -> Result<JobOutcome, JobEnd> {
         if !self.open().await? {
@@ -47,27 +58,56 @@ impl Push {
                 self.endpoint().await?;
             }
             // The status write has the task's version as precondition, which is sufficient when nothing is pushed.
-            return Ok(self.succeeded(self.chart.artifact.digest().as_str()));
+            return Ok(self.succeeded(self.chart.artifact.digest().as_str(), None));
         }
         self.read_again().await?;
         let endpoint = self.endpoint().await?;
+        // Only now is it certain that the Registry is known, and that the task may use it.
+        let (keys, signed) = self.keys().await?.unzip();
         self.job.begins("pushes the chart", true);
         let began = Instant::now();
-        let pushed = self.push(&endpoint).await;
+        let pushed = self.push(&endpoint, keys.as_ref()).await;
         if matches!(pushed, Ok(_) | Err(JobEnd::Unauthorized(_))) {
             self.tell_registry(pushed.is_ok());
         }
-        let digest = pushed.map_err(|end| self.with_advice(end))?;
+        let (digest, signatures) = pushed.map_err(|end| self.with_advice(end))?;
         metrics::histogram!("solar_push_duration_seconds").record(began.elapsed());
-        self.done(digest.as_str()).await
+        self.done(digest.as_str(), signatures).await?;
+        Ok(self.succeeded(digest.as_str(), signed))
     }
 
-    /// Returns the digest in the tag, after pushing the chart if it is not there.
-    async fn push(&self, endpoint: &Endpoint) -> Result<Digest, JobEnd> {
-        match self.existing_chart(endpoint).await? {
-            Some(digest) => Ok(digest),
-            None => self.upload(endpoint).await,
-        }
+    fn signing_secret(&self) -> Option<SigningSecret> {
+        render_task::signing_secret(&self.job.app.cache.read(), &self.task).cloned()
+    }
+
+    /// Returns the keys of the task's Target, if the chart has to be signed.
+    async fn keys(&self) -> Result<Option<(TargetKeys, Signed)>, JobEnd> {
+        let (Some(secret), Some(owner)) = (self.signing_secret(), &self.task.controller) else {
+            return Ok(None);
+        };
+        let target = self.task.meta.name.sibling(&*owner.name);
+        let keys = signing::keys(&self.job.app, &secret.name, &target).await?;
+        let signed = Signed { with: secret.version, certificates: keys.certificates() };
+        Ok(Some((keys, signed)))
+    }
+
+    /// Returns the digest in the tag and its signatures, after pushing what is not there.
+    async fn push(
+        &self,
+        endpoint: &Endpoint,
+        keys: Option<&TargetKeys>,
+    ) -> Result<(Digest, Option<StoredSignatures>), JobEnd> {
+        let existing = self.existing_chart(endpoint).await?;
+        let chart = existing.as_ref().map_or(&self.chart.artifact, |existing| &existing.content);
+        let signatures = match keys {
+            Some(keys) => Some(self.sign(endpoint, keys, chart, existing.is_some()).await?),
+            None => None,
+        };
+        let digest = match existing {
+            Some(existing) => existing.digest,
+            None => self.upload(endpoint).await?,
+        };
+        Ok((digest, signatures))
     }
 
     /// Tells the Registry whether pushes `work`, unless its condition `Ready` says so.
@@ -96,7 +136,9 @@ impl Push {
                 target: self.task.meta.name.sibling(&*owner.name),
                 uid: owner.uid.clone(),
             }),
-            digest: (!self.job.is_forced).then(|| self.chart.artifact.digest().as_str().to_owned()),
+            // The digest in the artifact's status says nothing about signatures.
+            digest: (!self.job.is_forced && self.signing_secret().is_none())
+                .then(|| self.chart.artifact.digest().as_str().to_owned()),
         };
         self.job.begins("waits until its RenderArtifact allows the push", false);
         let (reply, answer) = oneshot::channel();
@@ -167,9 +209,9 @@ impl Push {
         target.is_some_and(|target| target.meta.uid == owner.uid && target.registry == *registry)
     }
 
-    /// Returns the digest in the tag if it is this chart. Returns `None` if the chart must be pushed: the tag is absent or
+    /// Returns the chart in the tag if it is this chart. Returns `None` if the chart must be pushed: the tag is absent or
     /// holds the placeholder manifest of an interrupted cleanup, or a user asked for it. Any other chart is a conflict.
-    async fn existing_chart(&self, endpoint: &Endpoint) -> Result<Option<Digest>, JobEnd> {
+    async fn existing_chart(&self, endpoint: &Endpoint) -> Result<Option<Existing>, JobEnd> {
         let tag = Reference::tag(self.task.coordinates.tag.to_string());
         let registry = &self.job.app.registry;
         let Some(found) = registry.head(endpoint, &self.task.coordinates.repository, &tag).await? else {
@@ -177,7 +219,7 @@ impl Push {
         };
         if found == *self.chart.artifact.digest() {
             let is_complete = !self.job.is_forced && self.has_layer(endpoint).await?;
-            return Ok(Some(found).filter(|_| is_complete));
+            return Ok(is_complete.then(|| Existing { digest: found, content: self.chart.artifact.clone() }));
         }
         let Some(manifest) = registry.manifest(endpoint, &self.task.coordinates.repository, &tag).await?
         else {
@@ -190,8 +232,13 @@ impl Push {
         if let Some((layer, _)) = layer {
             let blob =
                 registry.blob(endpoint, &self.task.coordinates.repository, &layer, COMPARE_LIMIT).await?;
-            if blob.is_some_and(|tgz| self.chart.chart.has_content_of(&tgz)) {
-                return Ok(Some(manifest.digest));
+            let rendered = &self.chart.chart;
+            if let Some(tgz) = blob.filter(|tgz| rendered.has_content_of(tgz)) {
+                let content = Artifact::chart(rendered.config.clone(), tgz, &rendered.annotations);
+                // A signature vouches for all bytes of the manifest, and Flux may read foreign ones differently.
+                if *content.digest() == manifest.digest || !self.registry_signs() {
+                    return Ok(Some(Existing { digest: manifest.digest, content }));
+                }
             }
         }
         // Only the content of a Target's release chart follows from its tag. A task without a Target may have any content,
@@ -212,6 +259,13 @@ impl Push {
         )))
     }
 
+    /// Returns whether a signature covers the chart, directly or through its digest in a bootstrap chart.
+    fn registry_signs(&self) -> bool {
+        let cache = self.job.app.cache.read();
+        let registry = self.task.registry.as_ref().and_then(|name| cache.registries.get(name));
+        registry.is_some_and(|registry| registry.signing.is_some())
+    }
+
     /// Returns whether the registry has the layer of this chart. This is only checked if the task has pushed it before, because
     /// a garbage collection may have deleted it since.
     async fn has_layer(&self, endpoint: &Endpoint) -> Result<bool, JobEnd> {
@@ -223,23 +277,22 @@ impl Push {
     }
 
     async fn upload(&self, endpoint: &Endpoint) -> Result<Digest, JobEnd> {
+        let at = &self.task.coordinates;
+        let push = self.job.app.registry.push(endpoint, &at.repository, &at.tag, &self.chart.artifact);
+        let span = tracing::info_span!(target: TRACES_ONLY, "push", chart = self.chart_url());
+        self.write(push.instrument(span)).await
+    }
+
+    /// Runs a write to the registry, and records in the ticket whether it got a response.
+    pub(super) async fn write<T>(
+        &self,
+        write: impl Future<Output = Result<T, OciError>>,
+    ) -> Result<T, JobEnd> {
         self.mark(Written::Unanswered(self.job.app.clock.now()));
-        let pushed = self
-            .job
-            .app
-            .registry
-            .push(
-                endpoint,
-                &self.task.coordinates.repository,
-                &self.task.coordinates.tag,
-                &self.chart.artifact,
-            )
-            .instrument(tracing::info_span!(target: TRACES_ONLY, "push", chart = self.chart_url()))
-            .await;
-        match pushed {
-            Ok(digest) => {
+        match write.await {
+            Ok(written) => {
                 self.mark(Written::Answered);
-                Ok(digest)
+                Ok(written)
             }
             Err(error) => {
                 let is_answered = !error.may_still_take_effect();
@@ -255,21 +308,31 @@ impl Push {
     }
 
     /// Reports the digest to the artifact's actor, and waits until it is in the artifact's status.
-    async fn done(&self, digest: &str) -> Result<JobOutcome, JobEnd> {
-        let Some(open) = self.job.ticket.borrow().clone() else { return Ok(JobOutcome::Stale) };
+    async fn done(&self, digest: &str, signatures: Option<StoredSignatures>) -> Result<(), JobEnd> {
+        let open = self.job.ticket.borrow().clone().ok_or(JobEnd::Outcome(JobOutcome::Stale))?;
+        let signatures = signatures.map(|stored| Box::new(signing::to_status(&stored)));
         self.job.begins("waits until its RenderArtifact shows the digest", false);
         let (done, written) = oneshot::channel();
-        self.ask(ArtifactMessage::Pushed { ticket: open.ticket, digest: digest.to_owned(), done })?;
+        self.ask(ArtifactMessage::Pushed {
+            ticket: open.ticket,
+            digest: digest.to_owned(),
+            signatures,
+            done,
+        })?;
         if written.await.is_err() {
             // The artifact's actor was restarted and has lost the ticket: check the tag once more.
             return Err(JobEnd::Outcome(JobOutcome::PushDenied { retry_after: Some(BUSY) }));
         }
         self.job.ticket.send_replace(None);
-        Ok(self.succeeded(digest))
+        Ok(())
     }
 
-    fn succeeded(&self, digest: &str) -> JobOutcome {
-        JobOutcome::Succeeded { digest: digest.to_owned(), chart_url: self.chart_url() }
+    fn succeeded(&self, digest: &str, signed: Option<Signed>) -> JobOutcome {
+        JobOutcome::Succeeded {
+            digest: digest.to_owned(),
+            chart_url: self.chart_url(),
+            signed: signed.map(Box::new),
+        }
     }
 
     /// Adds which Secret to check, if the registry rejected the credentials.
@@ -292,7 +355,7 @@ impl Push {
     }
 
     /// Sends a message to the artifact's actor.
-    fn ask(&self, message: ArtifactMessage) -> Result<(), JobEnd> {
+    pub(super) fn ask(&self, message: ArtifactMessage) -> Result<(), JobEnd> {
         let artifact = self.task.artifact();
         self.job.tell_artifact(artifact, message).map_err(|undelivered| JobEnd::External {
             message: format!("RenderArtifact {artifact}: {undelivered}"),
@@ -301,7 +364,7 @@ impl Push {
     }
 
     /// Records in the ticket what was written under it.
-    fn mark(&self, written: Written) {
+    pub(super) fn mark(&self, written: Written) {
         self.job.ticket.send_modify(|open| {
             if let Some(open) = open {
                 open.written = written;

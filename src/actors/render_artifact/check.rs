@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use object_actors::Context;
-use oci_registry::{Endpoint, Reference, chart_layer, is_placeholder_manifest};
+use oci_registry::{Digest, Endpoint, OciError, Reference, chart_layer, is_placeholder_manifest};
 use solar_core::backoff::FailedCheck;
 use solar_core::event::NewEvent;
 use solar_core::moment::Moment;
@@ -17,6 +17,7 @@ use super::memory::{Finding, RenderArtifactKind};
 use super::own::{known, write_status};
 use crate::actors::app::App;
 use crate::actors::error::{ReconcileError, failed_check};
+use crate::actors::signing;
 use crate::adapters::kubernetes::Regarding;
 
 /// Returns when to check the tag of `artifact`, `interval` from now at the latest.
@@ -73,8 +74,8 @@ pub(super) fn for_bind(ctx: &mut Context<RenderArtifactKind>, registry: ObjectNa
     });
 }
 
-/// Returns the digest in the tag if the registry has the chart's layer, too. A garbage collection during the push may have
-/// deleted it. The placeholder manifest of an interrupted cleanup does not count.
+/// Returns the digest in the tag if the registry has the chart's layer and signatures, too. A garbage collection may have
+/// deleted them. The placeholder manifest of an interrupted cleanup does not count.
 async fn see_complete(
     app: &App,
     artifact: &CachedRenderArtifact,
@@ -93,7 +94,29 @@ async fn see_complete(
             return Ok(None);
         }
     }
+    let lost = has_lost_signatures(app, artifact, endpoint, &manifest.digest).await;
+    if lost.map_err(|error| failed_check(&error))? {
+        tracing::warn!(artifact = %artifact.meta.name, "the signatures of a chart are lost");
+        return Ok(None);
+    }
     Ok(Some(manifest.digest.as_str().to_owned()))
+}
+
+/// Returns whether `chart` was signed, has to be signed, and lacks its signatures.
+async fn has_lost_signatures(
+    app: &App,
+    artifact: &CachedRenderArtifact,
+    endpoint: &Endpoint,
+    chart: &Digest,
+) -> Result<bool, OciError> {
+    let signs = |name| app.cache.read().registries.get(name).is_some_and(|it| it.signing.is_some());
+    // While there are several, a job is replacing them.
+    match &signing::from_status(&artifact.status.get().signatures)[..] {
+        [stored] if stored.subject == *chart && artifact.registry.as_ref().is_some_and(signs) => {
+            Ok(!app.registry.has_signatures(endpoint, &artifact.coordinates.repository, stored).await?)
+        }
+        _ => Ok(false),
+    }
 }
 
 /// Warns if `artifact` is the latest known bootstrap chart of a Target, and the registry has a later one. The API server was

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use object_actors::Context;
-use oci_registry::{Digest, UntagOutcome, UntagProgress, UntagRequest, untag};
+use oci_registry::{Digest, UntagOutcome, UntagProgress, UntagRequest, delete_signatures, untag};
 use solar_api::conditions::oci_cleanup;
 use solar_api::{RenderArtifact, RenderArtifactStatus};
 use solar_core::condition::{self, Wanted};
@@ -18,9 +18,9 @@ use super::credentials::{any_endpoint, cleanup_fingerprint, other_registries};
 use super::memory::{CLEANUP_TIMEOUT, Cleaned, Finding, RenderArtifactKind};
 use super::other_hosts;
 use super::own::{emit, event, lock, log_cleanup, with_view, write_status};
-use crate::actors::access;
 use crate::actors::app::App;
 use crate::actors::error::{CleanupFailure, Consequence, Failed, ReconcileError, consequence};
+use crate::actors::{access, signing};
 use crate::adapters::kubernetes::ApiError;
 
 /// Starts an attempt to delete the tag.
@@ -107,15 +107,25 @@ async fn delete_tag(
     if let Some(other) = other_hosts::needed_by(app, artifact, &endpoint).await? {
         return Ok(Cleaned::KeptFor(other));
     }
+    let status = artifact.status.get();
     // An invalid digest in the status is treated like an absent one.
-    let expected = artifact.status.get().digest.as_deref().and_then(|digest| digest.parse::<Digest>().ok());
+    let expected = status.digest.as_deref().and_then(|digest| digest.parse::<Digest>().ok());
     let request = UntagRequest {
         endpoint: &endpoint,
         repository: &artifact.coordinates.repository,
         tag: &artifact.coordinates.tag,
         expected: expected.as_ref(),
     };
-    Ok(Cleaned::Untagged(untag(&app.registry, &request, progress).await?))
+    let cleaned = if artifact.is_overwritten() {
+        Cleaned::OnlySignatures
+    } else {
+        Cleaned::Untagged(untag(&app.registry, &request, progress).await?)
+    };
+    // In this order, the tag never holds a chart without its signatures.
+    for signatures in signing::from_status(&status.signatures) {
+        delete_signatures(&app.registry, &endpoint, request.repository, &signatures, progress).await?;
+    }
+    Ok(cleaned)
 }
 
 /// Records how an attempt has ended.
@@ -126,6 +136,7 @@ pub(super) fn cleaned_up(
 ) {
     let failure = match result {
         Ok(Cleaned::Untagged(outcome)) => return succeeded(ctx, artifact, &outcome),
+        Ok(Cleaned::OnlySignatures) => return abandon(ctx, artifact, render_artifact::FOREIGN_CHART),
         Ok(Cleaned::KeptFor(other)) => {
             let note = format!(
                 "the tag is kept: RenderArtifact {other} needs it, on another host of the same registry"

@@ -74,6 +74,8 @@ pub enum Finding {
 pub enum Cleaned {
     /// The tag is gone, or holds something else.
     Untagged(UntagOutcome),
+    /// Only the signatures are gone, because the tag was known to hold something else.
+    OnlySignatures,
     /// The tag stays, because this other artifact needs it under another hostname of the same registry.
     KeptFor(ObjectName),
 }

@@ -87,8 +87,8 @@ impl Reconciler for RenderArtifactKind {
     /// Jobs do not wait behind Targets: charts that were begun are finished before others are begun. Messages that close
     /// a ticket, for which others may wait, come from jobs, too.
     fn is_urgent(message: &ArtifactMessage) -> bool {
-        use ArtifactMessage::{OpenPush, PushFailed, Pushed};
-        matches!(message, OpenPush { .. } | Pushed { .. } | PushFailed { .. })
+        use ArtifactMessage::{OpenPush, PushFailed, Pushed, RecordSignatures};
+        matches!(message, OpenPush { .. } | RecordSignatures { .. } | Pushed { .. } | PushFailed { .. })
     }
 
     fn topic(message: &ArtifactMessage) -> &'static str {

@@ -1,4 +1,5 @@
-//! Serves the requests to an artifact's actor one by one: Bind, Unbind, MarkReplaced, OpenPush, Pushed, PushFailed.
+//! Serves the requests to an artifact's actor one by one: Bind, Unbind, MarkReplaced, OpenPush, RecordSignatures,
+//! Pushed, PushFailed.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use object_actors::{Context, Received};
 use serde_json::{Value, json};
 use solar_api::names::RENDER_ARTIFACT_FINALIZER;
 use solar_api::{
-    LocalReference, RenderArtifact, RenderArtifactSpec, RenderArtifactStatus, RenderBinding,
+    ChartSignatures, LocalReference, RenderArtifact, RenderArtifactSpec, RenderArtifactStatus, RenderBinding,
     RenderBindingSpec, Target,
 };
 use solar_core::actor::ActorKey;
@@ -126,15 +127,31 @@ async fn serve(ctx: &mut Context<RenderArtifactKind>, request: Request) -> Resul
             }
         }
         ArtifactMessage::OpenPush { .. } => serve_open_push(ctx, request).await,
-        ArtifactMessage::Pushed { ticket, digest, .. } => match pushed(ctx, *ticket, digest).await {
-            Ok(()) => {
-                if let ArtifactMessage::Pushed { done, .. } = request.message {
-                    tell(done);
+        ArtifactMessage::RecordSignatures { ticket, signatures, .. } => {
+            match record_signatures(ctx, *ticket, signatures).await {
+                Ok(recorded) => {
+                    if let (ArtifactMessage::RecordSignatures { reply, .. }, Some(all)) =
+                        (request.message, recorded)
+                    {
+                        // The job may have ended.
+                        let _ = reply.send(all);
+                    }
+                    Ok(())
                 }
-                Ok(())
+                Err(error) => Err(Unserved { error, request: Some(request) }),
             }
-            Err(error) => Err(Unserved { error, request: Some(request) }),
-        },
+        }
+        ArtifactMessage::Pushed { ticket, digest, signatures, .. } => {
+            match pushed(ctx, *ticket, digest, signatures.as_deref()).await {
+                Ok(()) => {
+                    if let ArtifactMessage::Pushed { done, .. } = request.message {
+                        tell(done);
+                    }
+                    Ok(())
+                }
+                Err(error) => Err(Unserved { error, request: Some(request) }),
+            }
+        }
         ArtifactMessage::PushFailed { ticket } => {
             close_ticket(ctx, *ticket);
             Ok(())
@@ -451,14 +468,39 @@ fn artifact_of(ctx: &Context<RenderArtifactKind>, ticket: u64) -> Option<Arc<Cac
     known(ctx).filter(|artifact| Some(&artifact.meta.uid) == open.artifact_uid.as_ref())
 }
 
+/// Adds `signatures` to the status, and returns all that it has. Returns `None` if the ticket is not valid.
+async fn record_signatures(
+    ctx: &Context<RenderArtifactKind>,
+    ticket: u64,
+    signatures: &[ChartSignatures],
+) -> Result<Option<Vec<ChartSignatures>>, ReconcileError> {
+    let Some(artifact) = artifact_of(ctx, ticket) else { return Ok(None) };
+    let mut wanted = RenderArtifactStatus { chart_url: Some(artifact.address()), ..artifact.status.get() };
+    for signatures in signatures {
+        if !wanted.signatures.contains(signatures) {
+            wanted.signatures.push(signatures.clone());
+        }
+    }
+    write_status(ctx, &artifact, &wanted).await?;
+    Ok(Some(wanted.signatures))
+}
+
 /// Writes the digest into the status of the artifact that the ticket was issued for, and of no other.
-async fn pushed(ctx: &Context<RenderArtifactKind>, ticket: u64, digest: &str) -> Result<(), ReconcileError> {
+async fn pushed(
+    ctx: &Context<RenderArtifactKind>,
+    ticket: u64,
+    digest: &str,
+    signatures: Option<&ChartSignatures>,
+) -> Result<(), ReconcileError> {
     if let Some(artifact) = artifact_of(ctx, ticket) {
-        let wanted = RenderArtifactStatus {
+        let mut wanted = RenderArtifactStatus {
             digest: Some(digest.to_owned()),
             chart_url: Some(artifact.address()),
             ..artifact.status.get()
         };
+        if let Some(signatures) = signatures {
+            wanted.signatures = vec![signatures.clone()];
+        }
         write_status(ctx, &artifact, &wanted).await?;
         let mut memory = ctx.memory();
         // The tag is in use again, so the progress of an earlier cleanup is obsolete.

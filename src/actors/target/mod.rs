@@ -4,6 +4,7 @@ mod artifacts;
 mod explain;
 mod tasks;
 
+use std::collections::BTreeMap;
 use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
@@ -24,14 +25,14 @@ use solar_core::target::{
 
 use self::artifacts::{bind, mark_replaced, unbind};
 use self::tasks::{adopt_task, create_bootstrap_task, create_release_task, delete_task, request_render};
-use super::access;
+use super::access::{self, AccessError};
 use super::app::App;
 use super::bootstrap_history;
 use super::error::ReconcileError;
 use super::failures::log_change;
 use super::finalizers::{ensure, protect, remove_own};
 use super::pending_writes::{self, ObjectMemory};
-use super::unreadable;
+use super::{signing, unreadable};
 use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::release::ReleaseMessage;
 use crate::messages::release_binding::ReleaseBindingMessage;
@@ -57,13 +58,15 @@ impl Reconciler for TargetKind {
         }
         let Some(target) = current(ctx) else { return Ok(Action::await_change()) };
         store_lookup_result(ctx, &target);
-        let plan = plan(ctx, &target);
+        let mut plan = plan(ctx, &target);
+        let published = publish_certificates(&ctx.app, &target, &mut plan).await;
         let told = tell_bindings(ctx, &target, &plan.acceptances)?;
         tell_releases(ctx, plan.deliveries)?;
         if take_steps(ctx, target, plan.steps).await? {
             // The refusal has to be written to the status.
             return Ok(Action::requeue(Duration::ZERO));
         }
+        published?;
         let next_check = next_check(ctx);
         let action = Action::from([plan.wake_after, next_check, told].into_iter().flatten().min());
         // The push of the bootstrap chart does not count. A slow registry would hold up the rollout, and the render pool
@@ -138,6 +141,23 @@ fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> TargetPlan {
         }
     }
     state.plan(&cache, target, &ctx.app.options.target, now, wall)
+}
+
+/// Derives the certificates of a Target without a bootstrap chart, if `plan` needs them.
+async fn publish_certificates(
+    app: &App,
+    target: &CachedTarget,
+    plan: &mut TargetPlan,
+) -> Result<(), ReconcileError> {
+    let Some(secret) = &plan.needs_certificates else { return Ok(()) };
+    let certificates = match signing::keys(app, secret, &target.meta.name).await {
+        Ok(keys) => keys.certificates(),
+        Err(AccessError::Api(error)) => return Err(error.into()),
+        // A change of the Secret wakes the Target.
+        Err(_) => BTreeMap::new(),
+    };
+    plan.publish(target, certificates);
+    Ok(())
 }
 
 /// Reports to ReleaseBindings whether the Target accepted them, for their condition `Accepted`. Returns when to check

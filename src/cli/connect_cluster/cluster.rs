@@ -1,10 +1,10 @@
 //! The requests of `connect` to the target cluster.
 
 use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::{Namespace, Pod};
+use k8s_openapi::api::core::v1::{Namespace, Pod, Secret};
 use kube::api::{Api, ApiResource, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams};
 use kube::{Client, ResourceExt as _};
-use serde_json::Value;
+use serde_json::{Value, json};
 use solar_report::BOOTSTRAP;
 
 use super::{POLL_INTERVAL, checks, note, warning};
@@ -14,6 +14,8 @@ use crate::agent::{flux, problem};
 
 /// How often a throttled list is repeated.
 const RETRIES: usize = 20;
+
+const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
 
 /// The target cluster.
 pub(super) struct TargetCluster<'a> {
@@ -107,6 +109,23 @@ impl TargetCluster<'_> {
             ));
         }
         Ok(is_changed)
+    }
+
+    /// Applies a Secret that has no confidential data, and removes its other entries, whichever client has added them.
+    pub async fn apply_exactly(&self, mut secret: Value) -> Result<(), String> {
+        // With this, a later `kubectl apply` removes the entries that are added here.
+        secret["metadata"]["annotations"] = json!({ LAST_APPLIED: secret.to_string() });
+        self.apply(&secret).await?;
+        let name = secret["metadata"]["name"].as_str().unwrap_or_default();
+        let stored = self.get::<Secret>(name).await?.and_then(|it| it.data).unwrap_or_default();
+        for entry in stored.into_keys().filter(|entry| secret["data"].get(entry).is_none()) {
+            let api = Api::<Secret>::namespaced(self.client.clone(), self.namespace);
+            let patch = Patch::Merge(json!({ "data": { &entry: null } }));
+            let patched = api.patch(name, &PatchParams::default(), &patch).await;
+            patched.map_err(|error| self.failed(&format!("update Secret {name}"), &error.into()))?;
+            note(&format!("Removed {entry} from Secret {name} on the cluster."));
+        }
+        Ok(())
     }
 
     /// Describes the agent's Pod, as the likely cause of a missing report.

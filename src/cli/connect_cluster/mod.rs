@@ -27,7 +27,7 @@ use self::cluster::TargetCluster;
 use super::agent::account::{AccessArgs, Account, yaml};
 use super::bootstrap::{self, BootstrapArgs};
 use super::connect::{ConnectArgs, Connection, TargetArgs, explain, namespace_name};
-use super::{say, warn};
+use super::{say, trust, warn};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
 use crate::agent::flux;
@@ -36,6 +36,8 @@ use crate::terminal::duration;
 
 const DOCKER_CONFIG: &str = ".dockerconfigjson";
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long to wait for the certificates of a Target.
+const CERTIFICATES_WITHIN: Duration = Duration::from_secs(60);
 
 /// Flags of `connect`.
 #[derive(Debug, Args)]
@@ -142,6 +144,8 @@ struct Plan {
     address: kube::config::Cluster,
     /// The objects for the cluster, in the order in which they are applied.
     objects: Vec<Value>,
+    /// Whether the cluster needs the Target's certificates before these objects.
+    is_signed: bool,
 }
 
 impl Job<'_> {
@@ -181,6 +185,7 @@ impl Job<'_> {
         let printed = bootstrap::objects(management, name, &target, &bootstrap_args).await?;
         let mut objects: Vec<Value> =
             serde_saphyr::from_multiple(&printed.yaml).map_err(|it| it.to_string())?;
+        let is_signed = printed.registry.spec.signing_secret_ref.is_some();
         if let Some(spec) = source.as_ref().map(|source| &source["spec"]) {
             checks::may_follow(
                 name,
@@ -194,6 +199,17 @@ impl Job<'_> {
                     "the OCIRepository bootstrap is pinned to a version or a mirror, so it stays as it is",
                 );
                 objects.retain(|object| object["kind"] != "OCIRepository");
+                if is_signed && spec["verify"].is_null() {
+                    warning(
+                        "it verifies no signatures: copy its field verify from the output of `bootstrap`",
+                    );
+                }
+            } else if !is_signed && spec["verify"]["secretRef"]["name"] == trust::SECRET {
+                return Err(
+                    "the cluster verifies signatures, but the Registry has no spec.signingSecretRef: set it again, \
+                     or remove spec.verify from the OCIRepository bootstrap"
+                        .to_owned(),
+                );
             }
         }
 
@@ -221,7 +237,13 @@ impl Job<'_> {
         for agent in objects.iter_mut().filter(|it| it["kind"] == "Deployment") {
             agent["spec"]["template"]["metadata"]["annotations"] = json!({ "checksum/management": checksum });
         }
-        Ok(Plan { stored, target, address, objects: copies.into_values().chain(objects).collect() })
+        Ok(Plan {
+            stored,
+            target,
+            address,
+            is_signed,
+            objects: copies.into_values().chain(objects).collect(),
+        })
     }
 
     fn wanted_target(&self, stored: Option<&Target>, registries: &[Registry]) -> Result<Target, String> {
@@ -286,7 +308,16 @@ impl Job<'_> {
         target.metadata.namespace.clone_from(&plan.target.metadata.namespace);
         target.metadata.labels.clone_from(&plan.target.metadata.labels);
         let on_management = [json!(target)].into_iter().chain(self.account.objects()).collect();
-        let on_cluster = [vec![token::secret(self.cluster.namespace, "")], plan.objects.clone()].concat();
+        let mut on_cluster = vec![token::secret(self.cluster.namespace, "")];
+        if plan.is_signed {
+            match trust::secret(&plan.target, self.cluster.namespace) {
+                Ok(secret) => on_cluster.push(secret),
+                Err(_) => {
+                    note(&format!("The Secret {} follows when the Target has certificates.", trust::SECRET));
+                }
+            }
+        }
+        on_cluster.extend(plan.objects.clone());
         for (url, objects) in [(&self.management.url, on_management), (&self.cluster.url, on_cluster)] {
             for mut object in objects {
                 for value in object
@@ -306,6 +337,9 @@ impl Job<'_> {
 
     async fn carry_out(&self, plan: Plan) -> Result<(), String> {
         let target = self.write_target(&plan).await?;
+        if plan.is_signed {
+            self.cluster.apply_exactly(self.trust_secret().await?).await?;
+        }
         let account_uid = self.account.create().await?;
         let secret = self.cluster.get::<Secret>(NAME).await?;
         let now = self.clock.wall();
@@ -345,6 +379,18 @@ impl Job<'_> {
             written.map_err(|it| format!("cannot write Target {}: {}", self.name, Problem::from(it)))?;
         note(&format!("{verb} Target {}.", self.name));
         Ok(written)
+    }
+
+    /// Waits for the certificates of the Target, and returns the Secret with them.
+    async fn trust_secret(&self) -> Result<Value, String> {
+        let deadline = self.clock.elapsed().saturating_add(self.args.timeout.min(CERTIFICATES_WITHIN));
+        loop {
+            let target: Target = bootstrap::get(self.management, self.name).await?;
+            match trust::secret(&target, self.cluster.namespace) {
+                Err(_) if self.clock.elapsed() < deadline => tokio::time::sleep(POLL_INTERVAL).await,
+                secret => return secret,
+            }
+        }
     }
 
     /// Waits for a report that counts, other than the one that was observed at `outdated`.

@@ -219,6 +219,8 @@ fn render_task_status(succeeded: &str, failed: &str) -> Value {
         "digest": "sha256:00",
         "attempts": 2,
         "observedRenderRequest": "again",
+        "signedWith": "signing@7",
+        "certificates": { "first.crt": "PEM" },
     })
 }
 
@@ -288,9 +290,15 @@ fn catalog() -> Vec<Full> {
                 "webhookPath": "/hook",
                 "scanInterval": "1h30m",
                 "webhookSecretRef": { "name": "token" },
+                "signingSecretRef": { "name": "signing" },
                 "discovery": { "components": ["a.io/web"], "include": ["a.io/*"], "exclude": ["b"], "semver": "1.x" },
             }),
-            status: json!({ "conditions": [condition("Ready", "False", "LoginFailed")], "discovery": scanned(), "cause": cause() }),
+            status: json!({
+                "conditions": [condition("Ready", "False", "LoginFailed")],
+                "discovery": scanned(),
+                "cause": cause(),
+                "signingSecretVersion": "7",
+            }),
             cells: json!(["h:5000", "False", "LoginFailed", true]),
         },
         Full {
@@ -404,6 +412,7 @@ fn rendering() -> Vec<Full> {
                 "cause": cause(),
                 "bootstrapVersion": 3,
                 "chartURL": "oci://h/a/b:v0.0.3",
+                "certificates": { "first.crt": "PEM" },
                 "observedGeneration": 1,
                 "conditions": [
                     condition("RegistryResolved", "True", "Resolved"),
@@ -463,6 +472,7 @@ fn rendering() -> Vec<Full> {
                 "cause": cause(),
                 "chartURL": "oci://h/a/b:v0.0.1",
                 "digest": "sha256:00",
+                "signatures": [{ "chart": "sha256:00", "manifests": ["sha256:01"] }],
                 "conditions": [
                     condition("Ready", "False", "DeleteFailed"),
                     condition("OCICleanup", "False", "DeleteFailed"),

@@ -37,6 +37,8 @@ pub struct CachedComponentVersion {
     pub chart: Box<str>,
     /// The version of that chart, or else the tag.
     pub chart_version: Box<str>,
+    /// Whether that chart is named by its digest.
+    pub is_pinned: bool,
     /// Address of the component descriptor.
     pub descriptor: DescriptorLocation,
     /// Its chart, if that is a copy that discovery has made.
@@ -118,10 +120,12 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
         let copy =
             chart.filter(|_| is_discovered).and_then(|chart| ChartCopy::of(chart, &meta.name.namespace));
         let helm = chart.and_then(|chart| chart.helm.as_ref()).filter(|helm| !helm.version.is_empty());
+        let is_pinned = chart.is_some_and(|chart| chart.tag.contains('@'));
         let chart = chart.map(|chart| identity::chart_name(&chart.repository, chart.helm.as_ref()));
         Self {
             chart: chart.unwrap_or_default().into(),
             chart_version: helm.map_or(&spec.tag, |helm| &helm.version).as_str().into(),
+            is_pinned,
             component: meta.name.sibling(spec.component_ref.name.as_str()),
             tag: spec.tag.as_str().into(),
             resources: PayloadHash::of(&spec.resources),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
+use super::signing::SigningSecret;
 use crate::actor::ActorKind;
 use crate::cache::Cache;
 use crate::coordinates::Coordinates;
@@ -35,6 +36,10 @@ pub struct CachedRegistry {
     pub plain_http: bool,
     /// The Secret with push credentials, in the Registry's namespace.
     pub solar_secret: Option<ObjectName>,
+    /// The Secret that signs bootstrap charts.
+    pub signing: Option<SigningSecret>,
+    /// The version of that Secret as stored.
+    pub signing_secret_version: Option<String>,
     /// How target clusters pull.
     pub pull: Option<PullAccess>,
     /// Conditions as stored.
@@ -99,7 +104,15 @@ impl From<&api::Registry> for CachedRegistry {
     fn from(registry: &api::Registry) -> Self {
         let meta = Meta::of(&registry.metadata);
         let spec = &registry.spec;
+        let signing_secret_version =
+            registry.status.as_ref().and_then(|it| it.signing_secret_version.clone());
+        let signing = spec.signing_secret_ref.as_ref().map(|secret| SigningSecret {
+            name: meta.name.sibling(secret.name.as_str()),
+            version: format!("{}@{}", secret.name, signing_secret_version.as_deref().unwrap_or_default()),
+        });
         Self {
+            signing,
+            signing_secret_version,
             hostname: Hostname::parse(&spec.hostname),
             layout: spec.layout,
             plain_http: spec.plain_http,

@@ -18,7 +18,7 @@ impl Triggers for CachedRegistry {
     const STATUS_OWNER: Option<ActorKind> = Some(REGISTRY);
 
     fn has_same_status(&self, other: &Self) -> bool {
-        self.conditions == other.conditions
+        self.conditions == other.conditions && self.signing_secret_version == other.signing_secret_version
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
@@ -31,7 +31,8 @@ impl Triggers for CachedRegistry {
         {
             add(to, REGISTRY_DISCOVERY, &name);
         }
-        if !has_changed(old.map(|r| &r.meta), new.map(|r| &r.meta)) {
+        let signs_alike = old.map(|r| &r.signing) == new.map(|r| &r.signing);
+        if signs_alike && !has_changed(old.map(|r| &r.meta), new.map(|r| &r.meta)) {
             return;
         }
         add(to, REGISTRY, &name);

@@ -24,7 +24,7 @@ pub use cached::{CachedRenderArtifact, RENDER_ARTIFACT};
 pub use cleanup::{CleanupProblem, Delay};
 pub use former_hosts::{Comparison, FormerHosts};
 pub use memory::{ArtifactMemory, BackgroundTask, TagCheck, Ticket, UNANSWERED_WRITE, Written};
-pub use next::{ArtifactStep, next};
+pub use next::{ArtifactStep, FOREIGN_CHART, next};
 pub use options::ArtifactOptions;
 pub use requests::{
     BindDecision, BindingChange, Owner, PushDecision, PushRequest, UnbindDecision, bind, not_marked_replaced,

@@ -28,6 +28,9 @@ const ADDRESS_DELAY: Duration = Duration::from_secs(10);
 /// How often the newest bootstrap chart checks whether a Target has bound an earlier one again.
 const ORDER_CHECK: Duration = Duration::from_secs(30);
 
+/// Why a tag is not deleted.
+pub const FOREIGN_CHART: &str = "the tag holds a chart that another client pushed";
+
 /// A step of the actor of a RenderArtifact.
 #[derive(Clone, Debug, PartialEq)]
 pub enum ArtifactStep {
@@ -53,7 +56,7 @@ pub enum ArtifactStep {
     AnnounceKept,
     /// Check whether the tag exists. It may have been deleted before the artifact was bound again.
     CheckTag,
-    /// Delete the tag.
+    /// Delete the tag, unless another client has overwritten it, and then the signatures.
     DeleteTag,
     /// Remove the finalizer without a request to the registry, for this reason.
     SkipTag(String),
@@ -301,8 +304,8 @@ fn terminating(
     if let Some(what) = artifact.foreign_content() {
         return ArtifactStep::SkipTag(format!("the tag holds {what}"));
     }
-    if artifact.is_overwritten() {
-        return ArtifactStep::SkipTag("the tag holds a chart that another client pushed".to_owned());
+    if artifact.is_overwritten() && artifact.status.get().signatures.is_empty() {
+        return ArtifactStep::SkipTag(FOREIGN_CHART.to_owned());
     }
     if let Some(duplicate) = duplicate(cache, artifact) {
         return ArtifactStep::LeaveTagTo(duplicate);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use solar_api::conditions::{render_task as reason, summary};
-use solar_api::{RenderTaskStatus, Target};
+use solar_api::{RenderTaskStatus, RenderTaskType, Target};
 
 use super::memory::{DIGEST_LAG, Pause, Submission, TaskMemory};
 use super::status::{failure, has_failed_finally, is_true, set, write, write_result};
@@ -12,6 +12,7 @@ use crate::cache::Cache;
 use crate::condition;
 use crate::event::NewEvent;
 use crate::moment::Moment;
+use crate::registry::SigningSecret;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_task::CachedRenderTask;
 
@@ -33,6 +34,8 @@ pub struct TaskView<'a> {
     pub bound: bool,
     /// Registry, ReferenceGrant and host as text. The text changes with any of them.
     pub fingerprint: &'a str,
+    /// The Secret that has to sign the chart.
+    pub signing: Option<&'a SigningSecret>,
     /// How long a task that [`is_lost`] waits for its Target; `None` if this task is not lost.
     pub lost_grace: Option<Duration>,
 }
@@ -118,7 +121,11 @@ fn wants_attempt(task: &CachedRenderTask, view: &TaskView<'_>, memory: &TaskMemo
         return true;
     }
     if is_true(task, reason::JOB_SUCCEEDED) {
-        let Some(digest) = task.status.get().digest else { return true };
+        let status = task.status.get();
+        let Some(digest) = status.digest else { return true };
+        if view.signing.is_some_and(|secret| status.signed_with.as_ref() != Some(&secret.version)) {
+            return true;
+        }
         return match view.artifact {
             Some(artifact) => artifact.status.get().digest != Some(digest),
             None => task.controller.as_ref().is_some_and(|owner| *owner.kind == *"Target"),
@@ -251,4 +258,10 @@ pub fn is_lost(cache: &Cache, task: &CachedRenderTask) -> bool {
 /// Returns whether a Target controls `task` by its owner reference.
 pub fn is_owned_by_target(task: &CachedRenderTask) -> bool {
     task.controller.as_ref().is_some_and(|owner| *owner.kind == *<Target as kube::Resource>::kind(&()))
+}
+
+/// Returns the Secret that signs the chart of `task`. Only the bootstrap charts of Targets are signed.
+pub fn signing_secret<'a>(cache: &'a Cache, task: &CachedRenderTask) -> Option<&'a SigningSecret> {
+    let is_signed = task.type_ == RenderTaskType::Bootstrap && is_owned_by_target(task);
+    cache.registries.get(task.registry.as_ref().filter(|_| is_signed)?)?.signing.as_ref()
 }

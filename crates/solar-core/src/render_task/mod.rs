@@ -12,5 +12,5 @@ pub use admission::{Admissions, Origin};
 pub use cached::{CachedRenderTask, InstalledRelease, RENDER_TASK};
 pub use decide::*;
 pub use memory::TaskMemory;
-pub use outcome::{Fault, JobOutcome};
+pub use outcome::{Fault, JobOutcome, Signed};
 pub use status::{JOB_FAILED_EVENT, failure, has_failed_finally};

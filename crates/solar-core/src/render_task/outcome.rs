@@ -1,5 +1,6 @@
 //! How a job ends.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use solar_api::conditions::render_task as reason;
@@ -57,6 +58,15 @@ impl Fault {
     }
 }
 
+/// How a chart is signed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Signed {
+    /// The [version](crate::registry::SigningSecret::version) that the Registry stated before the Secret was read.
+    pub with: String,
+    /// The certificates, as in the status.
+    pub certificates: BTreeMap<String, String>,
+}
+
 /// The result of a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JobOutcome {
@@ -66,6 +76,8 @@ pub enum JobOutcome {
         digest: String,
         /// Its `oci://` address.
         chart_url: String,
+        /// How it is signed.
+        signed: Option<Box<Signed>>,
     },
     /// The attempt failed.
     Failed {

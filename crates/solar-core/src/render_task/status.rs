@@ -5,7 +5,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::RenderTaskStatus;
 use solar_api::conditions::render_task as reason;
 
-use super::{CachedRenderTask, Fault, JobOutcome, MAX_ATTEMPTS, TaskStep};
+use super::{CachedRenderTask, Fault, JobOutcome, MAX_ATTEMPTS, Signed, TaskStep};
 use crate::condition::{self, Status, Wanted};
 use crate::event::NewEvent;
 use crate::summary::Summary;
@@ -23,7 +23,9 @@ pub(super) fn write_result(
     wall: Timestamp,
 ) -> Option<TaskStep> {
     match result {
-        JobOutcome::Succeeded { digest, chart_url } => succeeded_status(task, wall, digest, chart_url),
+        JobOutcome::Succeeded { digest, chart_url, signed } => {
+            succeeded_status(task, wall, digest, chart_url, signed.as_deref())
+        }
         JobOutcome::Failed { message, fault } => failed_status(task, wall, message, fault),
         JobOutcome::Stale | JobOutcome::PushDenied { .. } => None,
     }
@@ -34,6 +36,7 @@ fn succeeded_status(
     wall: Timestamp,
     digest: &str,
     chart_url: &str,
+    signed: Option<&Signed>,
 ) -> Option<TaskStep> {
     let mut status = task.status.get();
     let has_recovered = failure(&status.conditions).is_some();
@@ -44,6 +47,8 @@ fn succeeded_status(
     status.cause = None;
     status.digest = Some(digest.to_owned());
     status.chart_url = Some(chart_url.to_owned());
+    status.signed_with = signed.map(|signed| signed.with.clone());
+    status.certificates = signed.map(|signed| signed.certificates.clone()).unwrap_or_default();
     // Thousands of tasks may succeed at once. The event is only of use to people who have seen a failure.
     let event = has_recovered.then_some(NewEvent { warning: false, reason: "JobSucceeded", note: message });
     write(task, status, event, wall)
@@ -54,6 +59,8 @@ fn failed_status(task: &CachedRenderTask, wall: Timestamp, message: &str, fault:
     status.conditions.retain(|condition| condition.type_ != reason::JOB_SUCCEEDED);
     status.digest = None;
     status.chart_url = None;
+    status.signed_with = None;
+    status.certificates.clear();
     status.cause = if let Fault::Registry { cause, .. } = fault { cause.to_status() } else { None };
     status.attempts = fault.is_final().then_some(MAX_ATTEMPTS);
     set(&mut status, task, reason::JOB_FAILED, true, fault.reason(), message, wall);

@@ -17,7 +17,7 @@ use super::releases::{self, Releases};
 use super::removal::{self, Removals};
 use super::view::View;
 use super::workloads::{self, Workloads};
-use super::{cause, condition_events, deletion, outdated, status};
+use super::{cause, condition_events, deletion, outdated, signing, status};
 use crate::cache::Cache;
 use crate::delivery::Delivery;
 use crate::object::ObjectName;
@@ -115,6 +115,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         status::of(view, owned, registry, releases, rendered, &bootstrap_chart)
     };
     removals.set(view, &mut status);
+    signing::set_certificates(owned, registry, &mut status);
     status.report_request_time =
         rollout::report_request(view.cache, view.target).or(status.report_request_time);
     installed::set(&mut status, installed.as_ref());
@@ -141,6 +142,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     steps.extend(bootstrap_chart.binding_step());
     steps.extend(status::write(view, &status));
     steps.extend(condition_events::of_change(view, &status, &bootstrap_chart));
+    steps.extend(signing::unpinned(view, releases, &status));
     steps.extend(bootstrap_chart.steps());
     steps.extend(outdated.steps);
     let begun = release_charts.begun(view).and_then(|begun| bootstrap_chart.begun(begun));
@@ -163,8 +165,11 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         || !workloads.holds.is_empty()
         || !(releases.missing.is_empty() && releases.invalid.is_empty() && releases.ungranted.is_empty());
     let removed = releases.removed.iter().chain(&removals.missing).filter(|_| !is_faulty);
+    let is_without_chart = !is_preparing && bootstrap_chart.wanted().is_none() && owned.planned().is_none();
+    let signing = usable.and_then(|registry| registry.signing.as_ref()).filter(|_| is_without_chart);
     TargetPlan {
         steps,
+        needs_certificates: signing.map(|secret| secret.name.clone()),
         missing: removed.chain(&release_charts.lost_secrets).cloned().collect(),
         acceptances: releases.acceptances.clone(),
         deliveries,

@@ -18,6 +18,7 @@
 //! | `conditions`, `cause`, `status`, `readiness` | the status, and the number of Targets by readiness |
 //! | `installed`, `partial` | the deliveries of the Target, also for a reader who sees less, and its condition `Installed` |
 //! | `events`, `condition_events`, `acceptance` | events, and the condition `Accepted` of ReleaseBindings |
+//! | `signing` | the certificates in the status, and the charts that a signature does not cover |
 //! | `preview` | what the Target would install, for `plan` |
 //! | `state` | what the actor keeps between reconciles |
 //! | `task_spec`, `confirm` | the specs of new tasks, and checks before steps that cannot be undone |
@@ -51,6 +52,7 @@ mod registry;
 mod release_charts;
 mod releases;
 mod removal;
+mod signing;
 mod state;
 mod status;
 mod task_spec;

@@ -37,6 +37,8 @@ pub(super) struct Owned {
     held: BTreeMap<ObjectName, Arc<CachedRenderBinding>>,
     /// Tasks by the coordinates of their charts.
     made: BTreeMap<Arc<Coordinates>, Arc<CachedRenderTask>>,
+    /// The address of the last pushed bootstrap chart, if the Registry signs. Its task may fail to sign it again.
+    signed_url: Option<String>,
 }
 
 impl Owned {
@@ -62,7 +64,9 @@ impl Owned {
             }
         }
         let made = tasks.iter().map(|task| (task.coordinates.clone(), task.clone())).collect();
-        Self { tasks, orphans, bindings, held, made }
+        let signing = view.cache.registries.get(&view.target.registry).and_then(|it| it.signing.as_ref());
+        let signed_url = signing.and_then(|_| view.target.status.get().chart_url);
+        Self { tasks, orphans, bindings, held, made, signed_url }
     }
 
     /// Returns the steps that restore missing owner references of tasks.
@@ -98,9 +102,10 @@ impl Owned {
 
     /// Returns the task of the last bootstrap chart that was pushed, and those of the charts that were not.
     pub(super) fn pushed_and_pending(&self) -> (Option<&Arc<CachedRenderTask>>, Vec<&Arc<CachedRenderTask>>) {
-        let (pushed, pending): (Vec<_>, Vec<_>) = self
-            .bootstraps()
-            .partition(|task| condition::is_true(&task.status.get().conditions, render_task::JOB_SUCCEEDED));
+        let (pushed, pending): (Vec<_>, Vec<_>) = self.bootstraps().partition(|task| {
+            condition::is_true(&task.status.get().conditions, render_task::JOB_SUCCEEDED)
+                || self.signed_url.as_ref().is_some_and(|url| *url == task.coordinates.chart_url())
+        });
         (newest(pushed), pending)
     }
 

@@ -144,6 +144,8 @@ pub struct TargetPlan {
     pub begun: Begun,
     /// Whether charts are being prepared, and the task of the bootstrap chart is still to come.
     pub is_preparing: bool,
+    /// The signing Secret, if no task will supply the certificates soon. A cluster may be connected before it has a chart.
+    pub needs_certificates: Option<ObjectName>,
     /// When to reconcile again if nothing changes.
     pub wake_after: Option<Duration>,
 }

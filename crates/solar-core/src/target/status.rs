@@ -98,7 +98,8 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
         && !condition::is_true(&stored.conditions, installed::TYPE)
         && !is_ready(status)
         && failure(&status.conditions).is_none()
-        && stored.chart_url == status.chart_url;
+        && stored.chart_url == status.chart_url
+        && stored.certificates == status.certificates;
     let mut later = steps.iter().skip(at + 1);
     let is_needed = later.any(|step| {
         !matches!(step, TargetStep::LookUpBootstrapHistory { .. } | TargetStep::CreateBootstrapTask(_))

@@ -96,6 +96,7 @@ proptest! {
         comes_back(api::TargetStatus {
             cause: cause.clone(),
             bootstrap_version: numbers.0,
+            certificates: a.clone().zip(b.clone()).into_iter().collect(),
             chart_url: a.clone(),
             observed_generation: numbers.1,
             report_time: time.clone(),
@@ -130,11 +131,14 @@ rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec
             chart_url: a.clone(),
             digest: b.clone(),
             attempts: numbers.2,
+            signed_with: b.clone(),
+            certificates: b.clone().zip(c.clone()).into_iter().collect(),
             observed_render_request: c,
         })?;
         comes_back(api::RenderArtifactStatus {
             cause: cause.clone(),
             observed_generation: Some(numbers.0),
+            signatures: a.iter().map(|chart| api::ChartSignatures { chart: chart.clone(), manifests: b.iter().cloned().collect() }).collect(),
             chart_url: a,
             digest: b,
             conditions: conditions.clone(),

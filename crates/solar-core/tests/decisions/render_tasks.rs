@@ -7,18 +7,19 @@ use solar_api::{self as api};
 use solar_core::cache::Cache;
 use solar_core::condition;
 use solar_core::moment::Moment;
-use solar_core::object::ControllerRef;
+use solar_core::object::{ControllerRef, ObjectName};
 use solar_core::packed::Packed;
+use solar_core::registry::SigningSecret;
 use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_task::{
-    self, CachedRenderTask, Fault, JobOutcome, MAX_ATTEMPTS, TaskMemory, TaskStep, TaskView,
+    self, CachedRenderTask, Fault, JobOutcome, MAX_ATTEMPTS, Signed, TaskMemory, TaskStep, TaskView,
 };
 use solar_core::target::CachedTarget;
 
 use crate::support::{at, bootstrap_task_spec, meta, moment, target};
 
 const VIEW: TaskView<'static> =
-    TaskView { artifact: None, bound: true, fingerprint: "registry there", lost_grace: None };
+    TaskView { artifact: None, bound: true, fingerprint: "registry there", signing: None, lost_grace: None };
 
 fn seconds(seconds: u64) -> Moment {
     Moment::START + Duration::from_secs(seconds)
@@ -158,7 +159,8 @@ fn job_scheduled_is_set_only_after_two_seconds() {
 
 #[test]
 fn the_status_shows_digest_and_address_of_a_pushed_chart() {
-    let outcome = JobOutcome::Succeeded { digest: "sha256:aa".into(), chart_url: "oci://h/r:t".into() };
+    let outcome =
+        JobOutcome::Succeeded { digest: "sha256:aa".into(), chart_url: "oci://h/r:t".into(), signed: None };
     let (done, _) = after(outcome);
     assert!(condition::is_true(&done.status.get().conditions, "JobSucceeded"));
     assert_eq!(done.status.get().digest.as_deref(), Some("sha256:aa"));
@@ -241,7 +243,7 @@ fn a_full_pool_is_asked_again_after_its_delay() {
 // ---- Results and failed writes ----
 
 fn succeeded() -> JobOutcome {
-    JobOutcome::Succeeded { digest: "sha256:aa".into(), chart_url: "oci://h/r:t".into() }
+    JobOutcome::Succeeded { digest: "sha256:aa".into(), chart_url: "oci://h/r:t".into(), signed: None }
 }
 
 fn input_fault() -> JobOutcome {
@@ -422,6 +424,57 @@ fn a_chart_is_rendered_again_if_its_artifact_has_no_or_another_digest() {
         let artifact = artifact_with(digest);
         let view = TaskView { artifact: Some(&artifact), ..VIEW };
         assert_eq!(next(&done, &view, &mut TaskMemory::default(), seconds(60)), wanted, "{digest:?}");
+    }
+}
+
+#[test]
+fn a_chart_is_signed_again_if_the_secret_has_another_version() {
+    let artifact = artifact_with(Some("sha256:aa"));
+    for (signed_with, current, wanted) in [
+        (None, None, TaskStep::Wait(None)),
+        (None, Some("signing@1"), TaskStep::Submit),
+        (Some("signing@1"), Some("signing@1"), TaskStep::Wait(None)),
+        (Some("signing@1"), Some("signing@2"), TaskStep::Submit),
+        (Some("signing@1"), None, TaskStep::Wait(None)),
+    ] {
+        let signed = signed_with.map(|with| Box::new(Signed { with: with.into(), certificates: [].into() }));
+        let (done, _) = after(JobOutcome::Succeeded {
+            digest: "sha256:aa".into(),
+            chart_url: "oci://h/r:t".into(),
+            signed,
+        });
+        let secret =
+            current.map(|it| SigningSecret { name: ObjectName::new("edge", "signing"), version: it.into() });
+        let view = TaskView { artifact: Some(&artifact), signing: secret.as_ref(), ..VIEW };
+        let step = next(&done, &view, &mut TaskMemory::default(), seconds(60));
+        assert_eq!(step, wanted, "{signed_with:?} {current:?}");
+    }
+}
+
+#[test]
+fn only_the_bootstrap_charts_of_targets_are_signed() {
+    let mut cache = Cache::default();
+    let spec = api::RegistrySpec {
+        signing_secret_ref: Some(api::LocalReference { name: "signing".into() }),
+        ..Default::default()
+    };
+    let registry = api::Registry { metadata: meta("edge", "charts"), spec, status: None };
+    cache.insert(solar_core::registry::CachedRegistry::from(&registry));
+    for (type_, owner, registry, is_signed) in [
+        (api::RenderTaskType::Bootstrap, Some("Target"), "charts", true),
+        (api::RenderTaskType::Bootstrap, Some("Target"), "other", false),
+        (api::RenderTaskType::Bootstrap, Some("Job"), "charts", false),
+        (api::RenderTaskType::Bootstrap, None, "charts", false),
+        (api::RenderTaskType::Release, Some("Target"), "charts", false),
+    ] {
+        let mut task = fresh();
+        task.type_ = type_;
+        task.registry = Some(ObjectName::new("edge", registry));
+        task.controller = owner.map(|kind| {
+            Arc::new(ControllerRef { kind: kind.into(), name: "berlin".into(), uid: "1".into() })
+        });
+        let secret = render_task::signing_secret(&cache, &task);
+        assert_eq!(secret.is_some(), is_signed, "{type_:?} {owner:?} {registry}");
     }
 }
 

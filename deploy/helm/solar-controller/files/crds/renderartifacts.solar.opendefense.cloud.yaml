@@ -182,6 +182,24 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              signatures:
+                description: The signatures that may be in the registry. They are deleted with the tag.
+                items:
+                  description: The signatures of one chart.
+                  properties:
+                    chart:
+                      description: Digest of the signed chart.
+                      type: string
+                    manifests:
+                      description: Digests of the index, and then of the signatures that it lists.
+                      items:
+                        type: string
+                      type: array
+                  required:
+                  - chart
+                  - manifests
+                  type: object
+                type: array
             type: object
         required:
         - spec

@@ -1,0 +1,85 @@
+//! Signs a bootstrap chart, before its tag is pushed.
+//!
+//! The RenderArtifact records the digests of the signatures before the first upload. So its cleanup finds them, wherever
+//! the job or the process ends.
+
+use oci_registry::{
+    Artifact, Endpoint, MANIFEST_MEDIA_TYPE, Signatures, StoredSignatures, UntagProgress, delete_signatures,
+};
+use solar_core::render_artifact::Written;
+use solar_core::render_task::JobOutcome;
+use solar_render::TargetKeys;
+use tokio::sync::oneshot;
+
+use super::push::{BUSY, Push};
+use crate::actors::error::JobEnd;
+use crate::actors::signing;
+use crate::messages::render_artifact::ArtifactMessage;
+
+impl Push {
+    /// Pushes the signatures of `chart` unless they are there, and deletes all others. `is_tagged` says whether the tag
+    /// already holds the chart.
+    pub(super) async fn sign(
+        &self,
+        endpoint: &Endpoint,
+        keys: &TargetKeys,
+        chart: &Artifact,
+        is_tagged: bool,
+    ) -> Result<StoredSignatures, JobEnd> {
+        let (registry, repository) = (&self.job.app.registry, &*self.task.coordinates.repository);
+        let envelopes = keys.sign(MANIFEST_MEDIA_TYPE, chart.digest().as_str(), chart.manifest().len());
+        let signatures = Signatures::new(chart, envelopes.into_iter().map(|it| (it.jws, it.certificate)));
+        let wanted = signatures.stored();
+        let is_complete = is_tagged && registry.has_signatures(endpoint, repository, &wanted).await?;
+        let mut known = vec![wanted.clone()];
+        if is_tagged && !is_complete {
+            // A restored RenderArtifact may not know the current signatures.
+            known.extend(registry.listed_signatures(endpoint, repository, chart.digest()).await?);
+        }
+        let recorded = self.record(&known).await?;
+        if !is_complete {
+            self.write(registry.push_signatures(endpoint, repository, &signatures)).await?;
+        }
+        for outdated in recorded.iter().filter(|recorded| **recorded != wanted) {
+            self.delete(endpoint, outdated, &wanted).await?;
+        }
+        Ok(wanted)
+    }
+
+    /// Adds `signatures` to the status of the RenderArtifact, and returns all that it has.
+    async fn record(&self, signatures: &[StoredSignatures]) -> Result<Vec<StoredSignatures>, JobEnd> {
+        let open = self.job.ticket.borrow().clone().ok_or(JobEnd::Outcome(JobOutcome::Stale))?;
+        let signatures = signatures.iter().map(signing::to_status).collect();
+        let (reply, answer) = oneshot::channel();
+        self.ask(ArtifactMessage::RecordSignatures { ticket: open.ticket, signatures, reply })?;
+        // Without an answer, the ticket is no longer valid.
+        let denied = |_| JobEnd::Outcome(JobOutcome::PushDenied { retry_after: Some(BUSY) });
+        Ok(signing::from_status(&answer.await.map_err(denied)?))
+    }
+
+    /// Deletes the parts of `outdated` that are not `wanted`.
+    async fn delete(
+        &self,
+        endpoint: &Endpoint,
+        outdated: &StoredSignatures,
+        wanted: &StoredSignatures,
+    ) -> Result<(), JobEnd> {
+        let (registry, repository) = (&self.job.app.registry, &*self.task.coordinates.repository);
+        if outdated.subject == wanted.subject {
+            for digest in outdated.manifests.iter().filter(|digest| !wanted.manifests.contains(digest)) {
+                self.write(registry.discard(endpoint, repository, digest)).await?;
+            }
+            return Ok(());
+        }
+        // An earlier task has signed other content for this tag.
+        self.mark(Written::Unanswered(self.job.app.clock.now()));
+        let mut progress = UntagProgress::default();
+        match delete_signatures(registry, endpoint, repository, outdated, &mut progress).await {
+            Err(error) if !error.is_definite_refusal() => {
+                let message = format!("the signatures of an earlier chart were not deleted: {error}");
+                Err(JobEnd::External { message, retry_after: None })
+            }
+            _ => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,35 @@
+//! Reads the keys of a Target, and converts the record of signatures in the status of a RenderArtifact.
+
+use oci_registry::StoredSignatures;
+use solar_api::ChartSignatures;
+use solar_core::object::ObjectName;
+use solar_render::TargetKeys;
+
+use super::access::{self, AccessError};
+use super::app::App;
+
+/// Returns the keys of `target`. The caller has checked that it may use the Registry that names `secret`.
+pub async fn keys(app: &App, secret: &ObjectName, target: &ObjectName) -> Result<TargetKeys, AccessError> {
+    let unusable = |problem| AccessError::SigningSecret { secret: secret.clone(), problem };
+    let found = match access::read_secret(app, secret).await {
+        Err(AccessError::SecretNotFound(_)) => return Err(unusable("it does not exist".to_owned())),
+        found => found?,
+    };
+    let entries = found.data.iter().flatten().map(|(name, value)| (name.as_str(), value.0.as_slice()));
+    TargetKeys::derive(entries, &target.namespace, &target.name).map_err(|error| unusable(error.to_string()))
+}
+
+/// Returns `stored` for the status.
+pub fn to_status(stored: &StoredSignatures) -> ChartSignatures {
+    let manifests = stored.manifests.iter().map(|digest| digest.as_str().to_owned()).collect();
+    ChartSignatures { chart: stored.subject.as_str().to_owned(), manifests }
+}
+
+/// Returns the signatures in a status, without those that have an invalid digest.
+pub fn from_status(recorded: &[ChartSignatures]) -> Vec<StoredSignatures> {
+    let parse = |recorded: &ChartSignatures| {
+        let manifests = recorded.manifests.iter().map(|digest| digest.parse().ok()).collect::<Option<_>>()?;
+        Some(StoredSignatures { subject: recorded.chart.parse().ok()?, manifests })
+    };
+    recorded.iter().filter_map(parse).collect()
+}

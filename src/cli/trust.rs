@@ -1,0 +1,43 @@
+//! The objects with which a cluster verifies its bootstrap charts.
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use serde_json::{Map, Value, json};
+use solar_api::Target;
+use solar_api::conditions::ready;
+use solar_core::condition;
+
+/// The name of the Secret with the certificates.
+pub(super) const SECRET: &str = "bootstrap-trust";
+
+/// Returns the field `verify` of the OCIRepository, as YAML.
+pub(super) fn verify_field() -> String {
+    format!("  verify:\n    provider: notation\n    secretRef:\n      name: {SECRET}\n")
+}
+
+/// Returns the Secret with the certificates of `target` and the trust policy. It has `data` and not `stringData`, so that
+/// applying it removes old certificates.
+///
+/// # Errors
+/// Says why the Target has no certificates.
+pub(super) fn secret(target: &Target, flux_namespace: &str) -> Result<Value, String> {
+    let status = target.status.clone().unwrap_or_default();
+    if status.certificates.is_empty() {
+        let unready = condition::find(&status.conditions, ready::TYPE).filter(|ready| ready.status != "True");
+        let why = unready.map(|ready| format!(" Its state: {}", ready.message)).unwrap_or_default();
+        return Err(solar_explain::escape::line(&format!(
+            "Target {} has no status.certificates yet, although its Registry signs charts. \
+             Try again in a moment, or check the Secret in the Registry's spec.signingSecretRef.{why}",
+            target.metadata.name.as_deref().unwrap_or_default()
+        )));
+    }
+    let policy = ("trustpolicy.json".to_owned(), solar_render::TRUST_POLICY.to_owned());
+    let files = status.certificates.into_iter().chain([policy]);
+    let data: Map<_, _> = files.map(|(name, text)| (name, STANDARD.encode(text).into())).collect();
+    Ok(json!({
+        "apiVersion": "v1",
+        "kind": "Secret",
+        "metadata": { "name": SECRET, "namespace": flux_namespace },
+        "data": data,
+    }))
+}
