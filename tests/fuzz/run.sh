@@ -12,7 +12,7 @@ for option in level=4 inline-8bit-counters pc-table trace-compares; do
 done
 RUSTFLAGS=$flags CARGO_TARGET_DIR=$target ${CARGO:-cargo} build --release --target "$host"
 
-mkdir -p "$target"/corpus/{kptfile,yaml,resource_list,descriptor,template,git_response} "$target"/failures
+mkdir -p "$target"/corpus/{kptfile,yaml,resource_list,descriptor,template,git_response,image_layout} "$target"/failures
 # The initial inputs are the files in the test cases.
 for case in ../../crates/krm/tests/cases/*.txt; do
     awk -v out="$target/corpus" -v case="$(basename "$case" .txt)" '
@@ -36,8 +36,18 @@ for last in 200 201; do
 done
 in_repository pack-objects -q --all --stdout --delta-base-offset </dev/null >"$target/corpus/git_response/pack"
 in_repository upload-pack --advertise-refs . >"$target/corpus/git_response/refs"
+# A manifest, an index that names it, and a file with both.
+layout=$repository/layout seeds=$target/corpus/image_layout
+digest() { sha256sum "$1" | cut -c 1-64; }
+mkdir -p "$layout/blobs/sha256" && printf '{}' >"$layout/config"
+printf '{"schemaVersion":2,"config":{"mediaType":"a","digest":"sha256:%s","size":2},"layers":[]}' "$(digest "$layout/config")" >"$seeds/manifest"
+printf '{"schemaVersion":2,"manifests":[{"mediaType":"a","digest":"sha256:%s","size":1,"annotations":{"org.opencontainers.image.ref.name":"a.example/b:c"}}]}' \
+    "$(digest "$seeds/manifest")" | tee "$layout/index.json" >"$seeds/index"
+printf '{"indexDigest":"sha256:%s"}' "$(digest "$seeds/index")" >"$layout/oci-layout"
+for blob in "$layout/config" "$seeds/manifest"; do cp "$blob" "$layout/blobs/sha256/$(digest "$blob")"; done
+tar -C "$layout" --format ustar -b 1 -cf "$seeds/file" oci-layout index.json blobs
 
-for name in ${TARGETS:-kptfile yaml resource_list descriptor template git_response}; do
+for name in ${TARGETS:-kptfile yaml resource_list descriptor template git_response image_layout}; do
     echo "=== $name"
     "$target/$host/release/$name" -max_total_time="${SECONDS_EACH:-60}" -max_len=20000 -timeout=10 -rss_limit_mb=1024 \
         -artifact_prefix="$target/failures/$name-" -print_final_stats=1 "$target/corpus/$name"

@@ -1,5 +1,7 @@
 //! The full address of an artifact, as `oci-client` parses it.
 
+use std::fmt;
+
 use super::Reference;
 
 /// Stands in for the host. The parser knows no IPv6 addresses, and takes a host without a dot for a part of the
@@ -28,6 +30,12 @@ impl Address {
             None => Reference::tag(parsed.tag()?),
         };
         Some(Self { host: host.to_owned(), repository: parsed.repository().to_owned(), reference })
+    }
+}
+
+impl fmt::Display for Address {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}/{}{}", self.host, self.repository, self.reference)
     }
 }
 

@@ -8,6 +8,7 @@ use super::auth::Access;
 use super::error::{OciError, OciErrorKind, Operation};
 use super::redact::redact;
 use super::response::{self, ErrorBody, Source};
+use super::transfer::Streamed;
 use super::types::Endpoint;
 use super::{Reference, check_repository, check_tag, retry_after};
 
@@ -29,11 +30,12 @@ pub(super) struct Message {
     pub(super) url: Url,
     pub(super) headers: HeaderMap,
     pub(super) body: Bytes,
+    pub(super) streamed: Option<Streamed>,
 }
 
 impl Message {
     pub(super) fn new(method: Method, url: Url) -> Self {
-        Self { method, url, headers: HeaderMap::new(), body: Bytes::new() }
+        Self { method, url, headers: HeaderMap::new(), body: Bytes::new(), streamed: None }
     }
 
     pub(super) fn header(mut self, name: header::HeaderName, value: &'static str) -> Self {

@@ -168,12 +168,23 @@ impl RegistryClient {
         repository: &str,
         digest: &Digest,
     ) -> Result<bool, OciError> {
+        Ok(self.head_blob(endpoint, repository, digest).await?.unwrap_or(true))
+    }
+
+    /// Returns whether a blob exists, or `None` if the registry rejects HEAD.
+    pub(super) async fn head_blob(
+        &self,
+        endpoint: &Endpoint,
+        repository: &str,
+        digest: &Digest,
+    ) -> Result<Option<bool>, OciError> {
         let call = Call::new(Operation::Head, Access::Pull, (endpoint, repository), SMALL_BODY);
         let url = call.url(&format!("blobs/{digest}"))?;
         let response = self.call(&call, &Message::new(Method::HEAD, url)).await?;
         match response.status().as_u16() {
-            404 => Ok(false),
-            200..=299 | 400 | 405 | 406 | 501 => Ok(true),
+            404 => Ok(Some(false)),
+            200..=299 => Ok(Some(true)),
+            400 | 405 | 406 | 501 => Ok(None),
             _ => Err(call.status_error(&response)),
         }
     }

@@ -6,12 +6,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::{Bytes, BytesMut};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::client::RegistryClient;
 use super::http_download::HttpDownloads;
 use super::proxy::ProxyRules;
 use super::session::Timeouts;
-use super::transport::{Transport, TransportError};
+use super::transport::{ByteStream, Transport, TransportError};
 
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) const USER_AGENT: &str = concat!("solar-controller/", env!("CARGO_PKG_VERSION"));
@@ -137,15 +138,49 @@ impl Transport for HttpTransport {
             result => result,
         }
     }
+
+    async fn upload(
+        &self,
+        request: http::Request<ByteStream>,
+        limit: usize,
+    ) -> Result<http::Response<Bytes>, TransportError> {
+        let body = |chunks: ByteStream| reqwest::Body::wrap_stream(chunks.map_err(|_| "the body has failed"));
+        exchange(&self.client(), request.map(body), limit).await
+    }
+
+    async fn download(
+        &self,
+        request: http::Request<Bytes>,
+        limit: usize,
+    ) -> Result<(http::Response<Bytes>, ByteStream), TransportError> {
+        let mut response = execute(&self.client(), request).await?;
+        if !response.status().is_success() {
+            return Ok((collect(response, limit).await?, stream::empty().boxed()));
+        }
+        Ok((with_body(&mut response, Bytes::new()), response.bytes_stream().map_err(failure).boxed()))
+    }
 }
 
 async fn exchange(
     client: &reqwest::Client,
-    request: http::Request<Bytes>,
+    request: http::Request<impl Into<reqwest::Body>>,
     limit: usize,
 ) -> Result<http::Response<Bytes>, TransportError> {
+    collect(execute(client, request).await?, limit).await
+}
+
+async fn execute(
+    client: &reqwest::Client,
+    request: http::Request<impl Into<reqwest::Body>>,
+) -> Result<reqwest::Response, TransportError> {
     let request = request.try_into().map_err(|error| TransportError::Unreachable(cause_of(error)))?;
-    let mut response = client.execute(request).await.map_err(failure)?;
+    client.execute(request).await.map_err(failure)
+}
+
+async fn collect(
+    mut response: reqwest::Response,
+    limit: usize,
+) -> Result<http::Response<Bytes>, TransportError> {
     let length = response.content_length().map_or(0, |length| usize::try_from(length).unwrap_or(usize::MAX));
     if length > limit && response.status().is_success() {
         return Err(TransportError::TooLarge);
@@ -161,10 +196,15 @@ async fn exchange(
         }
         body.extend_from_slice(&chunk);
     }
-    let mut answer = http::Response::new(body.freeze());
+    Ok(with_body(&mut response, body.freeze()))
+}
+
+/// Takes the status and the headers of `response`.
+fn with_body(response: &mut reqwest::Response, body: Bytes) -> http::Response<Bytes> {
+    let mut answer = http::Response::new(body);
     *answer.status_mut() = response.status();
     *answer.headers_mut() = std::mem::take(response.headers_mut());
-    Ok(answer)
+    answer
 }
 
 pub(super) fn failure(error: reqwest::Error) -> TransportError {

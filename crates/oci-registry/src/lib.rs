@@ -4,6 +4,9 @@
 //! the size of every response. Errors contain no secrets. [`untag()`] deletes one tag without affecting others, even on
 //! registries that can only delete by digest.
 //!
+//! [`RegistryClient::upload`] and [`RegistryClient::download`] stream blobs of any size, and [`image_layout`] keeps
+//! artifacts in a file.
+//!
 //! Requests go through a [`Transport`]. Tests and wrappers provide their own. [`RegistryClient::over_http`] uses real
 //! connections, and downloads the content of blobs with the crate `oci-client`.
 //!
@@ -31,6 +34,7 @@ mod error;
 mod file;
 mod http_download;
 mod http_transport;
+pub mod image_layout;
 mod proxy;
 mod push;
 mod redact;
@@ -41,6 +45,7 @@ mod same_registry;
 mod session;
 mod signatures;
 mod tags;
+mod transfer;
 mod transport;
 mod types;
 mod untag;
@@ -62,7 +67,8 @@ pub use same_registry::SameRegistryError;
 pub use session::Timeouts;
 pub use signatures::{Signatures, StoredSignatures};
 pub use tags::Catalog;
-pub use transport::{Transport, TransportError, is_conclusive};
+pub use transfer::TransferError;
+pub use transport::{ByteStream, Transport, TransportError, is_conclusive};
 pub use types::{DeleteOutcome, Endpoint, Manifest};
 pub use untag::{
     UntagError, UntagOutcome, UntagProgress, UntagRequest, check_deletion, delete_signatures, untag,

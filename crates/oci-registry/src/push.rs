@@ -133,7 +133,7 @@ impl RegistryClient {
     }
 
     /// Begins an upload, and returns the URL for its content.
-    async fn begin_upload(&self, call: &Call<'_>) -> Result<Url, OciError> {
+    pub(super) async fn begin_upload(&self, call: &Call<'_>) -> Result<Url, OciError> {
         let start = call.url("blobs/uploads/")?;
         // The HTTP client would leave out the length of an empty body. Some load balancers answer that with 411.
         let message = Message::new(Method::POST, start.clone()).header(header::CONTENT_LENGTH, "0");

@@ -103,7 +103,11 @@ impl RegistryClient {
         result.unwrap_or_else(|_| Err(call.error(OciErrorKind::TimedOut { after })))
     }
 
-    async fn send_authorized(&self, call: &Call<'_>, message: &Message) -> Result<Response<Bytes>, OciError> {
+    pub(super) async fn send_authorized(
+        &self,
+        call: &Call<'_>,
+        message: &Message,
+    ) -> Result<Response<Bytes>, OciError> {
         let is_read = call.access == Access::Pull && !call.repository.is_empty();
         let call = &Call { access: if is_read { self.read_access } else { call.access }, ..*call };
         let Call { access, endpoint, repository, .. } = *call;
@@ -178,7 +182,10 @@ impl RegistryClient {
         if let Some(value) = authorization.and_then(Authorization::header) {
             request.headers_mut().insert(header::AUTHORIZATION, value);
         }
-        let sent = self.transport.send(request, call.limit).await;
+        let sent = match &message.streamed {
+            None => self.transport.send(request, call.limit).await,
+            Some(streamed) => streamed.send(&*self.transport, request, call.limit).await,
+        };
         sent.map_err(|error| call.error(transport_failure(error, call.limit)))
     }
 

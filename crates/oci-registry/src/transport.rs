@@ -1,7 +1,12 @@
 //! The port for HTTP: one request and its response.
 
 use async_trait::async_trait;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt as _, TryStreamExt as _};
+
+/// A body in chunks.
+pub type ByteStream = BoxStream<'static, Result<Bytes, TransportError>>;
 
 /// Sends a request to the host in its URI and returns the complete response.
 ///
@@ -18,6 +23,27 @@ pub trait Transport: Send + Sync {
         request: http::Request<Bytes>,
         limit: usize,
     ) -> Result<http::Response<Bytes>, TransportError>;
+
+    /// Like [`Self::send`], for a request with a large body. By default the body is collected in memory.
+    async fn upload(
+        &self,
+        request: http::Request<ByteStream>,
+        limit: usize,
+    ) -> Result<http::Response<Bytes>, TransportError> {
+        let (head, chunks) = request.into_parts();
+        let body: BytesMut = chunks.try_collect().await?;
+        self.send(http::Request::from_parts(head, body.freeze()), limit).await
+    }
+
+    /// Like [`Self::send`], for a response with a large body, which continues in the stream. The limit does not apply to
+    /// a 2xx. By default the whole body is in the response.
+    async fn download(
+        &self,
+        request: http::Request<Bytes>,
+        _limit: usize,
+    ) -> Result<(http::Response<Bytes>, ByteStream), TransportError> {
+        Ok((self.send(request, usize::MAX).await?, stream::empty().boxed()))
+    }
 }
 
 /// Why there is no response. The causes contain no URLs and no headers.
