@@ -66,7 +66,7 @@ else
 	$(CONTAINER_TOOL) push '$(IMAGE)'
 endif
 
-bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, applications, hostile input, ui, memory of the cache
+bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, applications, hostile input, export and import, ui, memory of the cache
 	MIMALLOC_PURGE_DELAY=0 $(CARGO) bench --workspace --all-features
 	$(CARGO) test --workspace --all-features --test consumers -- with_an_agent --nocapture
 

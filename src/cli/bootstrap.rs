@@ -18,6 +18,7 @@ use solar_core::{condition, layout};
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
 use crate::cli::agent::manifests::agent_manifests;
 use crate::cli::connect::{ConnectArgs, Connection, TargetArgs, explain};
+use crate::cli::mirror::Mirror;
 use crate::cli::trust;
 
 /// Flags of `bootstrap`.
@@ -32,6 +33,9 @@ pub struct BootstrapArgs {
     /// How often the target cluster looks for a new version, such as 1m
     #[arg(long, default_value = "1m", value_parser = interval, value_name = "DURATION")]
     pub interval: String,
+    /// Pull all charts from this Registry, into which `import` pushes them: NAME in the Target's namespace, or NAMESPACE/NAME
+    #[arg(long, value_name = "REGISTRY")]
+    pub mirror: Option<String>,
     /// Also print the agent, which reports what runs on the cluster
     #[arg(long)]
     pub agent: bool,
@@ -267,18 +271,18 @@ pub(super) async fn objects(
     let registry = CachedRegistry::from(&stored);
     let repository = registry.repository(&layout::bootstrap_repository(name));
     let url = format!("oci://{}/{repository}", registry.hostname.host);
-    let bound = match bound_registries(&connection.client, name, target).await {
-        Ok(bound) => bound,
-        Err(problem) => {
-            crate::cli::warn(&solar_explain::escape::line(&format!(
-                "warning: further pull Secrets may be necessary, but RegistryBindings cannot be read: {problem}"
-            )));
-            Vec::new()
+    let (registry, source, bound, values) = match &args.mirror {
+        None => (registry, url.clone(), further_registries(connection, name, target).await, String::new()),
+        Some(reference) => {
+            let site = Mirror::read(connection, name, reference).await?;
+            let (source, values) = (site.url(&registry.hostname.host, &repository), site.values());
+            // The cluster pulls from nowhere else, and verifies the original signatures.
+            (CachedRegistry { signing: registry.signing, ..site.0 }, source, Vec::new(), values)
         }
     };
     let secrets = pull_secrets(bound.iter().chain([&registry]));
     let needs = bound.iter().chain([&registry]).flat_map(further_objects).collect();
-    let flux = manifests(name, &url, &registry, &secrets, needs, args);
+    let flux = manifests(name, &source, &registry, &secrets, needs, args) + &values;
     let yaml = if args.agent { flux + &agent_manifests(name, args) } else { flux };
     let options = bound.iter().chain([&registry]).flat_map(|it| &it.pull).flat_map(|it| &it.options);
     let further = options.flat_map(|it| [&it.cert_secret_name, &it.proxy_secret_name]).flatten();
@@ -292,6 +296,20 @@ pub(super) async fn get<K: Namespaced>(connection: &Connection, name: &ObjectNam
     let found = if name.is_possible() { api.get_opt(&name.name).await } else { Ok(None) };
     let found = found.map_err(|error| explain(&format!("{kind} {name}"), &connection.url, &error.into()))?;
     found.ok_or_else(|| format!("{kind} {name} does not exist in the cluster {}", connection.url))
+}
+
+/// Like [`bound_registries`], but only warns if they cannot be read.
+async fn further_registries(
+    connection: &Connection,
+    name: &ObjectName,
+    target: &Target,
+) -> Vec<CachedRegistry> {
+    bound_registries(&connection.client, name, target).await.unwrap_or_else(|problem| {
+        crate::cli::warn(&solar_explain::escape::line(&format!(
+            "warning: further pull Secrets may be necessary, but RegistryBindings cannot be read: {problem}"
+        )));
+        Vec::new()
+    })
 }
 
 /// Returns the Registries from which the charts of the Target pull, according to its RegistryBindings.

@@ -11,9 +11,12 @@ pub mod debug;
 pub mod dev;
 pub mod docs;
 pub mod election;
+pub mod export;
 pub mod flags;
 pub mod function_runner;
+pub mod import;
 mod input;
+mod mirror;
 pub mod package;
 mod package_get;
 pub mod package_sync;
@@ -25,6 +28,7 @@ pub mod rollout;
 pub mod run;
 pub mod status;
 pub mod trace;
+mod transfer;
 mod trust;
 pub mod ui;
 
@@ -44,6 +48,8 @@ use self::connect_cluster::ConnectClusterArgs;
 use self::crds::CrdsArgs;
 use self::debug::DebugArgs;
 use self::docs::DocsArgs;
+use self::export::ExportArgs;
+use self::import::ImportArgs;
 use self::package::PackageCommand;
 use self::plan::PlanArgs;
 use self::reference::ReferenceArgs;
@@ -109,6 +115,10 @@ pub enum Command {
     Agent(AgentArgs),
     /// Print what runs on a target cluster, as a TargetReport for kubectl apply
     Report(ReportArgs),
+    /// Write the charts and images of a Target to one file, for a cluster without a route to their registries
+    Export(ExportArgs),
+    /// Push a file of `export` to the registry of a disconnected site
+    Import(ImportArgs),
     /// Render a RenderTask manifest to a directory or a .tgz, without a cluster
     Render(RenderArgs),
     /// Render kpt packages without containers or kpt, and move them between folders and a cluster
@@ -190,6 +200,8 @@ pub fn run(cli: Cli) -> ExitCode {
         }
         Command::Agent(args) => return checked(args.target.full_name().map(drop), || agent::run(&args)),
         Command::Report(args) => return checked(args.target.full_name().map(drop), || report::run(&args)),
+        Command::Export(args) => return checked(args.target.reference().map(drop), || export::run(&args)),
+        Command::Import(args) => return checked(args.site().map(drop), || import::run(&args)),
         Command::Render(args) => render::run(&args),
         Command::Package(command) => package::run(command),
         Command::Crds(args) => crds::run(&args),

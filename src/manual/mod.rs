@@ -42,6 +42,7 @@ pub const PAGES: &[Page] = &[
     page!("discovery"),
     page!("reports"),
     page!("signing"),
+    page!("sites"),
     page!("ui"),
     page!("changes"),
     page!("rollouts"),

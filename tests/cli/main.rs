@@ -17,6 +17,9 @@ mod package;
 mod package_controller;
 mod package_git;
 mod package_sync;
+#[path = "../support/published.rs"]
+mod published;
+mod sites;
 mod ui;
 
 use std::io::{BufRead as _, BufReader, Write as _};

@@ -13,6 +13,7 @@ const MAX_UNPACKED: usize = 100 << 20;
 pub(crate) const CHART_LAYER: &str = "application/vnd.cncf.helm.chart.content.v1.tar+gzip";
 /// The type that Helm used before 3.7.
 const OLD_CHART_LAYER: &str = "application/tar+gzip";
+const IMAGES_ANNOTATION: &str = "artifacthub.io/images";
 
 /// What Chart.yaml says. Missing fields are empty.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -86,16 +87,12 @@ impl PackagedChart {
     }
 
     fn of_package(tgz: &[u8], allowance: &Allowance) -> Result<Self, Invalid> {
-        let files = archive::files(tgz, MAX_UNPACKED, allowance, is_chart_yaml)?;
-        let Some((_, chart)) = files.first().filter(|(_, chart)| chart.len() <= crate::locate::MAX_CONFIG)
-        else {
-            return invalid("the archive has no Chart.yaml of at most 1 MiB");
-        };
+        let chart = chart_yaml(tgz, allowance)?;
         if !tgz.starts_with(&[0x1f, 0x8b]) {
             return invalid("the chart is not compressed: use `helm package`");
         }
         allowance.take(tgz.len())?;
-        let chart = document_within("Chart.yaml", chart, allowance)?;
+        let chart = document_within("Chart.yaml", &chart, allowance)?;
         let metadata = ChartMetadata::of(&chart)?;
         let config = serde_json::json!({
             "apiVersion": text(&chart["apiVersion"]),
@@ -105,6 +102,26 @@ impl PackagedChart {
             "version": metadata.version,
         });
         Ok(Self { metadata, config: config.to_string().into_bytes(), tgz: tgz.to_vec() })
+    }
+}
+
+/// Returns the images that a packaged chart lists in its annotation `artifacthub.io/images`, as they are written.
+pub fn annotated_images(tgz: &[u8]) -> Result<Vec<String>, Invalid> {
+    let chart = document("Chart.yaml", &chart_yaml(tgz, &Allowance::default())?)?;
+    let annotation = text(&chart["annotations"][IMAGES_ANNOTATION]);
+    if annotation.trim().is_empty() {
+        return Ok(Vec::new());
+    }
+    match document(IMAGES_ANNOTATION, annotation.as_bytes())? {
+        Value::Array(images) => Ok(images.iter().map(|it| text(&it["image"])).collect()),
+        _ => invalid(format!("{IMAGES_ANNOTATION} is not a list")),
+    }
+}
+
+fn chart_yaml(tgz: &[u8], allowance: &Allowance) -> Result<Vec<u8>, Invalid> {
+    match archive::files(tgz, MAX_UNPACKED, allowance, is_chart_yaml)?.into_iter().next() {
+        Some((_, chart)) if chart.len() <= crate::locate::MAX_CONFIG => Ok(chart),
+        _ => invalid("the archive has no Chart.yaml of at most 1 MiB"),
     }
 }
 

@@ -18,7 +18,7 @@ mod reference;
 pub mod template;
 
 use allowance::{Allowance, Exceeded, may_have_aliases, most_nodes};
-pub use chart::{ChartMetadata, MAX_CHART, PackagedChart};
+pub use chart::{ChartMetadata, MAX_CHART, PackagedChart, annotated_images};
 pub use descriptor::{Access, Descriptor, MAX_DESCRIPTOR, Resource};
 pub use reference::ImageReference;
 

@@ -135,7 +135,8 @@ fn text<'a>(secret: &'a Secret, key: &'static str) -> Result<&'a str, Credential
     std::str::from_utf8(&bytes.0).map_err(|_| CredentialError::Malformed { key, fault: Fault::Utf8 })
 }
 
-fn of_docker_config(config: &str, host: &str, repository: &str) -> Result<Credentials, CredentialError> {
+/// Like [`of_secret`], for the text of Docker's `config.json`.
+pub fn of_docker_config(config: &str, host: &str, repository: &str) -> Result<Credentials, CredentialError> {
     let malformed = |fault| CredentialError::Malformed { key: DOCKER_CONFIG_KEY, fault };
     // The parser's error message would contain a part of the text.
     let config: Value = serde_json::from_str(config).map_err(|_| malformed(Fault::Json))?;

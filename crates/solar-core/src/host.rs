@@ -87,6 +87,18 @@ pub fn normalise(host: &str) -> String {
     }
 }
 
+/// Returns a normalised host as charts name it. A name without a dot gets its default port back, or Flux would take it for
+/// a part of a repository on Docker Hub.
+pub fn for_flux(host: &str, plain_http: bool) -> String {
+    let named_locally = host != "localhost" && !host.contains(['.', ':']);
+    let port = match (named_locally, plain_http) {
+        (false, _) => "",
+        (true, false) => ":443",
+        (true, true) => ":80",
+    };
+    format!("{host}{port}")
+}
+
 /// Splits an OCI repository into its normalised host and the path.
 ///
 /// `oci://` and trailing slashes are removed. The text before the first slash is the host, even without a dot or port.

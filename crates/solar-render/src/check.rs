@@ -74,8 +74,6 @@ fn is_label(name: &str) -> bool {
 }
 
 /// Returns the `oci://` URL of a repository, with a normalised host.
-///
-/// Flux takes a host without a dot or port for a repository on Docker Hub. Adding the port prevents that.
 pub(crate) fn repository_url(field: &str, repository: &str, insecure: bool) -> Result<String, RenderError> {
     let (host, path) = host::split_repository(repository);
     host::validate(&host).map_err(|error| {
@@ -97,13 +95,7 @@ pub(crate) fn repository_url(field: &str, repository: &str, insecure: bool) -> R
              digits, with dots, dashes and underscores between them"
         )));
     }
-    let named_locally = host != "localhost" && !host.contains(['.', ':']);
-    let port = match (named_locally, insecure) {
-        (false, _) => "",
-        (true, false) => ":443",
-        (true, true) => ":80",
-    };
-    Ok(format!("oci://{host}{port}/{path}"))
+    Ok(format!("oci://{}/{path}", host::for_flux(&host, insecure)))
 }
 
 fn is_repository_segment(segment: &str) -> bool {

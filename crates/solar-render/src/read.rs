@@ -97,6 +97,13 @@ pub fn read_release(tgz: &[u8]) -> Option<ReleaseContent> {
     Some(ReleaseContent { component: values.component.name, target_namespace: values.target_namespace })
 }
 
+/// Returns whether a bootstrap chart or a release chart obeys the value `mirror`, as those from template version 4 on do.
+pub fn accepts_mirror(tgz: &[u8]) -> bool {
+    let files = package::unpack(tgz).unwrap_or_default();
+    let mut templates = files.iter().filter(|(path, _)| path.starts_with("templates/"));
+    templates.any(|(_, text)| String::from_utf8_lossy(text).contains(".Values.mirror"))
+}
+
 /// Returns the name of a chart and its values.yaml.
 fn read<V: DeserializeOwned>(tgz: &[u8]) -> Option<(String, V)> {
     let files = package::unpack(tgz).ok()?;

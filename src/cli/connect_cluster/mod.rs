@@ -180,6 +180,7 @@ impl Job<'_> {
             agent: true,
             agent_image: Some(args.agent_image.clone()),
             read_only: args.read_only,
+            mirror: None,
             connect: args.connect.clone(),
         };
         let printed = bootstrap::objects(management, name, &target, &bootstrap_args).await?;

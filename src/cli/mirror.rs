@@ -1,0 +1,51 @@
+//! `bootstrap --mirror`: lets a cluster pull all charts from the registry of its site.
+
+use oci_registry::image_layout::mirror_path;
+use serde_json::json;
+use solar_api::{PullOptions, Registry};
+use solar_core::host;
+use solar_core::object::ObjectName;
+use solar_core::registry::CachedRegistry;
+
+use super::bootstrap;
+use super::connect::{Connection, reference};
+
+/// The Registry of a site.
+pub(super) struct Mirror(pub CachedRegistry);
+
+impl Mirror {
+    /// Reads the Registry `[NAMESPACE/]NAME`. The default namespace is that of `target`.
+    pub async fn read(connection: &Connection, target: &ObjectName, text: &str) -> Result<Self, String> {
+        let (namespace, name) = reference("registry", text, None)?;
+        let name = ObjectName::new(namespace.unwrap_or(&target.namespace), name);
+        let registry = CachedRegistry::from(&bootstrap::get::<Registry>(connection, &name).await?);
+        registry
+            .hostname
+            .validate()
+            .map_err(|error| format!("Registry {name} cannot be a mirror: {error}"))?;
+        Ok(Self(registry))
+    }
+
+    fn base(&self) -> String {
+        let CachedRegistry { hostname, plain_http, .. } = &self.0;
+        let url = format!("oci://{}/{}", host::for_flux(&hostname.host, *plain_http), hostname.path);
+        url.trim_end_matches('/').to_owned()
+    }
+
+    /// Returns the URL of a repository's copy.
+    pub fn url(&self, host: &str, repository: &str) -> String {
+        format!("{}/{}", self.base(), mirror_path(host, repository))
+    }
+
+    /// Returns the field `values` of the HelmRelease `bootstrap`, as YAML.
+    pub fn values(&self) -> String {
+        let mut mirror = json!({ "url": self.base(), "insecure": self.0.plain_http });
+        if let Some(pull) = &self.0.pull {
+            let secret = pull.secret.as_deref().map(|name| ("pullSecretName", name));
+            for (field, text) in pull.options.iter().flat_map(PullOptions::fields).chain(secret) {
+                mirror[field] = text.into();
+            }
+        }
+        format!("  values:\n    mirror: {mirror}\n")
+    }
+}

@@ -1,0 +1,194 @@
+//! What `export` and `import` share: access to registries, parallel transfers, and their progress.
+
+mod progress;
+
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::path::{Path, PathBuf};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
+
+use clap::Args;
+use oci_registry::image_layout::LayoutFile;
+use oci_registry::{Credentials, Endpoint, HttpOptions, OciError, OciErrorKind, RegistryClient, Timeouts};
+use solar_core::credential::{self, CredentialError, Fault};
+use tokio::runtime::{self, Runtime};
+use tokio_util::sync::CancellationToken;
+
+pub(super) use self::progress::{Progress, size};
+use super::input;
+use crate::adapters::rng;
+
+/// How many transfers run at once. Each has a thread, because hashing limits their speed.
+const TRANSFERS: usize = 4;
+/// A registry may need minutes to move a large blob into its storage.
+const TIMEOUTS: Timeouts = Timeouts { read: Duration::from_secs(60), write: Duration::from_secs(300) };
+
+/// How to reach registries.
+#[derive(Clone, Debug, Args)]
+pub struct RegistryArgs {
+    /// Credentials for registries in the format of Docker, such as ~/.docker/config.json; none by default
+    #[arg(long, value_name = "FILE")]
+    pub registry_config: Option<PathBuf>,
+    /// PEM file with a certificate authority to trust for registries, in addition to those of the system
+    #[arg(long, value_name = "FILE")]
+    pub registry_ca_file: Option<PathBuf>,
+}
+
+/// A client, with the user's credentials and a runtime.
+pub(super) struct Registries {
+    pub client: RegistryClient,
+    pub runtime: Runtime,
+    /// The path and the text of Docker's configuration.
+    config: Option<(PathBuf, String)>,
+}
+
+impl RegistryArgs {
+    /// Reads the files. Sends no request yet.
+    pub(super) fn open(&self) -> Result<Registries, String> {
+        let config = self.registry_config.as_ref().map(|path| match input::text(path) {
+            Ok(text) => Ok((path.clone(), text)),
+            Err(why) => Err(format!("cannot read {}: {why}", path.display())),
+        });
+        let runtime = runtime::Builder::new_multi_thread().worker_threads(TRANSFERS).enable_all().build();
+        let runtime = runtime.map_err(|error| format!("cannot start: {error}"))?;
+        let options = HttpOptions { ca_file: self.registry_ca_file.clone(), timeouts: TIMEOUTS };
+        let client = runtime.block_on(async { RegistryClient::over_http(&options) });
+        let jitter = rng::seeded(std::process::id().into(), "transfers");
+        let client = client.map_err(|error| error.to_string())?.with_retries(jitter);
+        Ok(Registries { client, runtime, config: config.transpose()? })
+    }
+}
+
+/// How to log in to a repository.
+#[derive(Debug, PartialEq)]
+enum Login {
+    With(Credentials),
+    /// Anonymously, which is enough for public repositories. The text says why.
+    Without(String),
+}
+
+fn login(config: Option<&(PathBuf, String)>, host: &str, repository: &str) -> Result<Login, String> {
+    let Some((path, text)) = config else {
+        return Ok(Login::Without("Pass credentials with --registry-config".to_owned()));
+    };
+    let path = path.display();
+    match credential::of_docker_config(text, host, repository) {
+        Ok(credentials) => Ok(Login::With(credentials)),
+        Err(CredentialError::Malformed {
+            fault: fault @ (Fault::Helper | Fault::NoCredential | Fault::Auths),
+            ..
+        }) => Ok(Login::Without(format!("{path} has no credentials for {host}: {fault}"))),
+        Err(CredentialError::Malformed { fault, .. }) => {
+            Err(format!("cannot use {path} for {host}: {fault}"))
+        }
+        Err(_) => Ok(Login::Without(format!("{path} has no entry for {host}"))),
+    }
+}
+
+impl Registries {
+    /// Returns the endpoint for a repository, with its credentials if there are any.
+    pub fn endpoint(&self, host: &str, repository: &str, plain_http: bool) -> Result<Endpoint, String> {
+        let anonymous = Endpoint::anonymous(host, plain_http);
+        Ok(match login(self.config.as_ref(), host, repository)? {
+            Login::With(credentials) => anonymous.with_credentials(credentials),
+            Login::Without(_) => anonymous,
+        })
+    }
+
+    /// Describes a failed request. If it lacked credentials or failed at TLS, the text says what to do.
+    pub fn explain(&self, error: &OciError) -> String {
+        let has_cause =
+            |word| matches!(&error.kind, OciErrorKind::Unreachable { cause } if cause.contains(word));
+        match login(self.config.as_ref(), &error.host, &error.repository) {
+            Ok(Login::Without(why)) if error.is_unauthorized() => format!("{error}. {why}"),
+            _ if has_cause("UnknownIssuer") => format!("{error}. Pass its CA with --registry-ca-file"),
+            _ if has_cause("InvalidContentType") => {
+                format!(
+                    "{error}. If it has no TLS, write http:// before its host, or mark the resource as insecure"
+                )
+            }
+            _ => error.to_string(),
+        }
+    }
+
+    /// Does `work` for several items at once, and returns the results in their order. The first failure cancels the rest.
+    pub fn for_each<T: Sync, R: Send>(
+        &self,
+        items: &[T],
+        work: impl AsyncFn(&T) -> Result<R, String> + Sync,
+    ) -> Result<Vec<R>, String> {
+        let (waiting, failed) = (Mutex::new(items.iter().enumerate()), CancellationToken::new());
+        let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
+        let results = Mutex::new(BTreeMap::new());
+        let worker = || {
+            while let Some((position, item)) = next()
+                && let Some(result) = self.runtime.block_on(failed.run_until_cancelled(work(item)))
+            {
+                if result.is_err() {
+                    failed.cancel();
+                }
+                results.lock().unwrap_or_else(PoisonError::into_inner).insert(position, result);
+            }
+        };
+        std::thread::scope(|scope| {
+            for _ in 0..TRANSFERS {
+                scope.spawn(worker);
+            }
+        });
+        results.into_inner().unwrap_or_else(PoisonError::into_inner).into_values().collect()
+    }
+}
+
+/// Reads the structure of a file of `export`.
+pub(super) fn read_file(path: &Path) -> Result<LayoutFile, String> {
+    let unreadable = |error| format!("cannot read {}: {error}", path.display());
+    if !path.metadata().map_err(unreadable)?.is_file() {
+        return Err(format!(
+            "{} is not a regular file. Join the parts of a split file first",
+            path.display()
+        ));
+    }
+    LayoutFile::read(File::open(path).map_err(unreadable)?).map_err(|error| damaged(path, &error))
+}
+
+/// Says that the file at `path` is refused.
+pub(super) fn damaged(path: &Path, why: &dyn std::fmt::Display) -> String {
+    format!("{} is not an intact file of `export`: {why}. Copy or export it again", path.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_docker_config_gives_credentials_or_names_the_cause() {
+        let with =
+            || Ok(Login::With(Credentials::Basic { username: "me".into(), password: "sesame".into() }));
+        for config in [
+            r#"{"auths": {"r.example": {"auth": "bWU6c2VzYW1l"}}}"#,
+            r#"{"auths": {"https://r.example/v1/": {"username": "me", "password": "sesame"}}}"#,
+            r#"{"auths": {"r.example": {"auth": "bWU6c2VzYW1l"}}, "credsStore": "desktop"}"#,
+        ] {
+            assert_eq!(login(Some(&("c.json".into(), config.into())), "r.example", "a"), with(), "{config}");
+        }
+        for (config, is_anonymous, says) in [
+            (r#"{"auths": {"r.example": {}}, "credsStore": "desktop"}"#, true, "a credential helper"),
+            (r#"{"credHelpers": {"r.example": "ecr-login"}}"#, true, "a credential helper"),
+            (
+                r#"{"auths": {"other.example": {"auth": "bWU6c2VzYW1l"}}}"#,
+                true,
+                "c.json has no entry for r.example",
+            ),
+            (r#"{"auths": {"r.example": {"auth": "sesame!"}}}"#, false, "is not base64"),
+            (r#"{"auths": sesame"#, false, "cannot use c.json for r.example: it is not JSON"),
+        ] {
+            let said = match login(Some(&("c.json".into(), config.into())), "r.example", "a") {
+                Ok(Login::Without(why)) if is_anonymous => why,
+                Err(why) if !is_anonymous => why,
+                other => panic!("{config}: {other:?}"),
+            };
+            assert!(said.contains(says) && !said.contains("sesame"), "{said}");
+        }
+    }
+}

@@ -1,0 +1,366 @@
+//! `export` and `import`, between two embedded registries.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::process::Output;
+
+use oci_embedded::{Access, Behaviour, RegistryOperation, RegistryStore};
+use oci_registry::image_layout::hex;
+use oci_registry::{Artifact, Blob, Credentials, Digest, Endpoint, Reference};
+use serde_json::{Value, json};
+use tempfile::TempDir;
+
+use super::published::{Published, chart};
+use super::{Dev, program, text};
+
+const PASSWORD: &str = "open-sesame";
+const BOOTSTRAP: &str = "fleet/bootstrap-edge-1";
+
+struct Registry {
+    store: RegistryStore,
+    endpoint: Endpoint,
+}
+
+/// A Target with version 1, the registry of all its artifacts, and the empty registry of a site.
+struct Scene {
+    fleet: Published,
+    origin: Registry,
+    site: Registry,
+    folder: TempDir,
+    /// The digest of the first bootstrap chart.
+    bootstrap: Digest,
+}
+
+/// Returns an artifact with one layer that repeats `byte`.
+fn image(byte: u8, size: usize) -> Artifact {
+    Artifact::chart(&b"{}"[..], vec![byte; size], &BTreeMap::new())
+}
+
+fn large() -> Artifact {
+    image(1, 600_000)
+}
+
+impl Scene {
+    fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        let fleet = Published::start(folder.path());
+        let [origin, site] = [Access::basic("me", PASSWORD), Access::token("me", PASSWORD)].map(|access| {
+            let store = RegistryStore::new(Behaviour::default(), access);
+            let listener = fleet.runtime.block_on(tokio::net::TcpListener::bind("127.0.0.1:0")).unwrap();
+            let login = Credentials::Basic { username: "me".into(), password: PASSWORD.into() };
+            let endpoint = Endpoint::anonymous(listener.local_addr().unwrap().to_string(), true);
+            fleet.runtime.spawn(oci_embedded::serve(store.clone(), listener, std::future::pending()));
+            Registry { store, endpoint: endpoint.with_credentials(login) }
+        });
+        let (host, login) = (&origin.endpoint.host, json!({ "username": "me", "password": PASSWORD }));
+        let config = json!({ "auths": { host: login, format!("https://{}", site.endpoint.host): login } });
+        fs::write(folder.path().join("config.json"), format!("\u{feff}{config}\r\n")).unwrap();
+
+        let images = format!("  artifacthub.io/images: |\n    - name: a\n      image: {host}/annotated:1\n");
+        let annotated =
+            chart(&[("Chart.yaml", &format!("name: app\nversion: 1.0.0\nannotations:\n{images}"))]);
+        fleet.push(&origin.endpoint, "charts/app", "1.0.0", &annotated);
+        fleet.push(&origin.endpoint, "annotated", "1", &image(2, 10));
+        fleet.push(&origin.endpoint, "images/app", "any", &large());
+        let mut scene = Self { fleet, origin, site, folder, bootstrap: Digest::impossible() };
+        scene.bootstrap = scene.publish(1, "one");
+        scene
+    }
+
+    fn resource(&self, repository: &str, tag: &str) -> Value {
+        json!({ "repository": format!("{}/{repository}", self.origin.endpoint.host), "tag": tag, "insecure": true })
+    }
+
+    fn publish(&self, version: u32, message: &str) -> Digest {
+        let image = self.resource("images/app", &format!("@{}", large().digest()));
+        let resources = json!({ "chart": self.resource("charts/app", "1.0.0"), "image": image });
+        self.fleet.publish(&self.origin.endpoint, version, &resources, &json!({ "message": message }))
+    }
+
+    fn run(&self, arguments: &[&str]) -> Output {
+        let ran = program().args(arguments).current_dir(self.folder.path()).output().unwrap();
+        assert!(!(text(&ran.stdout) + &text(&ran.stderr)).contains(PASSWORD));
+        ran
+    }
+
+    fn export(&self, file: &str, more: &[&str]) -> Output {
+        let flags = ["--kubeconfig", "kubeconfig", "--registry-config", "config.json", "-o", file];
+        self.run(&[&["export", "fleet/edge-1"], &flags[..], more].concat())
+    }
+
+    fn import(&self, file: &str) -> Output {
+        let to = format!("{}/solar", self.site.endpoint.host);
+        self.run(&["import", file, "--to", &to, "--plain-http", "--registry-config", "config.json"])
+    }
+
+    fn read(&self, file: &str) -> Vec<u8> {
+        fs::read(self.folder.path().join(file)).unwrap()
+    }
+
+    fn write(&self, file: &str, content: impl AsRef<[u8]>) {
+        fs::write(self.folder.path().join(file), content).unwrap();
+    }
+
+    /// Returns the repository at the site for one of the origin.
+    fn mirrored(&self, repository: &str) -> String {
+        format!("solar/{}/{repository}", self.origin.endpoint.host.replace(':', "_"))
+    }
+
+    fn refuses_import(&self, file: &str, says: &[&str]) {
+        let before = self.site.store.all_tags();
+        fails(&self.import(file), says);
+        assert_eq!(self.site.store.all_tags(), before);
+    }
+
+    fn refuses_export(&self, more: &[&str], says: &[&str]) {
+        let files = || fs::read_dir(self.folder.path()).unwrap().count();
+        let before = files();
+        fails(&self.export("refused.tar", more), says);
+        assert_eq!(files(), before, "a file remains");
+    }
+}
+
+#[track_caller]
+fn succeeds(ran: &Output) -> String {
+    assert!(ran.status.success(), "{}", text(&ran.stderr));
+    text(&ran.stdout)
+}
+
+#[track_caller]
+fn fails(ran: &Output, says: &[&str]) {
+    let said = text(&ran.stderr);
+    assert_eq!(ran.status.code(), Some(1), "{said}");
+    assert!(says.iter().all(|part| said.contains(part)), "{says:?}: {said}");
+}
+
+#[test]
+fn a_file_carries_charts_signatures_and_images_and_the_bootstrap_tag_comes_last() {
+    let scene = Scene::new();
+    let (origin, host) = (&scene.origin.endpoint, &scene.origin.endpoint.host);
+    for (byte, repository) in [(3, "flag"), (4, "listed"), (5, BOOTSTRAP)] {
+        scene.fleet.push(origin, repository, "1", &image(byte, 10));
+    }
+    let signature = image(5, 10);
+    let listed = json!({
+        "mediaType": oci_registry::MANIFEST_MEDIA_TYPE,
+        "digest": signature.digest().as_str(),
+        "size": signature.manifest().len(),
+    });
+    let index = json!({ "schemaVersion": 2, "manifests": [listed] }).to_string();
+    let index = Blob::new(index, "application/vnd.oci.image.index.v1+json");
+    let signatures = format!("sha256-{}", hex(&scene.bootstrap));
+    let tag = Reference::tag(&signatures);
+    scene
+        .fleet
+        .runtime
+        .block_on(scene.fleet.client.push_manifest(origin, BOOTSTRAP, &tag, &index, &[]))
+        .unwrap();
+    scene.write("images.txt", format!("\u{feff}# for the site\r\n\r\n{host}/listed:1 # a comment\r\n"));
+
+    let ran = scene.export("may.tar", &["--image", &format!("{host}/flag:1"), "--images-from", "images.txt"]);
+    let printed = succeeds(&ran);
+    assert!(printed.contains("Release fleet/web") && printed.contains("Wrote 8 artifacts"), "{printed}");
+    assert_eq!(text(&ran.stderr), "", "there is no progress without a terminal");
+    assert!(!text(&scene.read("may.tar")).contains(PASSWORD));
+    succeeds(&scene.import("may.tar"));
+
+    let original = |repository: &str, tag: &str| {
+        let digest = scene.origin.store.resolve(repository, &Reference::tag(tag)).unwrap();
+        ((scene.mirrored(repository), tag.to_owned()), digest)
+    };
+    let pinned = (scene.mirrored("images/app"), format!("pinned-{}", hex(large().digest())));
+    let expected = BTreeMap::from([
+        original("annotated", "1"),
+        original("flag", "1"),
+        original("listed", "1"),
+        original("charts/app", "1.0.0"),
+        original("fleet/fleet/release-web", "v0.0.1"),
+        original(BOOTSTRAP, &signatures),
+        original(BOOTSTRAP, "v0.0.1"),
+        (pinned, large().digest().clone()),
+    ]);
+    assert_eq!(scene.site.store.all_tags(), expected);
+    let log = scene.site.store.log();
+    let last = log.iter().rfind(|it| it.operation == RegistryOperation::PutManifest).unwrap();
+    assert_eq!((&last.repository, &*last.reference), (&scene.mirrored(BOOTSTRAP), "v0.0.1"));
+
+    let writes = || {
+        [RegistryOperation::StartUpload, RegistryOperation::PutManifest].map(|it| scene.site.store.count(it))
+    };
+    let before = writes();
+    assert!(succeeds(&scene.import("may.tar")).contains("0 B were new"));
+    assert_eq!(writes(), before);
+}
+
+#[test]
+fn a_delta_for_new_values_is_small_and_a_damaged_early_or_old_file_changes_no_tag() {
+    let scene = Scene::new();
+    succeeds(&scene.export("may.tar", &[]));
+    scene.publish(2, "two");
+    succeeds(&scene.export("june.tar", &["--since", "may.tar"]));
+    scene.publish(3, "three");
+    succeeds(&scene.export("july.tar", &["--since", "june.tar"]));
+    let sizes = ["may.tar", "june.tar", "july.tar"].map(|file| scene.read(file).len());
+    assert_eq!(sizes.map(|size| size < 200 << 10), [false, true, true], "{sizes:?}");
+
+    let mut file = scene.read("may.tar");
+    let (middle, layer) = (file.len() / 2, Digest::of(&vec![1; 600_000]).to_string());
+    scene.write("cut.tar", &file[..middle]);
+    file[middle] = 0;
+    scene.write("damaged.tar", file);
+    scene.refuses_import("cut.tar", &["cut within", &layer]);
+    assert_eq!(scene.site.store.connections(), 0);
+    fails(&scene.run(&["import", "may.tar", "--to", &scene.site.endpoint.host]), &["If it has no TLS"]);
+    scene.refuses_import("damaged.tar", &["does not match its digest", &layer]);
+    scene.refuses_import("june.tar", &["the blob sha256:", "Import the earlier files first"]);
+    succeeds(&scene.import("may.tar"));
+    scene.refuses_import("damaged.tar", &[&layer]);
+    succeeds(&scene.import("june.tar"));
+    scene.refuses_import("may.tar", &["has bootstrap version 2", "older version 1"]);
+
+    scene.fleet.push(&scene.site.endpoint, &scene.mirrored(BOOTSTRAP), "v0.0.3", &image(9, 1));
+    scene.refuses_import("july.tar", &["another chart as bootstrap version 3"]);
+}
+
+#[test]
+fn an_export_that_would_be_incomplete_names_the_cause_and_leaves_no_file() {
+    let scene = Scene::new();
+    let (origin, host) = (&scene.origin.endpoint, &scene.origin.endpoint.host);
+    scene.refuses_export(&["--image", &format!("me:{PASSWORD}@{host}/a")], &["--image: "]);
+    scene.refuses_export(&["--since", "config.json"], &["config.json is not an intact file"]);
+    scene.write("helper.json", json!({ "auths": { host: {} }, "credsStore": "desktop" }).to_string());
+    scene.refuses_export(&["--registry-config", "helper.json"], &["401", "a credential helper"]);
+
+    scene.origin.store.remove_tag("annotated", "1");
+    let annotated = format!("{host}/annotated:1");
+    scene.refuses_export(&[], &[&format!("the image {annotated} of Release fleet/web")]);
+    succeeds(&scene.export("may.tar", &["--skip-image", &annotated]));
+
+    scene.fleet.push(origin, "plain", "1", &chart(&[("Chart.yaml", "name: app\nversion: 1.0.0")]));
+    scene.fleet.publish(origin, 2, &json!({ "chart": scene.resource("plain", "1") }), &json!({}));
+    let said = text(&scene.export("may.tar", &[]).stderr);
+    assert!(said.starts_with("warning: Release fleet/web lists no images"), "{said}");
+
+    scene.origin.store.set_faults(|request| match (request.operation, &*request.reference) {
+        (RegistryOperation::GetBlob, digest) if digest == Digest::of(b"{}").as_str() => {
+            oci_embedded::Fault::status(404, "BLOB_UNKNOWN")
+        }
+        _ => oci_embedded::Fault::None,
+    });
+    scene.refuses_export(&[], &["/plain:1 of Release fleet/web", "BLOB_UNKNOWN"]);
+    scene.origin.store.clear_faults();
+    scene.fleet.set_status(origin, 2, "True", &json!({ "first.crt": "PEM" }));
+    scene.refuses_export(&[], &["the signatures", "wait until"]);
+    scene.fleet.set_status(origin, 2, "False", &json!({}));
+    scene.refuses_export(&[], &["Target fleet/edge-1 is not Ready: as the test says"]);
+}
+
+#[test]
+fn charts_of_earlier_templates_are_refused() {
+    let scene = Scene::new();
+    let origin = &scene.origin.endpoint;
+    let old =
+        chart(&[("templates/releases.yaml", "{{ .Values.releases }}"), ("values.yaml", "a: .Values.mirror")]);
+    scene.fleet.push(origin, BOOTSTRAP, "v0.0.2", &old);
+    let spec = json!({
+        "type": "bootstrap",
+        "bootstrap": { "chart": { "name": "a", "version": "v0.0.2" }, "input": { "releases": {} } },
+        "baseURL": origin.host,
+        "repository": BOOTSTRAP,
+        "tag": "v0.0.2",
+        "plainHTTP": true,
+        "ownerKind": "Target",
+        "ownerName": "edge-1",
+        "ownerNamespace": "fleet",
+    });
+    let url = format!("oci://{}/{BOOTSTRAP}:v0.0.2", origin.host);
+    scene.fleet.install(
+        "RenderTask",
+        "old",
+        spec,
+        json!({ "chartURL": url, "digest": old.digest().as_str() }),
+    );
+    scene.fleet.set_status(origin, 2, "True", &json!({}));
+    scene.refuses_export(&[], &["cannot use a mirror", "Upgrade the controller"]);
+}
+
+#[test]
+fn the_signed_charts_of_a_controller_arrive_where_bootstrap_points_flux() {
+    let Some(kubectl) = test_bed::tool("kubectl") else { return };
+    let scene = Scene::new();
+    let _dev = Dev::start(&scene.folder.path().join("dev"), &["--no-examples"]);
+    let kubectl = |arguments: &[&str]| {
+        let mut command = std::process::Command::new(&kubectl);
+        command
+            .args(["--kubeconfig", "dev/kubeconfig", "--cache-dir", "cache", "-n", "fleet"])
+            .args(arguments);
+        succeeds(&command.current_dir(scene.folder.path()).output().unwrap())
+    };
+    let (origin, site) = (&scene.origin.endpoint.host, &scene.site.endpoint.host);
+    let named = |name: &str| json!({ "name": name });
+    let secret = |name: &str, data: Value| json!({ "apiVersion": "v1", "kind": "Secret", "metadata": named(name), "stringData": data });
+    let object = |kind: &str, name: &str, spec: Value| json!({ "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": kind, "metadata": named(name), "spec": spec });
+    let charts = json!({
+        "hostname": format!("{origin}/real"),
+        "plainHTTP": true,
+        "solarSecretRef": named("push"),
+        "signingSecretRef": named("signing"),
+        "targetPullSecretName": "charts-pull",
+    });
+    let mirror = json!({ "hostname": format!("{site}/solar"), "plainHTTP": true, "targetPullSecretName": "site-pull" });
+    let version = json!({
+        "componentRef": named("app"),
+        "tag": "1.0.0",
+        "entrypoint": { "resourceName": "chart", "type": "helm" },
+        "resources": { "chart": scene.resource("charts/app", "1.0.0") },
+    });
+    let objects = [
+        json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": named("fleet") }),
+        secret("push", json!({ "username": "me", "password": PASSWORD })),
+        secret("signing", json!({ "first": PASSWORD.repeat(4) })),
+        object("Registry", "charts", charts),
+        object("Registry", "site", mirror),
+        object(
+            "Component",
+            "app",
+            json!({ "scheme": "oci", "registry": origin, "repository": "charts/app" }),
+        ),
+        object("ComponentVersion", "app", version),
+        object("Release", "web", json!({ "componentVersionRef": named("app") })),
+        object("ReleaseBinding", "web", json!({ "targetRef": named("edge-1"), "releaseRef": named("web") })),
+        object("Target", "edge-1", json!({ "renderRegistryRef": named("charts") })),
+    ];
+    scene.write("objects.json", objects.map(|object| object.to_string()).concat());
+    kubectl(&["create", "--validate=false", "-f", "objects.json"]);
+    for what in ["condition=Ready", "jsonpath={.status.certificates}"] {
+        kubectl(&["wait", "target/edge-1", "--timeout=60s", "--for", what]);
+    }
+
+    let printed = succeeds(&scene.export("may.tar", &["--kubeconfig", "dev/kubeconfig"]));
+    assert!(printed.contains("signatures") && printed.contains("Wrote 5 artifacts"), "{printed}");
+    assert!(!text(&scene.read("may.tar")).contains(PASSWORD));
+    let bootstrap = |mirror| {
+        scene.run(&["bootstrap", "fleet/edge-1", "--kubeconfig", "dev/kubeconfig", "--mirror", mirror])
+    };
+    fails(&bootstrap("other"), &["Registry fleet/other does not exist"]);
+    let yaml = succeeds(&bootstrap("site"));
+    assert!(!yaml.contains("charts-pull"), "{yaml}");
+    assert_eq!(scene.site.store.connections(), 0);
+    succeeds(&scene.import("may.tar"));
+
+    let objects: Vec<Value> = serde_saphyr::from_multiple(&yaml).unwrap();
+    let spec = |kind: &str| &objects.iter().find(|object| object["kind"] == kind).unwrap()["spec"];
+    let (source, repository) = (spec("OCIRepository"), scene.mirrored(&format!("real/{BOOTSTRAP}")));
+    assert_eq!(source["url"], format!("oci://{site}/{repository}"));
+    assert_eq!(
+        (&source["secretRef"], &source["verify"]["provider"]),
+        (&named("site-pull"), &json!("notation"))
+    );
+    let mirror =
+        json!({ "url": format!("oci://{site}/solar"), "insecure": true, "pullSecretName": "site-pull" });
+    assert_eq!(spec("HelmRelease")["values"], json!({ "mirror": mirror }));
+    let chart = scene.site.store.resolve(&repository, &Reference::tag("v0.0.1")).unwrap();
+    assert!(
+        scene.site.store.resolve(&repository, &Reference::tag(format!("sha256-{}", hex(&chart)))).is_some()
+    );
+}
