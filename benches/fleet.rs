@@ -72,6 +72,7 @@ fn turn_on_signing(server: &Server) {
         (json!({ "name": "signing", "namespace": "platform" }), json!({ "first": "0".repeat(64) }));
     let secret = json!({ "apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": data });
     let mut registry = server.get_object("Registry", "platform", "charts").expect("the examples have it");
+    registry["metadata"]["resourceVersion"].take();
     registry["spec"]["signingSecretRef"] = json!({ "name": "signing" });
     for object in [secret, registry] {
         server.install(object).expect("the API server takes it");

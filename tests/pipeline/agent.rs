@@ -227,9 +227,15 @@ fn flux_is_asked_once_to_fetch_a_new_chart_unless_the_agent_is_read_only() {
     for (requests_fetches, expected) in [(true, 1), (false, 0)] {
         on_paused_time(move || async move {
             let scene = Scene::running(requests_fetches).await;
+            let stored = || scene.cluster.get_object("OCIRepository", "flux-system", "bootstrap").unwrap();
+            let mut verified = stored();
+            verified["metadata"]["resourceVersion"].take();
+            verified["spec"]["verify"] = json!({ "provider": "notation" });
+            scene.cluster.install(verified.clone()).unwrap();
             scene.set_chart(2);
             pass(Duration::from_millis(100)).await;
-            let source = scene.cluster.get_object("OCIRepository", "flux-system", "bootstrap").unwrap();
+            let source = stored();
+            assert_eq!(source["spec"], verified["spec"], "the agent keeps the verification");
             assert_eq!(
                 source["metadata"]["annotations"]["reconcile.fluxcd.io/requestedAt"].is_string(),
                 requests_fetches

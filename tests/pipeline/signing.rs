@@ -50,7 +50,7 @@ fn assert_signed(sim: &Simulation, version: u32, count: usize) -> BTreeSet<Strin
 
 fn notes(sim: &Simulation, reason: &str) -> Vec<String> {
     let events = sim.server.objects("Event").filter(|event| event["reason"] == reason);
-    events.map(|event| event["note"].as_str().unwrap().to_owned()).collect()
+    events.map(|event| event["message"].as_str().unwrap().to_owned()).collect()
 }
 
 #[test]
@@ -105,7 +105,9 @@ fn nothing_is_pushed_while_the_secret_is_missing_or_invalid() {
             let (status, reason, message) =
                 sim.condition("Target", "fleet", "one", "BootstrapReady").unwrap();
             assert!(status == "False" && reason == "Failed" && message.contains(why), "{reason}: {message}");
-            assert_eq!(target(&sim, "one")["status"]["cause"]["name"], "signing");
+            assert!(
+                sim.server.objects("RenderTask").any(|task| task["status"]["cause"]["name"] == "signing")
+            );
         };
         set_keys(&sim, &["first"]).await;
         let trusted = assert_signed(&sim, 1, 1);

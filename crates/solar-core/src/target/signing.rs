@@ -12,7 +12,7 @@ use super::registry::RenderRegistry;
 use super::releases::Releases;
 use super::view::View;
 
-const UNPINNED_CHART: &str = "UnpinnedChart";
+const UNPINNED_CHART_EVENT: &str = "UnpinnedChart";
 
 /// Sets the certificates with which the last pushed chart is signed. They stay as they are while that is unknown.
 pub(super) fn set_certificates(owned: &Owned, registry: &RenderRegistry, status: &mut api::TargetStatus) {
@@ -44,7 +44,7 @@ pub(super) fn unpinned(
          This concerns the Releases {}",
         names.join(", ")
     );
-    (!names.is_empty()).then(|| warning(UNPINNED_CHART, &note))
+    (!names.is_empty()).then(|| warning(UNPINNED_CHART_EVENT, &note))
 }
 
 impl TargetPlan {
