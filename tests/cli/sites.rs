@@ -288,6 +288,7 @@ fn charts_of_earlier_templates_are_refused() {
 fn the_signed_charts_of_a_controller_arrive_where_bootstrap_points_flux() {
     let Some(kubectl) = test_bed::tool("kubectl") else { return };
     let scene = Scene::new();
+    scene.site.store.enable_referrers();
     let _dev = Dev::start(&scene.folder.path().join("dev"), &["--no-examples"]);
     let kubectl = |arguments: &[&str]| {
         let mut command = std::process::Command::new(&kubectl);

@@ -66,7 +66,8 @@ impl Progress {
 fn line(verb: &str, done: u64, total: u64, elapsed: Duration) -> String {
     let filled = (done * BAR).checked_div(total).unwrap_or(BAR);
     let bar: String = (0..BAR).map(|at| if at < filled { '#' } else { '-' }).collect();
-    let rate = done.checked_div(elapsed.as_secs()).map(|rate| format!(", {}/s", size(rate)));
+    let millis = u64::try_from(elapsed.as_millis()).ok().filter(|millis| *millis >= 1000);
+    let rate = millis.map(|millis| format!(", {}/s", size(done.saturating_mul(1000) / millis)));
     format!("{verb} [{bar}] {} of {}{}", size(done), size(total), rate.unwrap_or_default())
 }
 
@@ -86,12 +87,12 @@ mod tests {
 
     #[test]
     fn the_line_has_a_bar_the_sizes_and_after_a_second_the_rate() {
-        for (done, total, seconds, expected) in [
+        for (done, total, millis, expected) in [
             (0, 0, 0, "Pulling [####################] 0 B of 0 B"),
             (1023, 1536, 0, "Pulling [#############-------] 1023 B of 1.5 KiB"),
-            (5 << 29, 10 << 30, 10, "Pulling [#####---------------] 2.5 GiB of 10.0 GiB, 256.0 MiB/s"),
+            (5 << 29, 10 << 30, 2500, "Pulling [#####---------------] 2.5 GiB of 10.0 GiB, 1.0 GiB/s"),
         ] {
-            assert_eq!(line("Pulling", done, total, Duration::from_secs(seconds)), expected);
+            assert_eq!(line("Pulling", done, total, Duration::from_millis(millis)), expected);
         }
     }
 }

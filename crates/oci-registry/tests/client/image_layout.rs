@@ -35,8 +35,10 @@ fn sample() -> Vec<u8> {
     file(&[("r.example:5000/a:v1", &chart("tgz"))], &Inventory::default())
 }
 
+type Blobs = BTreeMap<Digest, Vec<u8>>;
+
 /// Reads all of a file, and returns its entries and the content of its blobs.
-fn read(bytes: &[u8]) -> Result<(Vec<Entry>, BTreeMap<Digest, Vec<u8>>), String> {
+fn read(bytes: &[u8]) -> Result<(Vec<Entry>, Blobs), String> {
     let file = LayoutFile::read(Cursor::new(bytes)).map_err(|error| error.to_string())?;
     let mut blobs = BTreeMap::new();
     for (digest, extent) in &file.extents {
@@ -184,4 +186,18 @@ fn artifacts_beyond_the_limits_are_refused() {
     let mut foreign = part(&other, 1);
     foreign["mediaType"] = json!("application/vnd.docker.image.rootfs.foreign.diff.tar.gzip");
     assert_eq!(check(&image(vec![foreign]), &names(1)).unwrap().blobs().len(), 1);
+}
+
+#[test]
+fn a_blob_may_exceed_the_8_gib_of_a_classic_tar_header() {
+    let (blob, size) = (Digest::of(b"large"), 10_u64 << 30);
+    let config = json!({ "mediaType": "a", "digest": blob.as_str(), "size": size });
+    let manifest = Bytes::from(json!({ "schemaVersion": 2, "config": config, "layers": [] }).to_string());
+    let entries = vec![entry("r.example/a:1", &Digest::of(&manifest))];
+    let inventory = Inventory::new(entries, |_| Ok(manifest.clone())).unwrap();
+    // The gap takes no space.
+    let file = tempfile::tempfile().unwrap();
+    image_layout::write(&file, &inventory, &Inventory::default()).unwrap();
+    let read = LayoutFile::read(&file).unwrap();
+    assert!(read.extents.contains_key(&blob) && file.metadata().unwrap().len() > size);
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use oci_embedded::{Access, Behaviour, Fault, RegistryOperation};
 use oci_registry::{Digest, Endpoint, TransferError};
 
-use crate::support::{BOTH, REPOSITORY, Rig, http_client, patient};
+use crate::support::{BOTH, Front, REPOSITORY, Rig, http_client, patient};
 use crate::wire::{Wire, response};
 
 #[tokio::test]
@@ -70,5 +70,20 @@ async fn a_download_fails_unless_it_has_the_stated_digest_and_size() {
         let said =
             client.download(&endpoint, "a", (&digest, size), |_, _| Ok(())).await.unwrap_err().to_string();
         assert!(said.contains(expected), "{said}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_transfer_that_stands_still_times_out() {
+    let rig = Rig::new(Front::Memory, Behaviour::default()).await;
+    rig.store.set_faults(|request| match request.operation {
+        RegistryOperation::FinishUpload | RegistryOperation::GetBlob => Fault::Hang,
+        _ => Fault::None,
+    });
+    let (digest, chunks) = (Digest::of(b"one"), || std::iter::once(Ok(Bytes::from("one"))));
+    let upload = rig.registry.upload(&rig.endpoint, REPOSITORY, (&digest, 3), chunks).await;
+    let download = rig.registry.download(&rig.endpoint, REPOSITORY, (&digest, 3), |_, _| Ok(())).await;
+    for error in [upload, download].map(Result::unwrap_err) {
+        assert!(error.to_string().contains("no answer within"), "{error}");
     }
 }
