@@ -275,7 +275,7 @@ pub(super) async fn objects(
         None => (registry, url.clone(), further_registries(connection, name, target).await, String::new()),
         Some(reference) => {
             let site = Mirror::read(connection, name, reference).await?;
-            let (source, values) = (site.url(&registry.hostname.host, &repository), site.values());
+            let (source, values) = (site.url(&registry, &repository), site.values());
             // The cluster pulls from nowhere else, and verifies the original signatures.
             (CachedRegistry { signing: registry.signing, ..site.0 }, source, Vec::new(), values)
         }

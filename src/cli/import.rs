@@ -59,6 +59,10 @@ fn import(args: &ImportArgs) -> Result<(), String> {
         .and_then(|(last, others)| Some((last, layout::parse_bootstrap_tag(&last.tag())?, others)));
     let (bootstrap, version, others) =
         versioned.ok_or_else(|| damaged(&args.file, &"its last artifact is no bootstrap chart"))?;
+    if let Some(position) = transfer::beside_bootstrap(entries) {
+        let why = format!("{} is in the repository of its bootstrap chart", entries[position].address);
+        return Err(damaged(&args.file, &why));
+    }
     let mut registries = args.registries.open()?;
     registries.client = registries.client.for_push();
     let import = Import { args, site: &site, file: &file, registries: &registries };

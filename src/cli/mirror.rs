@@ -32,9 +32,10 @@ impl Mirror {
         url.trim_end_matches('/').to_owned()
     }
 
-    /// Returns the URL of a repository's copy.
-    pub fn url(&self, host: &str, repository: &str) -> String {
-        format!("{}/{}", self.base(), mirror_path(host, repository))
+    /// Returns the URL of the copy of a repository in `origin`.
+    pub fn url(&self, origin: &CachedRegistry, repository: &str) -> String {
+        let host = host::for_flux(&origin.hostname.host, origin.plain_http);
+        format!("{}/{}", self.base(), mirror_path(&host, repository))
     }
 
     /// Returns the field `values` of the HelmRelease `bootstrap`, as YAML.

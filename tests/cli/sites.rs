@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::io::Cursor;
 use std::process::Output;
 
 use oci_embedded::{Access, Behaviour, RegistryOperation, RegistryStore};
-use oci_registry::image_layout::hex;
+use oci_registry::image_layout::{self, Inventory, LayoutFile, hex};
 use oci_registry::{Artifact, Blob, Credentials, Digest, Endpoint, Reference};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -253,6 +254,58 @@ fn an_export_that_would_be_incomplete_names_the_cause_and_leaves_no_file() {
     scene.refuses_export(&[], &["the signatures", "wait until"]);
     scene.fleet.set_status(origin, 2, "False", &json!({}));
     scene.refuses_export(&[], &["Target fleet/edge-1 is not Ready: as the test says"]);
+}
+
+#[test]
+fn a_resource_neither_gets_credentials_without_tls_nor_shows_its_own() {
+    let scene = Scene::new();
+    let (origin, other) = (&scene.origin.endpoint, &scene.site.endpoint);
+    let publish = |version, further: Value| {
+        let resources = json!({ "chart": scene.resource("charts/app", "1.0.0"), "further": further });
+        scene.fleet.publish(origin, version, &resources, &json!({}));
+    };
+    scene.fleet.push(other, "private", "1", &image(3, 10));
+    publish(2, json!({ "repository": format!("{}/private", other.host), "tag": "1", "insecure": true }));
+    let allowed = format!("http://{}/private:1", other.host);
+    scene.refuses_export(&[], &["of Release fleet/web", &format!("without TLS, add --image {allowed}")]);
+    succeeds(&scene.export("may.tar", &["--image", &allowed]));
+
+    let repository = format!("me:{PASSWORD}@{}/charts/app", origin.host);
+    let helm = json!({ "name": "app", "version": "1.0.0" });
+    publish(3, json!({ "repository": repository, "tag": "1.0.0", "insecure": true, "helm": helm }));
+    scene.refuses_export(&[], &["the resource further of Release fleet/web", "is not of the form"]);
+}
+
+#[test]
+fn no_other_artifact_sets_a_tag_beside_the_bootstrap_chart() {
+    let scene = Scene::new();
+    scene.publish(2, "two");
+    let earlier = format!("{}/{BOOTSTRAP}:v0.0.9@{}", scene.origin.endpoint.host, scene.bootstrap);
+    scene
+        .refuses_export(&["--image", &earlier], &["v0.0.9 of --image is in the repository of the bootstrap"]);
+
+    succeeds(&scene.export("may.tar", &[]));
+    succeeds(&scene.import("may.tar"));
+    let base = LayoutFile::read(Cursor::new(scene.read("may.tar"))).unwrap().inventory;
+    let mut entries = base.entries().to_vec();
+    let mut higher = entries.last().unwrap().clone();
+    higher.address.reference = Reference::tag("v0.0.9");
+    entries.insert(0, higher);
+    let inventory = Inventory::new(entries, |digest| Ok(base.manifest(digest).bytes.clone())).unwrap();
+    let mut file = Cursor::new(Vec::new());
+    image_layout::write(&mut file, &inventory, &base).unwrap();
+    scene.write("higher.tar", file.into_inner());
+    scene.refuses_import("higher.tar", &["v0.0.9 is in the repository of its bootstrap chart"]);
+}
+
+#[test]
+fn the_mirror_of_a_host_without_a_dot_has_its_port_as_in_the_file() {
+    let scene = Scene::new();
+    scene.fleet.install("Registry", "charts", json!({ "hostname": "charts" }), json!({}));
+    scene.fleet.install("Registry", "site", json!({ "hostname": "site.example/solar" }), json!({}));
+    let ran = scene.run(&["bootstrap", "fleet/edge-1", "--kubeconfig", "kubeconfig", "--mirror", "site"]);
+    let yaml = succeeds(&ran);
+    assert!(yaml.contains(&format!("oci://site.example/solar/charts_443/{BOOTSTRAP}")), "{yaml}");
 }
 
 #[test]

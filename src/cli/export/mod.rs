@@ -14,8 +14,8 @@ use oci_registry::image_layout::{self, Inventory};
 use oci_registry::{Digest, TransferError};
 use solar_api::conditions::ready;
 use solar_api::{Registry, RenderTask, Target};
-use solar_core::condition;
 use solar_core::object::ObjectName;
+use solar_core::{condition, host};
 use solar_explain::escape;
 
 use self::source::Source;
@@ -72,13 +72,21 @@ fn export(args: &ExportArgs) -> Result<(), String> {
     let connection = args.connect.open()?;
     let name = args.target.name(&connection.namespace)?;
     let (mut wanted, is_signed) = connection.runtime.block_on(read_target(&connection, &name))?;
+    let own = wanted.iter().filter(|it| it.role >= Role::ReleaseChart);
+    let source = Source::new(&registries, own.chain(&further));
     wanted.extend(further);
 
-    let source = Source::new(&registries, &wanted);
     let found = find_all(&source, wanted, &skipped, is_signed)?;
     let (owners, entries): (Vec<&Wanted>, _) = wanted::entries(&found).into_iter().unzip();
     let inventory = Inventory::new(entries, |digest| Ok(source.manifest(digest)));
     let inventory = inventory.map_err(|error| format!("cannot export Target {name}: {error}"))?;
+    if let Some(position) = transfer::beside_bootstrap(inventory.entries()) {
+        return Err(format!(
+            "{} is in the repository of the bootstrap chart, where its tag could decide what the site runs. \
+             Remove it, or use --skip-image",
+            owners[position]
+        ));
+    }
     let base = base.map(|file| file.inventory).unwrap_or_default();
     let bytes = write(&args.output, &source, &owners, &inventory, &base)?;
 
@@ -205,7 +213,9 @@ async fn inspect(source: &Source<'_>, chart: &Wanted, digest: &Digest) -> Result
     });
     let images = listed.iter().enumerate().filter_map(|(index, text)| {
         let warn = |why: &String| warning(&format!("image {} of {chart} is left out: {why}", index + 1));
-        Wanted::image(&chart.owner, text).inspect_err(warn).ok()
+        let mut image = Wanted::image(&chart.owner, text).inspect_err(warn).ok()?;
+        image.plain_http |= chart.plain_http && image.address.host == host::normalise(&chart.address.host);
+        Some(image)
     });
     Ok(images.collect())
 }

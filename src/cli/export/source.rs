@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use bytes::Bytes;
 use oci_registry::image_layout::MAX_MANIFESTS;
 use oci_registry::{
-    Contents, Digest, Endpoint, OciError, Parts, Reference, chart_layer, is_placeholder_manifest,
+    Address, Contents, Digest, Endpoint, OciError, Parts, Reference, chart_layer, is_placeholder_manifest,
 };
 use solar_core::host;
 
@@ -16,7 +16,7 @@ use crate::cli::transfer::Registries;
 /// The registries, and the manifests that were read from them.
 pub(super) struct Source<'a> {
     pub registries: &'a Registries,
-    /// The hosts that a Registry, a resource or the user has declared to use plain HTTP.
+    /// The hosts that the Target's Registry or the user has declared to use plain HTTP.
     plain_hosts: BTreeSet<String>,
     manifests: Mutex<Manifests>,
 }
@@ -28,19 +28,34 @@ struct Manifests {
 }
 
 impl<'a> Source<'a> {
-    pub fn new(registries: &'a Registries, wanted: &[Wanted]) -> Self {
-        let plain = wanted.iter().filter(|it| it.plain_http);
+    /// Only the `trusted` artifacts decide whether a host gets credentials without TLS.
+    pub fn new<'w>(registries: &'a Registries, trusted: impl Iterator<Item = &'w Wanted>) -> Self {
+        let plain = trusted.filter(|it| it.plain_http);
         let plain_hosts = plain.map(|it| host::normalise(&it.address.host)).collect();
         Self { registries, plain_hosts, manifests: Mutex::default() }
     }
 
+    /// Returns whether only foreign input, such as a component descriptor, says that the host of `wanted` has no TLS.
+    fn withholds_credentials(&self, wanted: &Wanted) -> bool {
+        wanted.plain_http && !self.plain_hosts.contains(&host::normalise(&wanted.address.host))
+    }
+
     pub fn endpoint(&self, wanted: &Wanted) -> Result<Endpoint, String> {
         let host = host::normalise(&wanted.address.host);
+        if self.withholds_credentials(wanted) {
+            return Ok(Endpoint::anonymous(host, true));
+        }
         self.registries.endpoint(&host, &wanted.address.repository, self.plain_hosts.contains(&host))
     }
 
     /// Describes a failed request for `wanted`.
     pub fn unreadable(&self, wanted: &Wanted, error: &OciError) -> String {
+        if error.is_unauthorized() && self.withholds_credentials(wanted) {
+            let address = Address { reference: wanted.pulled_by(), ..wanted.address.clone() };
+            return format!(
+                "cannot read {wanted}: {error}. To send credentials to this host without TLS, add --image http://{address}"
+            );
+        }
         format!("cannot read {wanted}: {}", self.registries.explain(error))
     }
 

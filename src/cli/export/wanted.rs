@@ -82,11 +82,14 @@ impl Wanted {
 
     fn resource(owner: &str, resource: &ResolvedResourceAccess, is_entrypoint: bool) -> Result<Self, String> {
         let ResolvedResourceAccess { repository, tag, insecure, .. } = resource;
-        if is_entrypoint || resource.helm.is_some() {
-            let role = if is_entrypoint { Role::WorkloadChart } else { Role::OtherChart };
-            return Ok(Self::chart(role, owner, repository, tag, *insecure));
+        if is_entrypoint {
+            return Ok(Self::chart(Role::WorkloadChart, owner, repository, tag, *insecure));
         }
+        // Rendering has only checked the entrypoint. Any other address may contain a password, or an invalid digest.
         let image = Self::image(owner, &format!("{}:{tag}", repository.trim().trim_end_matches('/')))?;
+        if resource.helm.is_some() {
+            return Ok(Self::chart(Role::OtherChart, owner, repository, tag, *insecure));
+        }
         Ok(Self { plain_http: image.plain_http || *insecure, ..image })
     }
 

@@ -9,7 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use clap::Args;
-use oci_registry::image_layout::LayoutFile;
+use oci_registry::image_layout::{Entry, LayoutFile, hex};
 use oci_registry::{Credentials, Endpoint, HttpOptions, OciError, OciErrorKind, RegistryClient, Timeouts};
 use solar_core::credential::{self, CredentialError, Fault};
 use tokio::runtime::{self, Runtime};
@@ -150,6 +150,15 @@ pub(super) fn read_file(path: &Path) -> Result<LayoutFile, String> {
         ));
     }
     LayoutFile::read(File::open(path).map_err(unreadable)?).map_err(|error| damaged(path, &error))
+}
+
+/// Returns the position of an entry in the repository of the last one, the bootstrap chart, other than its signatures.
+///
+/// Flux installs the highest tag of that repository, so such an entry could roll a site back, and block all updates.
+pub(super) fn beside_bootstrap(entries: &[Entry]) -> Option<usize> {
+    let (bootstrap, others) = entries.split_last()?;
+    let (path, signatures) = (bootstrap.path(), format!("sha256-{}", hex(&bootstrap.manifest)));
+    others.iter().position(|entry| entry.path() == path && entry.tag() != signatures)
 }
 
 /// Says that the file at `path` is refused.
