@@ -3,7 +3,8 @@
 //! simple client that makes the necessary writes; then the same for one changed Release; then one changed Registry, a
 //! restart, an idle period, and an urgent change during a rollout. Each size has its own servers. Prints details, then
 //! the table of docs/performance.md, and asserts nothing. Arguments select the servers and sizes, for example `real 300
-//! 1000` or `embedded 10000`. If `BASELINE` names another build of the program, each size runs with that one first.
+//! 1000` or `embedded 10000`. With `far`, each request takes 20 ms longer, as in a cloud. If `BASELINE` names another
+//! build of the program, each size runs with that one first.
 #![allow(
     clippy::disallowed_methods,
     clippy::cast_possible_truncation,
@@ -13,6 +14,7 @@
     reason = "a measurement on the machine's clock"
 )]
 
+mod distance;
 #[path = "../../tests/support/program.rs"]
 mod program;
 mod simple_client;
@@ -25,6 +27,7 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use http::Method;
+use kube::config::Kubeconfig;
 use serde_json::{Value, json};
 use test_bed::{EXAMPLE_USERS, Generation, Registry};
 
@@ -266,6 +269,19 @@ const API: &str = "solar_api_requests_total{";
 const PUSHES: &str = "solar_oci_requests_total{operation=\"push_manifest\"";
 const OCI: &str = "solar_oci_requests_total{";
 
+/// Delays the requests of the controller and the simple client, to the API server and to the registry.
+fn move_far_away(cluster: &mut TestCluster) {
+    say("added to each request", format!("{:?}", distance::ROUND_TRIP));
+    cluster.registry = distance::far_from(&cluster.runtime, &cluster.registry);
+    let path = cluster.path("kubeconfig");
+    let text = std::fs::read_to_string(&path).expect("a kubeconfig");
+    let config = Kubeconfig::from_yaml(&text).expect("a kubeconfig");
+    let url = config.clusters.into_iter().find_map(|named| named.cluster?.server).expect("a server");
+    let near = url.split('/').nth(2).expect("a host");
+    let far = distance::far_from(&cluster.runtime, near);
+    std::fs::write(path, text.replace(near, &far)).expect("a kubeconfig");
+}
+
 /// Measures one fleet, and returns its row of the table.
 fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<String> {
     let Some(mut cluster) = TestCluster::without_crds(kind, "bench") else {
@@ -280,6 +296,9 @@ fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<
         cluster.registry = registry.host();
     }
     println!("{kind:?}: {targets} Targets with three shared releases");
+    if std::env::args().any(|argument| argument == "far") {
+        move_far_away(&mut cluster);
+    }
     cluster.install_crds();
     let processes = Processes::of(&cluster, registry.as_ref());
     let mut simple = SimpleClient::new(&cluster);
