@@ -166,3 +166,24 @@ fn input_that_changes_every_second_does_not_keep_other_changes_from_the_target()
         });
     }
 }
+
+#[test]
+fn a_rollout_advances_more_than_one_target_per_round_trip() {
+    on_paused_time(|| async {
+        let (targets, round_trip) = (100, Duration::from_millis(20));
+        let (server, store) = test_servers();
+        let sim = Simulation::over(server, store, options());
+        sim.server.add_fault(FaultRule::new(ApiFault::Delay(round_trip)).actor("controller"));
+        install_platform(&sim);
+        for number in 0..targets {
+            install_target(&sim, &format!("edge-{number:03}"), "charts");
+        }
+        // All Targets share the actor of one release chart.
+        let bound = |count| move |sim: &Simulation| sim.server.count("RenderArtifact") > count;
+        sim.until("half of the Targets have begun their bootstrap chart", bound(targets / 2)).await;
+        let began = Instant::now();
+        sim.until("all have", bound(targets)).await;
+        assert!(began.elapsed() < round_trip * 50, "{:?} for 50 Targets", began.elapsed());
+        sim.shut_down().await;
+    });
+}

@@ -359,7 +359,7 @@ fn targets_that_wait_for_a_shared_chart_do_not_reconcile_every_ten_seconds() {
         let sim = Simulation::new();
         install_platform(&sim);
         sim.until("the examples are ready", Simulation::all_ready).await;
-        let slow = FaultRule::new(Fault::Delay(Duration::from_secs(5)));
+        let slow = FaultRule::new(Fault::Delay(Duration::from_secs(14)));
         sim.server.add_fault(slow.verb(Verb::Create).resource("renderbindings"));
         for number in 0..200 {
             let name = format!("target-{number:03}");

@@ -500,7 +500,10 @@ impl<R: Reconciler> ObjectActor<R> {
                 }
             }
         }
-        self.place.take_if(|_| !is_unfinished);
+        match &mut self.place {
+            Some((place, _)) if is_unfinished => place.is_kept = true,
+            place => *place = None,
+        }
         self.actors.postpone_passivation(&self.key);
         self.renew_place();
         // Lets the next actor start.

@@ -1,14 +1,26 @@
 //! Decides which actor reconciles next.
 //!
 //! Every reconcile needs a slot. A reconcile that begins work, after a change or a timer, first needs a place, and the
-//! actor may keep that while the work is unfinished. There are half as many places as slots. A [`FairQueue`] divides
-//! each of them among the flows.
+//! actor may keep that while the work is unfinished. There are half as many places as slots, and up to three times that
+//! number while work is finished quickly. A [`FairQueue`] divides each of them among the flows.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 use actix::{Message, Recipient};
 use fair_queue::{Entry, FairQueue};
+use tokio::time::Instant;
+
+/// Work of several reconciles that is finished within this time has waited for the network rather than for a busy server.
+const QUICK: Duration = Duration::from_millis(500);
+
+/// Returns the number of places beyond the `usual` ones, after work of several reconciles has held one for `time`.
+///
+/// They are lost faster than they are gained, because the work that has begun meanwhile slows down every other change.
+fn extra_places(extra: usize, usual: usize, time: Duration) -> usize {
+    if time <= QUICK { (extra + 1).min(usual.saturating_mul(2)) } else { extra.saturating_sub(3) }
+}
 
 /// Why an actor begins work. `None` stands for a step of work that has begun already.
 pub(crate) type Cause = Option<Arc<str>>;
@@ -115,6 +127,8 @@ struct State {
     /// The number of actors in all queues, by kind.
     queued: BTreeMap<&'static str, usize>,
     last_number: u64,
+    /// See [`extra_places`].
+    extra_places: usize,
 }
 
 impl State {
@@ -145,7 +159,7 @@ impl Limiter {
         if self.limit == 0 { usize::MAX } else { self.limit }
     }
 
-    fn places(&self) -> usize {
+    fn usual_places(&self) -> usize {
         self.slots().div_ceil(2)
     }
 
@@ -156,7 +170,8 @@ impl Limiter {
         {
             return None;
         }
-        if flow.cause.is_some() && !state.places.try_take(&groups, self.places()) {
+        let places = self.usual_places() + state.extra_places;
+        if flow.cause.is_some() && !state.places.try_take(&groups, places) {
             state.slots.release(&groups);
             return None;
         }
@@ -247,7 +262,8 @@ impl Limiter {
     pub fn hand_out(self: &Arc<Self>) {
         loop {
             let mut state = self.lock();
-            while let Some(Entry { flow, number, value }) = state.places.take_next(self.places()) {
+            let places = self.usual_places() + state.extra_places;
+            while let Some(Entry { flow, number, value }) = state.places.take_next(places) {
                 state.slots.insert(&flow, number, value);
             }
             let Some(next) = state.slots.take_next(self.slots()) else { return };
@@ -264,7 +280,8 @@ impl Limiter {
 
     /// Creates the permit for a slot that `flow` has taken, and for its place.
     fn permit(self: &Arc<Self>, flow: Flow) -> Permit {
-        let held = |queue, flow| Held { flow, queue, limiter: Some(self.clone()) };
+        let since = Instant::now();
+        let held = |queue, flow| Held { flow, queue, since, is_kept: false, limiter: Some(self.clone()) };
         let place = flow.cause.is_some().then(|| held(Queue::Places, flow.clone()));
         Permit { slot: held(Queue::Slots, flow), place }
     }
@@ -290,6 +307,9 @@ enum Queue {
 /// A place or a slot. Dropping it lets the next actor start, which locks the directory.
 pub(crate) struct Held {
     pub flow: Flow,
+    /// Whether it was kept after a reconcile. The time of such work shows how busy the servers are.
+    pub is_kept: bool,
+    since: Instant,
     queue: Queue,
     /// `None` once it is released.
     limiter: Option<Arc<Limiter>>,
@@ -299,10 +319,16 @@ impl Held {
     /// Releases it without starting the next actor. Returns the limiter the first time.
     fn release(&mut self) -> Option<Arc<Limiter>> {
         let limiter = self.limiter.take()?;
+        let mut state = limiter.lock();
         match self.queue {
-            Queue::Places => limiter.lock().places.release(&self.flow.groups()),
-            Queue::Slots => limiter.lock().slots.release(&self.flow.groups()),
+            Queue::Places => state.places.release(&self.flow.groups()),
+            Queue::Slots => state.slots.release(&self.flow.groups()),
         }
+        if self.is_kept {
+            state.extra_places =
+                extra_places(state.extra_places, limiter.usual_places(), self.since.elapsed());
+        }
+        drop(state);
         Some(limiter)
     }
 }
@@ -311,6 +337,21 @@ impl Drop for Held {
     fn drop(&mut self) {
         if let Some(limiter) = self.release() {
             limiter.hand_out();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quick_work_gains_a_place_and_slow_work_loses_three() {
+        for (extra, milliseconds, expected) in
+            [(0, 500, 1), (49, 10, 50), (50, 10, 50), (50, 501, 47), (2, 1_000, 0)]
+        {
+            let time = Duration::from_millis(milliseconds);
+            assert_eq!(extra_places(extra, 25, time), expected, "{extra} after {time:?}");
         }
     }
 }

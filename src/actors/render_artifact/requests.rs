@@ -1,9 +1,10 @@
-//! Serves the requests to an artifact's actor one by one: Bind, Unbind, MarkReplaced, OpenPush, RecordSignatures,
-//! Pushed, PushFailed.
+//! Serves the requests to an artifact's actor in order: Bind, Unbind, MarkReplaced, OpenPush, RecordSignatures, Pushed,
+//! PushFailed.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use futures::future::join_all;
 use kube::Resource as _;
 use kube::api::ObjectMeta;
 use object_actors::{Context, Received};
@@ -44,6 +45,9 @@ const MAX_NAMES: usize = 16;
 /// for thousands of Binds.
 const MAX_REQUESTS: usize = 64;
 
+/// Maximum number of bindings that are written at once.
+const MAX_TOGETHER: usize = 16;
+
 /// A message with its sender.
 type Request = Received<ActorKey, ArtifactMessage>;
 
@@ -58,22 +62,97 @@ struct Unserved {
 pub(super) async fn serve_all(ctx: &mut Context<RenderArtifactKind>) -> Result<(), ReconcileError> {
     // All requests that waited for a check are served in this reconcile, because the result of the check is not valid
     // in the next one.
-    let most = MAX_REQUESTS + take_back_waiting(ctx);
+    let mut left = MAX_REQUESTS + take_back_waiting(ctx);
     let mut first_error = None;
-    for _ in 0..most {
-        let Some(request) = ctx.next_message() else { break };
-        let Err(Unserved { error, request }) = serve(ctx, request).await else { continue };
-        // Kept in the memory until all are served, in case this reconcile is aborted.
-        ctx.memory().unserved.extend(request);
-        let is_api_unavailable = error.is_api_unavailable();
-        first_error.get_or_insert(error);
-        if is_api_unavailable {
+    while left > 0 {
+        let mut batch = next_batch(ctx);
+        if batch.is_empty() {
+            break;
+        }
+        left = left.saturating_sub(batch.len());
+        let mut outage = write_together(ctx, &batch).await.err();
+        while outage.is_none()
+            && let Some(request) = batch.pop_front()
+        {
+            let Err(Unserved { error, request }) = serve(ctx, request).await else { continue };
+            // Kept in the memory until all are served, in case this reconcile is aborted.
+            ctx.memory().unserved.extend(request);
+            if error.is_api_unavailable() {
+                outage = Some(error);
+            } else {
+                first_error.get_or_insert(error);
+            }
+        }
+        if let Some(error) = outage {
+            put_back(ctx, batch.into());
+            first_error.get_or_insert(error);
             break;
         }
     }
     let unserved = std::mem::take(&mut ctx.memory().unserved);
     put_back(ctx, unserved);
     first_error.map_or(Ok(()), Err)
+}
+
+/// Takes the next request, or the next few if each only concerns the binding of another Target.
+fn next_batch(ctx: &Context<RenderArtifactKind>) -> VecDeque<Request> {
+    let is_about_binding = |request: &Request| {
+        matches!(request.message, ArtifactMessage::Bind { .. } | ArtifactMessage::MarkReplaced { .. })
+    };
+    let mut batch: VecDeque<Request> = ctx.next_message().into_iter().collect();
+    while batch.len() < MAX_TOGETHER
+        && batch.front().is_some_and(is_about_binding)
+        && let Some(next) = ctx.next_message()
+    {
+        if !is_about_binding(&next) || batch.iter().any(|earlier| earlier.from == next.from) {
+            ctx.put_back(next);
+            break;
+        }
+        batch.push_back(next);
+    }
+    batch
+}
+
+/// Writes the bindings for `batch` at once, so that a rollout is not limited to one Target per round trip.
+///
+/// Each request is still served afterwards. It then finds its work done, or repeats a write that has failed and handles the
+/// error. So this function only fails if the API server is unavailable.
+async fn write_together(
+    ctx: &Context<RenderArtifactKind>,
+    batch: &VecDeque<Request>,
+) -> Result<(), ReconcileError> {
+    if batch.len() < 2 || known(ctx).is_none_or(|artifact| artifact.meta.terminating) {
+        return Ok(());
+    }
+    ctx.memory().core.bindings_may_change();
+    let writes = batch.iter().map(|request| write_ahead(ctx, &request.message));
+    let mut errors = join_all(writes.collect::<Vec<_>>()).await.into_iter().filter_map(Result::err);
+    errors.find(ReconcileError::is_api_unavailable).map_or(Ok(()), Err)
+}
+
+/// Creates or marks the binding for a request, if nothing else has to be done first.
+async fn write_ahead(
+    ctx: &Context<RenderArtifactKind>,
+    message: &ArtifactMessage,
+) -> Result<(), ReconcileError> {
+    match message {
+        ArtifactMessage::MarkReplaced { owner, replaced } => mark_replaced(ctx, owner, *replaced).await,
+        ArtifactMessage::Bind { owner, coordinates, registry, .. } => {
+            let now = ctx.app.now();
+            let name = with_view(ctx, |view, memory| {
+                let decision = render_artifact::bind(view, memory, owner, coordinates, registry, now);
+                let only_create =
+                    BindDecision::Proceed { binding: BindingChange::Create, create_artifact: false };
+                let first = names::bindings(&ctx.key.object.name, &owner.target.name).next();
+                first.filter(|name| decision == only_create && !view.bindings.is_taken(name))
+            });
+            if let Some(name) = name {
+                keep_binding(ctx, &ctx.app.api.create(&new_binding(ctx, owner, registry, name)).await?);
+            }
+            Ok(())
+        }
+        _ => Ok(()),
+    }
 }
 
 /// Moves the requests that waited for a check to the front. Returns how many there are.

@@ -41,6 +41,24 @@ fn a_change_for_many_is_begun_for_a_few_at_a_time() {
 }
 
 #[test]
+fn a_change_is_begun_for_more_at_a_time_only_while_they_finish_quickly() {
+    on_paused_time(|| async {
+        let bank = Bank::open(Options::default());
+        let mut keys = (0..300).map(|number| red(format!("a/{number:03}-waits")));
+        change(&bank, "rollout", keys.clone());
+        let mut begun = reconciles(&bank).await.len();
+        let mut at_a_time = Vec::new();
+        for milliseconds in [100, 100, 100, 100, 100, 600, 600] {
+            pass(millis(milliseconds)).await;
+            keys.by_ref().take(begun).for_each(|key| bank.tell(&key, Order::Finish));
+            begun = reconciles(&bank).await.len() - begun;
+            at_a_time.push(begun);
+        }
+        assert_eq!(at_a_time, [12, 16, 21, 25, 25, 9, 9]);
+    });
+}
+
+#[test]
 fn another_cause_kind_or_namespace_does_not_wait_for_reconciles_that_hang() {
     on_paused_time(|| async {
         let bank = Bank::open(Options::default());
