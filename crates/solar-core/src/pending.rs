@@ -66,6 +66,9 @@ const STATUS_DELAY: Duration = Duration::from_secs(1);
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PostponedWrite(Option<Moment>);
 
+/// The longest time between two checks of a delayed write.
+const LONGEST_EXTENSION: Duration = Duration::from_mins(5);
+
 impl PostponedWrite {
     /// Returns until when the write has to wait, or `None` if it is due. The time starts with the first call after
     /// [`Self::end`].
@@ -74,10 +77,11 @@ impl PostponedWrite {
         (now < due).then_some(due)
     }
 
-    /// Returns when to check again while the change is known to be delayed. The intervals double, because thousands of
-    /// writes may wait.
+    /// Returns when to check again while the change is known to be delayed. The intervals grow quickly, because
+    /// thousands of writes may wait.
     pub fn extend(&mut self, now: Moment) -> Moment {
-        now + now.duration_since(*self.0.get_or_insert(now)).max(STATUS_DELAY)
+        let waited = now.duration_since(*self.0.get_or_insert(now));
+        now + waited.saturating_mul(7).clamp(STATUS_DELAY, LONGEST_EXTENSION)
     }
 
     /// Ends the wait, because the write has succeeded or is not needed. After a failed write, the next attempt does not wait

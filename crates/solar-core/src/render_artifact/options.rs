@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-/// The average number of charts that are checked in a second after a start.
-const FIRST_CHECKS_PER_SECOND: u32 = 50;
+/// The average number of charts that are checked in a second after a start. Each check takes up to three requests.
+const FIRST_CHECKS_PER_SECOND: u32 = 5;
 /// The shortest period over which the checks after a start are spread.
 const LEAST_SPREAD: Duration = Duration::from_secs(60);
 

@@ -882,8 +882,8 @@ fn a_bound_tag_is_checked_after_a_cleanup_on_another_host() {
 }
 
 #[test]
-fn after_a_start_fifty_charts_are_checked_in_a_second() {
-    for (count, within) in [(0, 60), (3_000, 60), (30_000, 600), (usize::MAX, 21_600)] {
+fn after_a_start_five_charts_are_checked_in_a_second() {
+    for (count, within) in [(0, 60), (300, 60), (3_000, 600), (usize::MAX, 21_600)] {
         assert_eq!(OPTIONS.first_check_within(count), Some(Duration::from_secs(within)), "{count}");
     }
     let off = ArtifactOptions { check_interval: None, ..OPTIONS };

@@ -139,14 +139,14 @@ fn a_binding_into_another_namespace_needs_a_grant_for_its_kind() {
 }
 
 #[test]
-fn an_extended_wait_for_a_verdict_doubles_and_does_not_restart_the_normal_wait() {
+fn an_extended_wait_for_a_verdict_grows_and_does_not_restart_the_normal_wait() {
     let mut write = PostponedWrite::default();
-    for (now, until) in [(10, 11), (11, 12), (12, 14), (14, 18), (15, 20)] {
+    for (now, until) in [(10, 11), (11, 18), (18, 74), (74, 374), (374, 674)] {
         assert_eq!(write.extend(seconds(now)), seconds(until));
     }
-    assert_eq!(write.wait(seconds(16)), None);
+    assert_eq!(write.wait(seconds(375)), None);
     write.end();
-    assert_eq!(write.extend(seconds(30)), seconds(31));
+    assert_eq!(write.extend(seconds(400)), seconds(401));
 }
 
 #[test]
