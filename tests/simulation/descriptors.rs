@@ -1,6 +1,7 @@
 //! Component descriptors that appear and disappear, and the conditions that ComponentVersions may have meanwhile.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -50,8 +51,8 @@ struct Response {
 /// When each descriptor was missing, and the last known ComponentVersions.
 pub struct Descriptors {
     absent: BTreeMap<&'static str, Vec<Absence>>,
-    /// Each ComponentVersion as of the last call of [`Self::check`], by namespace and uid.
-    seen: BTreeMap<(String, String), Value>,
+    /// The ComponentVersions at the last call of [`Self::check`].
+    seen: Arc<Vec<Value>>,
     /// The ComponentVersion whose check was polled last.
     checking: String,
     /// The incarnation that has received the last response.
@@ -65,7 +66,7 @@ impl Descriptors {
         let absent = COMPONENTS.into_iter().map(|component| (component, vec![(now, None)])).collect();
         Self {
             absent,
-            seen: BTreeMap::new(),
+            seen: Arc::default(),
             checking: String::new(),
             actor: String::new(),
             responses: Vec::new(),
@@ -116,12 +117,14 @@ impl Descriptors {
     /// Returns an error for each ComponentVersion that became False too early. The descriptor must have been missing at
     /// the start and at the end of the grace period, and at each check in between. Restarts and a slow API server delay
     /// checks, so the descriptor may have existed unnoticed for any time.
-    pub fn check(&mut self, versions: &[Value]) -> Vec<String> {
+    pub fn check(&mut self, versions: &Arc<Vec<Value>>) -> Vec<String> {
         let mut broken = Vec::new();
-        let mut seen = BTreeMap::new();
-        for version in versions {
-            let name = (text(version, "/metadata/namespace").into(), text(version, "/metadata/uid").into());
-            if let Some(before) = self.seen.get(&name) {
+        let seen = std::mem::replace(&mut self.seen, versions.clone());
+        if Arc::ptr_eq(&seen, versions) {
+            return broken;
+        }
+        for version in versions.iter() {
+            if let Some(before) = seen.iter().find(|it| it["metadata"]["uid"] == version["metadata"]["uid"]) {
                 broken.extend(self.compare(before, version));
             }
             let pends = text(version, "/status/conditions/0/reason") == "DescriptorMissingPending";
@@ -129,9 +132,7 @@ impl Descriptors {
                 broken
                     .push(format!("a grace period runs without a start, or the other way round: {version}"));
             }
-            seen.insert(name, version.clone());
         }
-        self.seen = seen;
         broken
     }
 
@@ -263,12 +264,16 @@ mod tests {
             let mut descriptors = Descriptors::new(at(0));
             descriptors.appears("web", at(from));
             descriptors.disappears("web", at(until));
-            assert!(descriptors.check(&[version(false)]).is_empty());
+            assert!(descriptors.check(&vec![version(false)].into()).is_empty());
             descriptors.polls(label);
             descriptors.responds(actor, &digest("web"), at(130));
             descriptors.polls(own);
             descriptors.responds("second", &digest("web"), at(140));
-            assert_eq!(descriptors.check(&[version(true)]).len(), errors, "the descriptor existed {what}");
+            assert_eq!(
+                descriptors.check(&vec![version(true)].into()).len(),
+                errors,
+                "the descriptor existed {what}"
+            );
         }
     }
 }

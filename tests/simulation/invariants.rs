@@ -29,17 +29,17 @@ fn is_terminating(object: &Value) -> bool {
     !object["metadata"]["deletionTimestamp"].is_null()
 }
 
-/// The objects of each kind, parsed once for each resource version.
-pub type Objects = (u64, BTreeMap<&'static str, Arc<Vec<Value>>>);
+/// The objects of each kind with their resource versions. They are only parsed again if one of them has changed.
+pub type Objects = BTreeMap<&'static str, (Vec<u64>, Arc<Vec<Value>>)>;
 
 fn objects(world: &World, kind: &'static str) -> Arc<Vec<Value>> {
-    let (version, kinds) = &mut *world.objects.lock().unwrap();
-    let now = world.server.resource_version();
-    if *version != now {
-        kinds.clear();
-        *version = now;
+    let mut kinds = world.objects.lock().unwrap();
+    let (versions, objects) = kinds.entry(kind).or_default();
+    let now = world.server.resource_versions(kind);
+    if *versions != now {
+        (*versions, *objects) = (now, Arc::new(world.server.objects(kind).collect()));
     }
-    kinds.entry(kind).or_insert_with(|| Arc::new(world.server.objects(kind).collect())).clone()
+    objects.clone()
 }
 
 /// The digests of all tags, by host, repository and tag.

@@ -366,6 +366,12 @@ impl Server {
         objects.into_iter().map(|o| Value::Object(o.parse()))
     }
 
+    /// The resource versions of [`Self::objects`]. It parses none of them.
+    pub fn resource_versions(&self, kind: &str) -> Vec<u64> {
+        self.inner
+            .with(|state| find(state, kind).into_iter().flat_map(|t| t.iter().map(|o| o.revision)).collect())
+    }
+
     /// All stored objects, ordered by group, plural name, namespace and name.
     pub fn snapshot(&self) -> Vec<Value> {
         let objects: Vec<Arc<Object>> = self.inner.with(|state| {
