@@ -16,7 +16,7 @@ use crate::actors::{Actors, Address, Application, Kind, Queued, Remains};
 use crate::gauge::StateGauge;
 use crate::history::{PastReconcile, SUCCESS};
 use crate::inbox::{Received, ReconcileReason, Snapshot};
-use crate::limiter::{Cause, Flow, Granted, Held, Permit, Position, Waiter};
+use crate::limiter::{Cause, Flow, Granted, Held, Permit, Position, Progress, Waiter};
 use crate::reconciler::{Action, BackgroundTask, CellOf, Context, KeyOf, Reconciler, Restore};
 use crate::retry::{Failure, Retry, backoff};
 use crate::spawner::{Begun, Died, TaskHandle};
@@ -478,6 +478,11 @@ impl<R: Reconciler> ObjectActor<R> {
             PastReconcile { reason: start.reason, started: start.at, took, result, writes },
         );
         let is_unfinished = matches!(&ended, Ok(((_, Ok(action)), _)) if action.is_unfinished);
+        match &mut self.place {
+            Some((place, _)) if result != SUCCESS => place.progress = Progress::Failed,
+            Some((place, _)) if is_unfinished => place.progress = Progress::Continued,
+            _ => {}
+        }
         self.phase = Phase::Idle;
         let now = Instant::now();
         self.stays_until = now + self.actors.passivate_after();
@@ -500,10 +505,7 @@ impl<R: Reconciler> ObjectActor<R> {
                 }
             }
         }
-        match &mut self.place {
-            Some((place, _)) if is_unfinished => place.is_kept = true,
-            place => *place = None,
-        }
+        self.place.take_if(|_| !is_unfinished);
         self.actors.postpone_passivation(&self.key);
         self.renew_place();
         // Lets the next actor start.

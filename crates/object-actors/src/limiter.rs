@@ -12,14 +12,28 @@ use actix::{Message, Recipient};
 use fair_queue::{Entry, FairQueue};
 use tokio::time::Instant;
 
-/// Work of several reconciles that is finished within this time has waited for the network rather than for a busy server.
+/// Work that is finished within this time has waited for the network rather than for a busy server.
 const QUICK: Duration = Duration::from_millis(500);
 
-/// Returns the number of places beyond the `usual` ones, after work of several reconciles has held one for `time`.
+/// How far the work with a place has come.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Progress {
+    /// It is in its first reconcile. Much work ends there without a request, so its time says nothing about the servers.
+    Begun,
+    /// It needs further reconciles.
+    Continued,
+    Failed,
+}
+
+/// Returns the number of places beyond the `usual` ones, after work has held a place for `time`.
 ///
 /// They are lost faster than they are gained, because the work that has begun meanwhile slows down every other change.
-fn extra_places(extra: usize, usual: usize, time: Duration) -> usize {
-    if time <= QUICK { (extra + 1).min(usual.saturating_mul(2)) } else { extra.saturating_sub(3) }
+fn extra_places(extra: usize, usual: usize, progress: Progress, time: Duration) -> usize {
+    match progress {
+        Progress::Begun if time <= QUICK => extra,
+        Progress::Continued if time <= QUICK => (extra + 1).min(usual.saturating_mul(2)),
+        _ => extra.saturating_sub(3),
+    }
 }
 
 /// Why an actor begins work. `None` stands for a step of work that has begun already.
@@ -281,7 +295,8 @@ impl Limiter {
     /// Creates the permit for a slot that `flow` has taken, and for its place.
     fn permit(self: &Arc<Self>, flow: Flow) -> Permit {
         let since = Instant::now();
-        let held = |queue, flow| Held { flow, queue, since, is_kept: false, limiter: Some(self.clone()) };
+        let held =
+            |queue, flow| Held { flow, queue, since, progress: Progress::Begun, limiter: Some(self.clone()) };
         let place = flow.cause.is_some().then(|| held(Queue::Places, flow.clone()));
         Permit { slot: held(Queue::Slots, flow), place }
     }
@@ -307,8 +322,8 @@ enum Queue {
 /// A place or a slot. Dropping it lets the next actor start, which locks the directory.
 pub(crate) struct Held {
     pub flow: Flow,
-    /// Whether it was kept after a reconcile. The time of such work shows how busy the servers are.
-    pub is_kept: bool,
+    /// Only matters for a place.
+    pub progress: Progress,
     since: Instant,
     queue: Queue,
     /// `None` once it is released.
@@ -321,12 +336,15 @@ impl Held {
         let limiter = self.limiter.take()?;
         let mut state = limiter.lock();
         match self.queue {
-            Queue::Places => state.places.release(&self.flow.groups()),
             Queue::Slots => state.slots.release(&self.flow.groups()),
-        }
-        if self.is_kept {
-            state.extra_places =
-                extra_places(state.extra_places, limiter.usual_places(), self.since.elapsed());
+            Queue::Places => {
+                state.places.release(&self.flow.groups());
+                // The servers may be busy by the time of the next change.
+                let is_idle = state.places.held() == 0 && state.places.is_empty();
+                let (usual, time) = (limiter.usual_places(), self.since.elapsed());
+                let extra = extra_places(state.extra_places, usual, self.progress, time);
+                state.extra_places = if is_idle { 0 } else { extra };
+            }
         }
         drop(state);
         Some(limiter)
@@ -346,12 +364,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quick_work_gains_a_place_and_slow_work_loses_three() {
-        for (extra, milliseconds, expected) in
-            [(0, 500, 1), (49, 10, 50), (50, 10, 50), (50, 501, 47), (2, 1_000, 0)]
-        {
+    fn quick_work_gains_a_place_and_slow_or_failed_work_loses_three() {
+        use Progress::{Begun, Continued, Failed};
+        for (extra, progress, milliseconds, expected) in [
+            (0, Continued, 500, 1),
+            (50, Continued, 10, 50),
+            (50, Continued, 501, 47),
+            (2, Continued, 1_000, 0),
+            (10, Begun, 1, 10),
+            (10, Begun, 1_000, 7),
+            (10, Failed, 1, 7),
+        ] {
             let time = Duration::from_millis(milliseconds);
-            assert_eq!(extra_places(extra, 25, time), expected, "{extra} after {time:?}");
+            assert_eq!(extra_places(extra, 25, progress, time), expected, "{extra} {progress:?} {time:?}");
         }
     }
 }

@@ -1,11 +1,12 @@
 //! The actor of a RenderArtifact: the lock on one tag.
 //!
-//! It is the only writer of its artifact and of the artifact's bindings. It first serves requests one by one, and then
+//! It is the only writer of its artifact and of the artifact's bindings. It first serves requests in order, and then
 //! takes the steps that the core plans. Checks and cleanups of the tag run in background tasks, so that a slow
 //! registry does not block a reconcile.
 
 mod api;
 mod background;
+mod batch;
 mod check;
 mod cleanup;
 mod credentials;

@@ -1,10 +1,11 @@
 //! Serves the requests to an artifact's actor in order: Bind, Unbind, MarkReplaced, OpenPush, RecordSignatures, Pushed,
 //! PushFailed.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
+use std::future::ready;
 use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::TryFutureExt as _;
 use kube::Resource as _;
 use kube::api::ObjectMeta;
 use object_actors::{Context, Received};
@@ -28,6 +29,7 @@ use solar_core::target::BindAnswer;
 use tokio::sync::oneshot;
 
 use super::api::{delete_binding, read, repin};
+use super::batch::{next_batch, write_together};
 use super::check;
 use super::memory::RenderArtifactKind;
 use super::own::{keep_artifact, keep_binding, known, with_view, write_status};
@@ -45,11 +47,8 @@ const MAX_NAMES: usize = 16;
 /// for thousands of Binds.
 const MAX_REQUESTS: usize = 64;
 
-/// Maximum number of bindings that are written at once.
-const MAX_TOGETHER: usize = 16;
-
 /// A message with its sender.
-type Request = Received<ActorKey, ArtifactMessage>;
+pub(super) type Request = Received<ActorKey, ArtifactMessage>;
 
 /// The error of a request that was not served, and the request itself if another attempt makes sense.
 struct Unserved {
@@ -63,96 +62,28 @@ pub(super) async fn serve_all(ctx: &mut Context<RenderArtifactKind>) -> Result<(
     // All requests that waited for a check are served in this reconcile, because the result of the check is not valid
     // in the next one.
     let mut left = MAX_REQUESTS + take_back_waiting(ctx);
-    let mut first_error = None;
-    while left > 0 {
-        let mut batch = next_batch(ctx);
+    let (mut first_error, mut is_api_unavailable) = (None, false);
+    while left > 0 && !is_api_unavailable {
+        let batch = next_batch(ctx);
         if batch.is_empty() {
             break;
         }
         left = left.saturating_sub(batch.len());
-        let mut outage = write_together(ctx, &batch).await.err();
-        while outage.is_none()
-            && let Some(request) = batch.pop_front()
-        {
-            let Err(Unserved { error, request }) = serve(ctx, request).await else { continue };
-            // Kept in the memory until all are served, in case this reconcile is aborted.
-            ctx.memory().unserved.extend(request);
-            if error.is_api_unavailable() {
-                outage = Some(error);
-            } else {
-                first_error.get_or_insert(error);
+        let written = write_together(ctx, &batch).await;
+        for (request, written) in batch.into_iter().zip(written) {
+            // Requests that are not served stay in the memory until the end, in case this reconcile is aborted.
+            if is_api_unavailable && written.is_none() {
+                ctx.memory().unserved.push(request);
+            } else if let Err(unserved) = serve(ctx, request, written.unwrap_or(Ok(()))).await {
+                ctx.memory().unserved.extend(unserved.request);
+                is_api_unavailable |= unserved.error.is_api_unavailable();
+                first_error.get_or_insert(unserved.error);
             }
-        }
-        if let Some(error) = outage {
-            put_back(ctx, batch.into());
-            first_error.get_or_insert(error);
-            break;
         }
     }
     let unserved = std::mem::take(&mut ctx.memory().unserved);
     put_back(ctx, unserved);
     first_error.map_or(Ok(()), Err)
-}
-
-/// Takes the next request, or the next few if each only concerns the binding of another Target.
-fn next_batch(ctx: &Context<RenderArtifactKind>) -> VecDeque<Request> {
-    let is_about_binding = |request: &Request| {
-        matches!(request.message, ArtifactMessage::Bind { .. } | ArtifactMessage::MarkReplaced { .. })
-    };
-    let mut batch: VecDeque<Request> = ctx.next_message().into_iter().collect();
-    while batch.len() < MAX_TOGETHER
-        && batch.front().is_some_and(is_about_binding)
-        && let Some(next) = ctx.next_message()
-    {
-        if !is_about_binding(&next) || batch.iter().any(|earlier| earlier.from == next.from) {
-            ctx.put_back(next);
-            break;
-        }
-        batch.push_back(next);
-    }
-    batch
-}
-
-/// Writes the bindings for `batch` at once, so that a rollout is not limited to one Target per round trip.
-///
-/// Each request is still served afterwards. It then finds its work done, or repeats a write that has failed and handles the
-/// error. So this function only fails if the API server is unavailable.
-async fn write_together(
-    ctx: &Context<RenderArtifactKind>,
-    batch: &VecDeque<Request>,
-) -> Result<(), ReconcileError> {
-    if batch.len() < 2 || known(ctx).is_none_or(|artifact| artifact.meta.terminating) {
-        return Ok(());
-    }
-    ctx.memory().core.bindings_may_change();
-    let writes = batch.iter().map(|request| write_ahead(ctx, &request.message));
-    let mut errors = join_all(writes.collect::<Vec<_>>()).await.into_iter().filter_map(Result::err);
-    errors.find(ReconcileError::is_api_unavailable).map_or(Ok(()), Err)
-}
-
-/// Creates or marks the binding for a request, if nothing else has to be done first.
-async fn write_ahead(
-    ctx: &Context<RenderArtifactKind>,
-    message: &ArtifactMessage,
-) -> Result<(), ReconcileError> {
-    match message {
-        ArtifactMessage::MarkReplaced { owner, replaced } => mark_replaced(ctx, owner, *replaced).await,
-        ArtifactMessage::Bind { owner, coordinates, registry, .. } => {
-            let now = ctx.app.now();
-            let name = with_view(ctx, |view, memory| {
-                let decision = render_artifact::bind(view, memory, owner, coordinates, registry, now);
-                let only_create =
-                    BindDecision::Proceed { binding: BindingChange::Create, create_artifact: false };
-                let first = names::bindings(&ctx.key.object.name, &owner.target.name).next();
-                first.filter(|name| decision == only_create && !view.bindings.is_taken(name))
-            });
-            if let Some(name) = name {
-                keep_binding(ctx, &ctx.app.api.create(&new_binding(ctx, owner, registry, name)).await?);
-            }
-            Ok(())
-        }
-        _ => Ok(()),
-    }
 }
 
 /// Moves the requests that waited for a check to the front. Returns how many there are.
@@ -176,8 +107,12 @@ fn put_back(ctx: &Context<RenderArtifactKind>, requests: Vec<Request>) {
     }
 }
 
-/// Serves one request.
-async fn serve(ctx: &mut Context<RenderArtifactKind>, request: Request) -> Result<(), Unserved> {
+/// Serves one request. `written` is an error if its binding could not be written with its batch.
+async fn serve(
+    ctx: &mut Context<RenderArtifactKind>,
+    request: Request,
+    written: Result<(), ReconcileError>,
+) -> Result<(), Unserved> {
     {
         let mut memory = ctx.memory();
         memory.core.bindings_may_change();
@@ -187,7 +122,7 @@ async fn serve(ctx: &mut Context<RenderArtifactKind>, request: Request) -> Resul
         memory.unserved.retain(|earlier| earlier.from != request.from || earlier.message.topic() != topic);
     }
     match &request.message {
-        ArtifactMessage::Bind { .. } => serve_bind(ctx, request).await,
+        ArtifactMessage::Bind { .. } => serve_bind(ctx, request, written).await,
         ArtifactMessage::Unbind { owner } => match unbind(ctx, owner).await {
             Ok(()) => {
                 reply(ctx, &request.from, TargetMessage::Unbound);
@@ -198,7 +133,7 @@ async fn serve(ctx: &mut Context<RenderArtifactKind>, request: Request) -> Resul
             Err(error) => Err(Unserved { error, request: Some(request) }),
         },
         ArtifactMessage::MarkReplaced { owner, replaced } => {
-            match mark_replaced(ctx, owner, *replaced).await {
+            match ready(written).and_then(|()| mark_replaced(ctx, owner, *replaced)).await {
                 // The Target repeats the request.
                 Err(error) if error.refusal().is_some() => Err(Unserved { error, request: None }),
                 Err(error) => Err(Unserved { error, request: Some(request) }),
@@ -250,11 +185,16 @@ fn tell(done: oneshot::Sender<()>) {
     let _ = done.send(());
 }
 
-async fn serve_bind(ctx: &mut Context<RenderArtifactKind>, request: Request) -> Result<(), Unserved> {
+async fn serve_bind(
+    ctx: &mut Context<RenderArtifactKind>,
+    request: Request,
+    written: Result<(), ReconcileError>,
+) -> Result<(), Unserved> {
     let ArtifactMessage::Bind { owner, coordinates, registry, render_task } = &request.message else {
         return Ok(());
     };
-    let answer = match bind(ctx, owner, coordinates, registry, render_task).await {
+    let bound = ready(written).and_then(|()| bind(ctx, owner, coordinates, registry, render_task)).await;
+    let answer = match bound {
         Ok(Some(answer)) => answer,
         Ok(None) => {
             let registry = registry.clone();
@@ -373,7 +313,7 @@ async fn change_binding(
     }
 }
 
-async fn mark_replaced(
+pub(super) async fn mark_replaced(
     ctx: &Context<RenderArtifactKind>,
     owner: &Owner,
     replaced: Replaced,
@@ -432,7 +372,7 @@ async fn create_binding(
     Err(ReconcileError::Outdated(ctx.key.object.clone()))
 }
 
-fn new_binding(
+pub(super) fn new_binding(
     ctx: &Context<RenderArtifactKind>,
     owner: &Owner,
     registry: &ObjectName,

@@ -44,6 +44,8 @@ pub struct Schemas {
     client: Client,
     /// It stays locked during a check, so that concurrent callers share one request.
     last: tokio::sync::Mutex<LastCheck>,
+    /// Until when the last result is recent. Callers that this is enough for do not wait for a running check.
+    recent_until: Mutex<Option<Instant>>,
     outdated: Mutex<Outdated>,
 }
 
@@ -60,7 +62,12 @@ struct LastCheck {
 
 impl Schemas {
     pub(super) fn new(client: Client) -> Self {
-        Self { client, last: tokio::sync::Mutex::default(), outdated: Mutex::default() }
+        Self {
+            client,
+            last: tokio::sync::Mutex::default(),
+            recent_until: Mutex::default(),
+            outdated: Mutex::default(),
+        }
     }
 
     /// Names the first of `kinds` whose CRD is outdated.
@@ -88,6 +95,10 @@ impl Schemas {
     /// Repeats the check if necessary. Returns why nothing is known.
     async fn refresh(&self, check: Check) -> Option<String> {
         let asked = Instant::now();
+        let recent_until = || self.recent_until.lock().unwrap_or_else(PoisonError::into_inner);
+        if matches!(check, Check::Recent) && *recent_until() > Some(asked) {
+            return None;
+        }
         let mut last = self.last.lock().await;
         let counts = last.times.is_some_and(|(began, ended)| match check {
             Check::Recent => ended + MAX_AGE > asked,
@@ -109,6 +120,7 @@ impl Schemas {
             Reading::Failed(_) | Reading::NothingNew => {}
         }
         last.times = Some((began, Instant::now()));
+        *recent_until() = last.failure.is_none().then(|| Instant::now() + MAX_AGE);
         last.failure.clone()
     }
 
