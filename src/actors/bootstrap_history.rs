@@ -3,19 +3,22 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use oci_registry::{Endpoint, OciError, Reference, chart_layer};
+use oci_registry::{Digest, Endpoint, MANIFEST_MEDIA_TYPE, Manifest, OciError, Reference, chart_layer};
+use solar_api::RenderTaskType;
 use solar_core::backoff::FailedCheck;
 use solar_core::identity::Workload;
 use solar_core::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 use solar_core::render_task::InstalledRelease;
+use solar_core::table::IndexKey;
 use solar_core::target::{self, CachedTarget, EarlierCharts, HistoryLookUp, Installation};
 use solar_core::{host, layout};
+use solar_render::TargetKeys;
 use solar_render::limits::MAX_CHART;
 
 use super::app::App;
 use super::error::failed_check;
-use super::{access, bootstrap_tags};
+use super::{access, bootstrap_tags, signing};
 
 /// How many of the newest tags are tried. A tag may be gone by now, or hold the placeholder of a cleanup.
 const ATTEMPTS: usize = 3;
@@ -47,45 +50,88 @@ async fn charts_of(
     let chart_path = layout::bootstrap_repository(target);
     let known = target::known_version(&app.cache.read(), &target.namespace, &chart_path);
     let repository = registry.repository(&chart_path);
+    let secret = registry.signing.as_ref().map(|secret| &secret.name);
     let (host, registry) = (&registry.hostname.host, &registry.meta.name);
     let endpoint = access::endpoint(app, "Target", &target.namespace, Some(registry), host, &repository);
     let endpoint =
         endpoint.await.map_err(|error| FailedCheck { blamed: error.cause(), ..error.to_string().into() })?;
-    let charts = async {
-        let versions = bootstrap_tags::versions(app, &endpoint, &repository, known).await?;
-        let mut installation = None;
-        for version in versions.existing.iter().rev().take(ATTEMPTS) {
-            installation = read(app, &endpoint, target, &repository, *version).await?;
-            if installation.is_some() {
-                break;
-            }
-        }
-        Ok(EarlierCharts { highest: versions.highest, installation })
-    };
-    charts.await.map_err(|error: OciError| FailedCheck {
+    let failed = |error: OciError| FailedCheck {
         cause: access::with_advice(app, error.to_string(), &error, Some(registry)),
         blamed: access::cause_of(app, &error, Some(registry)),
         ..failed_check(&error)
-    })
+    };
+    let versions = bootstrap_tags::versions(app, &endpoint, &repository, known).await.map_err(failed)?;
+    let mut charts = EarlierCharts { highest: versions.highest, installation: None };
+    for version in versions.existing.iter().rev().take(ATTEMPTS) {
+        let found = read(app, &endpoint, target, &repository, *version).await.map_err(failed)?;
+        let Some((manifest, installation)) = found else { continue };
+        // The next chart repeats parts of this record, so the controller must have written it.
+        let is_trusted = match secret {
+            None => true,
+            Some(secret) => {
+                let keys = signing::keys(app, secret, target).await;
+                let keys =
+                    keys.map_err(|error| FailedCheck { blamed: error.cause(), ..error.to_string().into() })?;
+                is_signed(app, &endpoint, &repository, &manifest, &keys).await.map_err(failed)?
+            }
+        };
+        if !is_trusted && !has_bootstrap_task(app, target) {
+            let tag = layout::bootstrap_tag(*version);
+            return Err(format!(
+                "{repository}:{tag} is not signed with a key of Target {target}: delete that tag if it is foreign. If it is \
+                 genuine, remove spec.signingSecretRef from Registry {registry} until the Target is ready"
+            )
+            .into());
+        }
+        charts.installation = is_trusted.then_some(installation);
+        break;
+    }
+    Ok(charts)
 }
 
-/// Returns the record in a bootstrap chart of `target`. Charts of earlier templates need their release charts for it.
+/// Returns whether a RenderTask records what the cluster of `target` runs, so that the registry is not the only source.
+fn has_bootstrap_task(app: &App, target: &ObjectName) -> bool {
+    let cache = app.cache.read();
+    let mut tasks = cache.render_tasks.by(&IndexKey::Owner(target.clone()));
+    tasks.any(|task| task.type_ == RenderTaskType::Bootstrap)
+}
+
+/// Returns whether the repository has a signature of `manifest` by one of `keys`. Signing again gives the same bytes.
+async fn is_signed(
+    app: &App,
+    endpoint: &Endpoint,
+    repository: &str,
+    manifest: &Manifest,
+    keys: &TargetKeys,
+) -> Result<bool, OciError> {
+    for envelope in keys.sign(MANIFEST_MEDIA_TYPE, manifest.digest.as_str(), manifest.bytes.len()) {
+        let stored = app.registry.blob(endpoint, repository, &Digest::of(&envelope.jws), MAX_CHART).await?;
+        if stored.is_some_and(|stored| stored == envelope.jws) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Returns the manifest of a bootstrap chart of `target`, and its record. Charts of earlier templates need their release
+/// charts for it.
 async fn read(
     app: &App,
     endpoint: &Endpoint,
     target: &ObjectName,
     repository: &str,
     version: i64,
-) -> Result<Option<Installation>, OciError> {
+) -> Result<Option<(Manifest, Installation)>, OciError> {
     let chart = pull(app, endpoint, repository, &layout::bootstrap_tag(version)).await?;
-    let Some(chart) = chart.and_then(|tgz| solar_render::read_bootstrap(&tgz)) else { return Ok(None) };
+    let Some((manifest, tgz)) = chart else { return Ok(None) };
+    let Some(chart) = solar_render::read_bootstrap(&tgz) else { return Ok(None) };
     let mut releases = Vec::new();
     for (name, release) in &chart.releases {
         let (_, charts) = host::split_repository(&release.repository);
         let is_own = layout::is_for_targets_in(&target.namespace, &charts);
         let mut release = InstalledRelease::of(name, release);
         if let Some(tag) = release.incomplete.clone().filter(|_| is_own)
-            && let Some(tgz) = pull(app, endpoint, &charts, &tag).await?
+            && let Some((_, tgz)) = pull(app, endpoint, &charts, &tag).await?
             && let Some(content) = solar_render::read_release(&tgz)
             && let Some(workload) =
                 Workload::parse(&format!("{}/{}/", content.component, content.target_namespace))
@@ -94,23 +140,21 @@ async fn read(
         }
         releases.push(release);
     }
-    Ok(Some(Installation { version, chart: chart.name.into(), releases }))
+    Ok(Some((manifest, Installation { version, chart: chart.name.into(), releases })))
 }
 
-/// Returns the packaged chart at a tag, or `None` if there is none that this account may read.
+/// Returns the manifest and the packaged chart at a tag, or `None` if there is none that this account may read.
 async fn pull(
     app: &App,
     endpoint: &Endpoint,
     repository: &str,
     tag: &str,
-) -> Result<Option<Bytes>, OciError> {
+) -> Result<Option<(Manifest, Bytes)>, OciError> {
     let pulled = async {
         let manifest = app.registry.manifest(endpoint, repository, &Reference::tag(tag)).await?;
-        let layer = manifest.and_then(|manifest| chart_layer(&manifest.bytes));
-        match layer.filter(|(_, size)| *size <= MAX_CHART as u64) {
-            Some((layer, _)) => app.registry.blob(endpoint, repository, &layer, MAX_CHART).await,
-            None => Ok(None),
-        }
+        let layer = manifest.as_ref().and_then(|manifest| chart_layer(&manifest.bytes));
+        let Some((layer, _)) = layer.filter(|(_, size)| *size <= MAX_CHART as u64) else { return Ok(None) };
+        Ok(manifest.zip(app.registry.blob(endpoint, repository, &layer, MAX_CHART).await?))
     };
     pulled.await.or_else(|error: OciError| if error.is_unauthorized() { Ok(None) } else { Err(error) })
 }

@@ -3,6 +3,7 @@
 use oci_registry::StoredSignatures;
 use solar_api::ChartSignatures;
 use solar_core::object::ObjectName;
+use solar_core::render_artifact::CachedRenderArtifact;
 use solar_render::TargetKeys;
 
 use super::access::{self, AccessError};
@@ -17,6 +18,13 @@ pub async fn keys(app: &App, secret: &ObjectName, target: &ObjectName) -> Result
     };
     let entries = found.data.iter().flatten().map(|(name, value)| (name.as_str(), value.0.as_slice()));
     TargetKeys::derive(entries, &target.namespace, &target.name).map_err(|error| unusable(error.to_string()))
+}
+
+/// Returns whether the Registry of `artifact` signs bootstrap charts.
+pub fn is_on_for(app: &App, artifact: &CachedRenderArtifact) -> bool {
+    let cache = app.cache.read();
+    let registry = artifact.registry.as_ref().and_then(|name| cache.registries.get(name));
+    registry.is_some_and(|registry| registry.signing.is_some())
 }
 
 /// Returns `stored` for the status.

@@ -12,7 +12,7 @@ use crate::scene::{
     ready_checking_tags_every, until_all_gone,
 };
 use crate::signatures::{certificates, index_tag, signers, signing_secret, signs};
-use crate::support::{REGISTRY, Simulation, on_paused_time};
+use crate::support::{REGISTRY, Simulation, on_paused_time, options, test_servers};
 
 const BOOTSTRAPS: &str = "fleet/bootstrap-one";
 const MINUTE: Duration = Duration::from_secs(60);
@@ -236,6 +236,50 @@ fn an_event_names_the_releases_whose_charts_have_no_digest() {
             assert_signed(&sim, 1, 1);
             let notes = notes(&sim, "UnpinnedChart");
             assert!(notes.len() == warnings && notes.iter().all(|it| it.ends_with("fleet/web")), "{notes:?}");
+            sim.shut_down().await;
+        });
+    }
+}
+
+#[test]
+fn an_artifact_that_does_not_know_its_signatures_still_deletes_them() {
+    on_paused_time(|| async {
+        let sim = ready().await;
+        set_keys(&sim, &["first"]).await;
+        let artifact = sim.server.objects("RenderArtifact").find(|it| it["spec"]["repository"] == BOOTSTRAPS);
+        let status = format!("{}/status", artifact.unwrap()["metadata"]["name"].as_str().unwrap());
+        sim.patch("renderartifacts", "fleet", &status, json!({ "status": { "signatures": null } })).await;
+        delete_target(&sim, "one").await;
+        until_all_gone(&sim).await;
+        assert_eq!(sim.store.referrers(), []);
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_target_without_tasks_only_continues_from_a_chart_with_its_signature() {
+    for (first_key, is_trusted) in [("current", true), ("other", false)] {
+        on_paused_time(move || async move {
+            let earlier = ready().await;
+            set_keys(&earlier, &[first_key]).await;
+            let store = earlier.store.clone();
+            earlier.shut_down().await;
+
+            let sim = Simulation::over(test_servers().0, store, options());
+            install_platform(&sim);
+            set_keys(&sim, &["current"]).await;
+            install_target(&sim, "one", "charts");
+            pass(MINUTE).await;
+            if !is_trusted {
+                let (.., message) = sim.condition("Target", "fleet", "one", "BootstrapReady").unwrap();
+                assert!(message.contains("v0.0.1 is not signed with a key of Target fleet/one"), "{message}");
+                assert_eq!(chart(&sim, 2), None);
+                sim.patch("registries", "fleet", "charts", json!({ "spec": { "signingSecretRef": null } }))
+                    .await;
+                sim.until("the Target is ready", Simulation::all_ready).await;
+                set_keys(&sim, &["current"]).await;
+            }
+            assert_signed(&sim, 2, 1);
             sim.shut_down().await;
         });
     }

@@ -10,6 +10,7 @@ use solar_core::event::NewEvent;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 use solar_core::render_artifact::{CachedRenderArtifact, TagCheck};
+use solar_core::table::IndexKey;
 use solar_core::{layout, schedule, target};
 
 use super::credentials::{any_endpoint, endpoint, other_registries};
@@ -109,10 +110,11 @@ async fn has_lost_signatures(
     endpoint: &Endpoint,
     chart: &Digest,
 ) -> Result<bool, OciError> {
-    let signs = |name| app.cache.read().registries.get(name).is_some_and(|it| it.signing.is_some());
+    // Nothing signs a replaced chart again, and it must not count as lost while a cluster may use it.
+    let has_task = app.cache.read().render_tasks.count(&IndexKey::Artifact(artifact.meta.name.clone())) > 0;
     // While there are several, a job is replacing them.
     match &signing::from_status(&artifact.status.get().signatures)[..] {
-        [stored] if stored.subject == *chart && artifact.registry.as_ref().is_some_and(signs) => {
+        [stored] if stored.subject == *chart && has_task && signing::is_on_for(app, artifact) => {
             Ok(!app.registry.has_signatures(endpoint, &artifact.coordinates.repository, stored).await?)
         }
         _ => Ok(false),

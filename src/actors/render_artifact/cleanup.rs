@@ -4,12 +4,13 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use object_actors::Context;
-use oci_registry::{Digest, UntagOutcome, UntagProgress, UntagRequest, delete_signatures, untag};
+use oci_registry::{Digest, Reference, UntagOutcome, UntagProgress, UntagRequest, delete_signatures, untag};
 use solar_api::conditions::oci_cleanup;
 use solar_api::{RenderArtifact, RenderArtifactStatus};
 use solar_core::condition::{self, Wanted};
 use solar_core::delivery::cause::Cause;
 use solar_core::event::NewEvent;
+use solar_core::layout;
 use solar_core::object::{Meta, ObjectName};
 use solar_core::render_artifact::{self, CachedRenderArtifact, CleanupProblem, Delay};
 
@@ -116,13 +117,25 @@ async fn delete_tag(
         tag: &artifact.coordinates.tag,
         expected: expected.as_ref(),
     };
+    let mut signed = signing::from_status(&status.signatures);
+    let is_bootstrap = layout::parse_bootstrap_tag(request.tag).is_some();
+    // An artifact that was restored without its status does not know its signatures.
+    if signed.is_empty()
+        && is_bootstrap
+        && signing::is_on_for(app, artifact)
+        && let Ok(Some(chart)) =
+            app.registry.head(&endpoint, request.repository, &Reference::tag(request.tag)).await
+        && let Ok(listed) = app.registry.listed_signatures(&endpoint, request.repository, &chart).await
+    {
+        signed.extend(listed);
+    }
     let cleaned = if artifact.is_overwritten() {
         Cleaned::OnlySignatures
     } else {
         Cleaned::Untagged(untag(&app.registry, &request, progress).await?)
     };
     // In this order, the tag never holds a chart without its signatures.
-    for signatures in signing::from_status(&status.signatures) {
+    for signatures in signed {
         delete_signatures(&app.registry, &endpoint, request.repository, &signatures, progress).await?;
     }
     Ok(cleaned)
