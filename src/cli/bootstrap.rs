@@ -268,6 +268,9 @@ pub(super) async fn objects(
 ) -> Result<Objects, String> {
     let registry = ObjectName::referred(&target.spec.render_registry_ref, &name.namespace);
     let stored: Registry = get(connection, &registry).await?;
+    if stored.spec.signing_secret_ref.is_none() {
+        trust::check_not_hidden(&connection.client, target).await?;
+    }
     let registry = CachedRegistry::from(&stored);
     let repository = registry.repository(&layout::bootstrap_repository(name));
     let url = format!("oci://{}/{repository}", registry.hostname.host);

@@ -63,7 +63,7 @@ fn import(args: &ImportArgs) -> Result<(), String> {
         let why = format!("{} is in the repository of its bootstrap chart", entries[position].address);
         return Err(damaged(&args.file, &why));
     }
-    let mut registries = args.registries.open()?;
+    let mut registries = args.registries.open(transfer::Threads::PerTransfer)?;
     registries.client = registries.client.for_push();
     let import = Import { args, site: &site, file: &file, registries: &registries };
     for entry in entries {

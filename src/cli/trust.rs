@@ -2,10 +2,13 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use kube::Client;
 use serde_json::{Map, Value, json};
-use solar_api::Target;
 use solar_api::conditions::ready;
+use solar_api::{Registry, Target};
 use solar_core::condition;
+
+use super::crds::outdated_crd;
 
 /// The name of the Secret with the certificates.
 pub(super) const SECRET: &str = "bootstrap-trust";
@@ -13,6 +16,22 @@ pub(super) const SECRET: &str = "bootstrap-trust";
 /// Returns the field `verify` of the OCIRepository, as YAML.
 pub(super) fn verify_field() -> String {
     format!("  verify:\n    provider: notation\n    secretRef:\n      name: {SECRET}\n")
+}
+
+/// Checks that a Registry without `signingSecretRef` does not merely seem so, because an outdated CRD hides the field.
+///
+/// # Errors
+/// Fails if the CRD is outdated and `target` has certificates. Without them, it only warns.
+pub(super) async fn check_not_hidden(client: &Client, target: &Target) -> Result<(), String> {
+    let Some(outdated) = outdated_crd::<Registry>(client).await else { return Ok(()) };
+    let message = format!(
+        "{outdated}. Until then, the objects for the cluster turn the verification of signatures off"
+    );
+    if target.status.as_ref().is_some_and(|status| !status.certificates.is_empty()) {
+        return Err(message);
+    }
+    super::warn(&format!("warning: {message}"));
+    Ok(())
 }
 
 /// Returns the Secret with the certificates of `target` and the trust policy. It has `data` and not `stringData`, so that

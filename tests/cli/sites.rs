@@ -201,6 +201,7 @@ fn a_delta_for_new_values_is_small_and_a_damaged_early_or_old_file_changes_no_ta
     succeeds(&scene.export("june.tar", &["--since", "may.tar"]));
     scene.publish(3, "three");
     succeeds(&scene.export("july.tar", &["--since", "june.tar"]));
+    fails(&scene.export("./may.tar", &["--since", "may.tar"]), &["would replace the file in --since"]);
     let sizes = ["may.tar", "june.tar", "july.tar"].map(|file| scene.read(file).len());
     assert_eq!(sizes.map(|size| size < 200 << 10), [false, true, true], "{sizes:?}");
 
@@ -306,6 +307,21 @@ fn the_mirror_of_a_host_without_a_dot_has_its_port_as_in_the_file() {
     let ran = scene.run(&["bootstrap", "fleet/edge-1", "--kubeconfig", "kubeconfig", "--mirror", "site"]);
     let yaml = succeeds(&ran);
     assert!(yaml.contains(&format!("oci://site.example/solar/charts_443/{BOOTSTRAP}")), "{yaml}");
+}
+
+#[test]
+fn an_outdated_crd_does_not_silently_turn_verification_off() {
+    let scene = Scene::new();
+    let crd = solar_api::crds().into_iter().find(|crd| crd.spec.names.kind == "Registry").unwrap();
+    let older = json!(crd).to_string().replace("\"signingSecretRef\":", "\"other\":");
+    scene.fleet.server.apply_crd(serde_json::from_str::<Value>(&older).unwrap()).unwrap();
+    let bootstrap = |certificates| {
+        scene.fleet.set_status(&scene.origin.endpoint, 1, "True", &certificates);
+        scene.run(&["bootstrap", "fleet/edge-1", "--kubeconfig", "kubeconfig"])
+    };
+    fails(&bootstrap(json!({ "first.crt": "PEM" })), &["lacks spec.signingSecretRef"]);
+    let ran = bootstrap(json!({}));
+    assert!(ran.status.success() && text(&ran.stderr).starts_with("warning: CRD registries."), "{ran:?}");
 }
 
 #[test]

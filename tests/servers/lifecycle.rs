@@ -216,6 +216,10 @@ fn an_outdated_crd_erases_nothing_and_stops_deliveries_until_it_is_replaced() {
     });
     until("the field is named", &|| program.log.text().contains("is outdated, and lacks spec.rollout"));
     assert!(cluster.tags().is_empty());
+    let mut status = crate::program::program();
+    status.args(["rollout", "status", "web-next", "-n", &cluster.namespace("fleet"), "--kubeconfig"]);
+    let said = String::from_utf8(status.arg(cluster.path("kubeconfig")).output().unwrap().stderr).unwrap();
+    assert!(said.contains("CRD releases.solar.opendefense.cloud: it is outdated"), "{said}");
     serve(&current);
     until("the Targets are ready", &|| cluster.all_ready() && has_rollout());
 

@@ -26,7 +26,7 @@ pub fn chart(files: &[(&str, &str)]) -> Artifact {
 pub struct Published {
     pub runtime: Runtime,
     pub client: RegistryClient,
-    server: Server,
+    pub server: Server,
 }
 
 impl Published {

@@ -66,9 +66,13 @@ fn export(args: &ExportArgs) -> Result<(), String> {
     if args.output == Path::new("-") || args.output.metadata().is_ok_and(|it| !it.is_file()) {
         return Err(format!("cannot write to {}: --output must be a regular file", args.output.display()));
     }
+    let output = args.output.canonicalize().ok();
+    if output.is_some() && output == args.since.as_ref().and_then(|since| since.canonicalize().ok()) {
+        return Err("--output would replace the file in --since: choose another name".to_owned());
+    }
     let (further, skipped) = (further_images(args)?, images("--skip-image", &args.skip_image)?);
     let base = args.since.as_deref().map(transfer::read_file).transpose()?;
-    let registries = args.registries.open()?;
+    let registries = args.registries.open(transfer::Threads::One)?;
     let connection = args.connect.open()?;
     let name = args.target.name(&connection.namespace)?;
     let (mut wanted, is_signed) = connection.runtime.block_on(read_target(&connection, &name))?;

@@ -177,7 +177,10 @@ async fn get<K: Namespaced>(client: &Client, name: &ObjectName) -> Result<K, Str
 async fn staged(client: &Client, name: &ObjectName) -> Result<Release, String> {
     let release = get::<Release>(client, name).await?;
     if release.spec.rollout.is_none() {
-        return Err(format!("Release {name} has no spec.rollout, so its changes reach all Targets at once"));
+        let plain =
+            || format!("Release {name} has no spec.rollout, so its changes reach all Targets at once");
+        let hidden = super::crds::outdated_crd::<Release>(client).await;
+        return Err(hidden.map_or_else(plain, |why| format!("Release {name} shows no spec.rollout. {why}")));
     }
     if release.metadata.deletion_timestamp.is_some() {
         return Err(format!(

@@ -9,6 +9,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use clap::Args;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use oci_registry::image_layout::{Entry, LayoutFile, hex};
 use oci_registry::{Credentials, Endpoint, HttpOptions, OciError, OciErrorKind, RegistryClient, Timeouts};
 use solar_core::credential::{self, CredentialError, Fault};
@@ -19,7 +20,7 @@ pub(super) use self::progress::{Progress, size};
 use super::input;
 use crate::adapters::rng;
 
-/// How many transfers run at once. Each has a thread, because hashing limits their speed.
+/// How many transfers run at once.
 const TRANSFERS: usize = 4;
 /// A registry may need minutes to move a large blob into its storage.
 const TIMEOUTS: Timeouts = Timeouts { read: Duration::from_secs(60), write: Duration::from_secs(300) };
@@ -35,28 +36,43 @@ pub struct RegistryArgs {
     pub registry_ca_file: Option<PathBuf>,
 }
 
+/// Where transfers run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Threads {
+    /// For downloads. If their buffers were freed by other threads, the allocator would keep hundreds of megabytes.
+    One,
+    /// For uploads, which read and hash their blobs in blocking calls.
+    PerTransfer,
+}
+
 /// A client, with the user's credentials and a runtime.
 pub(super) struct Registries {
     pub client: RegistryClient,
     pub runtime: Runtime,
+    threads: Threads,
     /// The path and the text of Docker's configuration.
     config: Option<(PathBuf, String)>,
 }
 
 impl RegistryArgs {
     /// Reads the files. Sends no request yet.
-    pub(super) fn open(&self) -> Result<Registries, String> {
+    pub(super) fn open(&self, threads: Threads) -> Result<Registries, String> {
         let config = self.registry_config.as_ref().map(|path| match input::text(path) {
             Ok(text) => Ok((path.clone(), text)),
             Err(why) => Err(format!("cannot read {}: {why}", path.display())),
         });
-        let runtime = runtime::Builder::new_multi_thread().worker_threads(TRANSFERS).enable_all().build();
+        let runtime = match threads {
+            Threads::One => runtime::Builder::new_current_thread().enable_all().build(),
+            Threads::PerTransfer => {
+                runtime::Builder::new_multi_thread().worker_threads(TRANSFERS).enable_all().build()
+            }
+        };
         let runtime = runtime.map_err(|error| format!("cannot start: {error}"))?;
         let options = HttpOptions { ca_file: self.registry_ca_file.clone(), timeouts: TIMEOUTS };
         let client = runtime.block_on(async { RegistryClient::over_http(&options) });
         let jitter = rng::seeded(std::process::id().into(), "transfers");
         let client = client.map_err(|error| error.to_string())?.with_retries(jitter);
-        Ok(Registries { client, runtime, config: config.transpose()? })
+        Ok(Registries { client, runtime, threads, config: config.transpose()? })
     }
 }
 
@@ -118,6 +134,10 @@ impl Registries {
         items: &[T],
         work: impl AsyncFn(&T) -> Result<R, String> + Sync,
     ) -> Result<Vec<R>, String> {
+        if self.threads == Threads::One {
+            let results = stream::iter(items).map(|item| work(item)).buffered(TRANSFERS);
+            return self.runtime.block_on(results.try_collect());
+        }
         let (waiting, failed) = (Mutex::new(items.iter().enumerate()), CancellationToken::new());
         let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
         let results = Mutex::new(BTreeMap::new());
