@@ -21,16 +21,25 @@ pub(super) fn verify_field() -> String {
 /// Checks that a Registry without `signingSecretRef` does not merely seem so, because an outdated CRD hides the field.
 ///
 /// # Errors
-/// Fails if the CRD is outdated and `target` has certificates. Without them, it only warns.
+/// Fails if `target` has certificates, even if the CRD seems current: the user may not be allowed to read it. If signing
+/// was really turned off, the controller removes them. Without certificates, an outdated CRD is only a warning.
 pub(super) async fn check_not_hidden(client: &Client, target: &Target) -> Result<(), String> {
-    let Some(outdated) = outdated_crd::<Registry>(client).await else { return Ok(()) };
-    let message = format!(
-        "{outdated}. Until then, the objects for the cluster turn the verification of signatures off"
-    );
-    if target.status.as_ref().is_some_and(|status| !status.certificates.is_empty()) {
-        return Err(message);
+    let has_certificates = target.status.as_ref().is_some_and(|status| !status.certificates.is_empty());
+    let consequence = "the objects for the cluster turn the verification of signatures off";
+    match outdated_crd::<Registry>(client).await {
+        Some(outdated) if has_certificates => return Err(format!("{outdated}. Until then, {consequence}")),
+        Some(outdated) => super::warn(&format!("warning: {outdated}. Until then, {consequence}")),
+        None if has_certificates => {
+            return Err(format!(
+                "Target {} has status.certificates, but its Registry shows no spec.signingSecretRef, so \
+                 {consequence}. If an outdated CRD hides the field, apply the CRDs of this version. If signing was \
+                 turned off, try again when the controller has removed the certificates, for which the Target's \
+                 condition RegistryResolved must be True",
+                target.metadata.name.as_deref().unwrap_or_default()
+            ));
+        }
+        None => {}
     }
-    super::warn(&format!("warning: {message}"));
     Ok(())
 }
 

@@ -325,6 +325,20 @@ fn an_outdated_crd_does_not_silently_turn_verification_off() {
 }
 
 #[test]
+fn verification_is_only_turned_off_once_the_target_has_no_certificates() {
+    let scene = Scene::new();
+    let bootstrap = |certificates| {
+        scene.fleet.set_status(&scene.origin.endpoint, 1, "True", &certificates);
+        scene.run(&["bootstrap", "fleet/edge-1", "--kubeconfig", "kubeconfig"])
+    };
+    let refused = bootstrap(json!({ "first.crt": "PEM" }));
+    fails(&refused, &["shows no spec.signingSecretRef", "apply the CRDs", "If signing was turned off"]);
+    assert_eq!(text(&refused.stdout), "");
+    let yaml = succeeds(&bootstrap(json!({})));
+    assert!(yaml.contains("OCIRepository") && !yaml.contains("provider: notation"), "{yaml}");
+}
+
+#[test]
 fn charts_of_earlier_templates_are_refused() {
     let scene = Scene::new();
     let origin = &scene.origin.endpoint;

@@ -118,6 +118,10 @@ fn source_controller_accepts_only_the_trusted_key_with_and_without_the_referrers
     assert!(store.log().iter().any(|it| it.operation == RegistryOperation::Tags && !it.reference.is_empty()));
 
     edge.patch("platform", "registry/charts", &json!({ "spec": { "signingSecretRef": null } }));
+    edge.until("the Target has no certificates", || {
+        let target = edge.get("fleet", "target/edge");
+        target["status"]["certificates"].as_object().is_none_or(serde_json::Map::is_empty)
+    });
     assert!(edge.connect().contains("remove spec.verify"));
     edge.installation.ok(&["delete", "ocirepositories", "--all", "-n", "edge", "--timeout=2m"]);
     edge.source.stop();
