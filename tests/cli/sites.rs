@@ -258,6 +258,24 @@ fn an_export_that_would_be_incomplete_names_the_cause_and_leaves_no_file() {
 }
 
 #[test]
+fn skipping_an_unknown_image_is_refused_with_the_images_that_can_be_skipped() {
+    let scene = Scene::new();
+    let (origin, host) = (&scene.origin.endpoint, &scene.origin.endpoint.host);
+    let (annotated, typo) = (format!("{host}/annotated:1"), format!("{host}/annotated:2"));
+    let pinned = format!("{host}/images/app@{}", large().digest());
+    scene.refuses_export(
+        &["--skip-image", &annotated, "--skip-image", &typo],
+        &[&format!("--skip-image {typo} matches no image"), &format!("choose from {annotated}, {pinned}")],
+    );
+    let printed = succeeds(&scene.export("may.tar", &["--skip-image", &annotated, "--skip-image", &pinned]));
+    assert!(printed.contains("Wrote 3 artifacts"), "{printed}");
+
+    scene.fleet.push(origin, "plain", "1", &chart(&[("Chart.yaml", "name: app\nversion: 1.0.0")]));
+    scene.fleet.publish(origin, 2, &json!({ "chart": scene.resource("plain", "1") }), &json!({}));
+    scene.refuses_export(&["--skip-image", &annotated], &["matches no image: there are none"]);
+}
+
+#[test]
 fn a_resource_neither_gets_credentials_without_tls_nor_shows_its_own() {
     let scene = Scene::new();
     let (origin, other) = (&scene.origin.endpoint, &scene.site.endpoint);

@@ -180,7 +180,7 @@ fn find_all(
             chart.owner
         ));
     }
-    images.retain(|image| skipped.iter().all(|skipped| skipped.address != image.address));
+    skip(&mut images, skipped)?;
 
     let bootstrap = found.iter().find(|(chart, _)| chart.role == Role::BootstrapChart);
     if let Some(signatures) = bootstrap.map(|(chart, digest)| chart.signatures(digest)) {
@@ -194,6 +194,21 @@ fn find_all(
     }
     found.extend(source.registries.for_each(&images, resolve)?);
     Ok(found)
+}
+
+/// Removes `skipped` from `images`. Fails if one is not among them, because a typo would export what should stay out.
+fn skip(images: &mut Vec<Wanted>, skipped: &[Wanted]) -> Result<(), String> {
+    if let Some(unknown) = skipped.iter().find(|it| images.iter().all(|image| image.address != it.address)) {
+        let known: BTreeSet<_> = images.iter().map(|image| image.address.to_string()).collect();
+        let advice = if known.is_empty() {
+            "there are none, so leave it out".to_owned()
+        } else {
+            format!("leave it out, or choose from {}", Vec::from_iter(known).join(", "))
+        };
+        return Err(format!("--skip-image {} matches no image: {advice}", unknown.address));
+    }
+    images.retain(|image| skipped.iter().all(|skipped| skipped.address != image.address));
+    Ok(())
 }
 
 /// Checks that one of the controller's charts can use a mirror, or returns the images that a workload's chart lists.
