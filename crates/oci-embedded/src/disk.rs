@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use oci_registry::Digest;
+use oci_registry::image_layout::hex;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use thiserror::Error;
@@ -261,10 +262,6 @@ fn create_private_folders(path: &Path) -> std::io::Result<()> {
 fn files(folder: &Path) -> Result<Vec<PathBuf>, RegistryStorageError> {
     let entries = std::fs::read_dir(folder).and_then(|entries| entries.map(|e| Ok(e?.path())).collect());
     entries.map_err(|error| io(folder, error))
-}
-
-fn hex(digest: &Digest) -> &str {
-    digest.as_str().split_once(':').map_or("", |(_, hex)| hex)
 }
 
 fn io(path: &Path, error: std::io::Error) -> RegistryStorageError {

@@ -65,7 +65,7 @@ pub use oci_names::{Credentials, Digest, InvalidName, Reference, check_repositor
 pub use proxy::{InvalidProxy, ProxyRules};
 pub use same_registry::SameRegistryError;
 pub use session::Timeouts;
-pub use signatures::{Signatures, StoredSignatures};
+pub use signatures::{Signatures, StoredSignatures, signatures_tag};
 pub use tags::Catalog;
 pub use transfer::TransferError;
 pub use transport::{ByteStream, Transport, TransportError, is_conclusive};

@@ -8,12 +8,12 @@ use serde_json::{Value, json};
 use super::artifact::{Artifact, Blob, MANIFEST_MEDIA_TYPE};
 use super::contents::{Contents, Parts};
 use super::error::OciError;
+use super::image_layout::{INDEX_MEDIA_TYPE, hex};
 use super::types::Endpoint;
 use super::{Digest, Reference, RegistryClient};
 
 const SIGNATURE_TYPE: &str = "application/vnd.cncf.notary.signature";
 const ENVELOPE_TYPE: &str = "application/jose+json";
-const INDEX_TYPE: &str = "application/vnd.oci.image.index.v1+json";
 const THUMBPRINTS: &str = "io.cncf.notary.x509chain.thumbprint#S256";
 
 /// The most entries of a stored index that are examined.
@@ -41,11 +41,12 @@ pub struct StoredSignatures {
 impl StoredSignatures {
     /// Returns the tag of the index.
     pub fn tag(&self) -> String {
-        index_tag(&self.subject)
+        signatures_tag(&self.subject)
     }
 }
 
-fn index_tag(subject: &Digest) -> String {
+/// Returns the tag of the index that lists the signatures of `subject`.
+pub fn signatures_tag(subject: &Digest) -> String {
     subject.as_str().replace(':', "-")
 }
 
@@ -61,7 +62,7 @@ impl Signatures {
         let (mut manifests, mut entries) = (Vec::new(), Vec::new());
         for (jws, certificate) in envelopes {
             let envelope = Blob::new(jws, ENVELOPE_TYPE);
-            let thumbprint = Digest::of(&certificate).as_str().replace("sha256:", "");
+            let thumbprint = hex(&Digest::of(&certificate)).to_owned();
             let annotations = json!({ THUMBPRINTS: json!([thumbprint]).to_string() });
             let manifest = json!({
                 "annotations": annotations,
@@ -79,8 +80,9 @@ impl Signatures {
             entries.push(entry);
             manifests.push((manifest, envelope));
         }
-        let index = json!({ "manifests": entries, "mediaType": INDEX_TYPE, "schemaVersion": 2 });
-        Self { subject: signed.digest, config, manifests, index: Blob::new(index.to_string(), INDEX_TYPE) }
+        let index = json!({ "manifests": entries, "mediaType": INDEX_MEDIA_TYPE, "schemaVersion": 2 });
+        let index = Blob::new(index.to_string(), INDEX_MEDIA_TYPE);
+        Self { subject: signed.digest, config, manifests, index }
     }
 
     /// Returns where they are after a push.
@@ -105,7 +107,7 @@ impl RegistryClient {
             let reference = Reference::Digest(manifest.digest.clone());
             self.push_manifest(endpoint, repository, &reference, manifest, &blobs).await?;
         }
-        let tag = Reference::tag(index_tag(&signatures.subject));
+        let tag = Reference::tag(signatures_tag(&signatures.subject));
         self.push_manifest(endpoint, repository, &tag, &signatures.index, &[]).await.map(drop)
     }
 
@@ -142,7 +144,7 @@ impl RegistryClient {
         repository: &str,
         subject: &Digest,
     ) -> Result<Option<StoredSignatures>, OciError> {
-        let tag = Reference::tag(index_tag(subject));
+        let tag = Reference::tag(signatures_tag(subject));
         let Some(index) = self.manifest(endpoint, repository, &tag).await? else { return Ok(None) };
         let entries = match Contents::parse(&index.bytes).map(|contents| contents.parts) {
             Some(Parts::Index(entries)) if (1..=MAX_LISTED).contains(&entries.len()) => entries,

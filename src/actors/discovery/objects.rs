@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use component_model::ChartMetadata;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
+use oci_registry::image_layout::hex;
 use oci_registry::{Digest, Endpoint};
 use serde_json::json;
 use solar_api::conditions::tag_moved::{DIGEST_KEPT, TYPE};
@@ -163,10 +164,6 @@ fn label(text: &str) -> &str {
     text[..text.len().min(63)].trim_end_matches(['-', '.'])
 }
 
-fn digest_label(digest: &Digest) -> &str {
-    label(&digest.as_str()[digest.algorithm().len() + 1..])
-}
-
 /// Returns the owner for the objects of `component`: its Release. The Component itself cannot go before its versions.
 pub(super) fn owners(app: &App, component: &ObjectName) -> Option<Vec<OwnerReference>> {
     let (release, uid) = app.cache.read().components.get(component)?.release.clone()?;
@@ -193,7 +190,7 @@ pub(super) async fn create_version(
         digest: Some(found.digest.as_ref().unwrap_or(digest).to_string()),
     };
     let mut object = ComponentVersion::new("", spec.clone());
-    let labels = [(COMPONENT_LABEL, label(&component.name)), (DIGEST_LABEL, digest_label(digest))];
+    let labels = [(COMPONENT_LABEL, label(&component.name)), (DIGEST_LABEL, label(hex(digest)))];
     object.metadata.labels =
         Some(labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
     object.metadata.annotations = found.annotation.map(|(key, value)| [(key.to_owned(), value)].into());

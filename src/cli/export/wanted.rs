@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use component_model::ImageReference;
-use oci_registry::image_layout::{Entry, hex};
-use oci_registry::{Address, Digest, Reference};
+use oci_registry::image_layout::Entry;
+use oci_registry::{Address, Digest, Reference, signatures_tag};
 use solar_api::{RenderTask, ResolvedResourceAccess, Target};
 use solar_core::{host, layout};
 
@@ -100,8 +100,7 @@ impl Wanted {
 
     /// Returns the index that lists the signatures of this artifact, whose manifest has `digest`.
     pub fn signatures(&self, digest: &Digest) -> Self {
-        let reference = Reference::tag(format!("{}-{}", digest.algorithm(), hex(digest)));
-        let address = Address { reference, ..self.address.clone() };
+        let address = Address { reference: Reference::tag(signatures_tag(digest)), ..self.address.clone() };
         Self { role: Role::Signatures, address, digest: None, ..self.clone() }
     }
 }
@@ -189,6 +188,8 @@ pub(super) fn entries(found: &[(Wanted, Digest)]) -> Vec<(&Wanted, Entry)> {
 
 #[cfg(test)]
 mod tests {
+    use oci_registry::image_layout::hex;
+
     use super::*;
 
     #[test]

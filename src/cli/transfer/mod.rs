@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use clap::Args;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use oci_registry::image_layout::{Entry, LayoutFile, hex};
+use oci_registry::image_layout::{Entry, LayoutFile};
 use oci_registry::{Credentials, Endpoint, HttpOptions, OciError, OciErrorKind, RegistryClient, Timeouts};
 use solar_core::credential::{self, CredentialError, Fault};
 use tokio::runtime::{self, Runtime};
@@ -177,7 +177,7 @@ pub(super) fn read_file(path: &Path) -> Result<LayoutFile, String> {
 /// Flux installs the highest tag of that repository, so such an entry could roll a site back, and block all updates.
 pub(super) fn beside_bootstrap(entries: &[Entry]) -> Option<usize> {
     let (bootstrap, others) = entries.split_last()?;
-    let (path, signatures) = (bootstrap.path(), format!("sha256-{}", hex(&bootstrap.manifest)));
+    let (path, signatures) = (bootstrap.path(), oci_registry::signatures_tag(&bootstrap.manifest));
     others.iter().position(|entry| entry.path() == path && entry.tag() != signatures)
 }
 

@@ -37,7 +37,7 @@ const MARKER: &str = "oci-layout";
 const INDEX: &str = "index.json";
 const BLOBS: &str = "blobs/sha256/";
 const NAME_ANNOTATION: &str = "org.opencontainers.image.ref.name";
-const INDEX_MEDIA_TYPE: &str = "application/vnd.oci.image.index.v1+json";
+pub(crate) const INDEX_MEDIA_TYPE: &str = "application/vnd.oci.image.index.v1+json";
 
 /// Why a file cannot be read or written. The text is for people, and may quote the file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
