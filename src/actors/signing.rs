@@ -3,7 +3,6 @@
 use oci_registry::StoredSignatures;
 use solar_api::ChartSignatures;
 use solar_core::object::ObjectName;
-use solar_core::render_artifact::CachedRenderArtifact;
 use solar_render::TargetKeys;
 
 use super::access::{self, AccessError};
@@ -20,11 +19,10 @@ pub async fn keys(app: &App, secret: &ObjectName, target: &ObjectName) -> Result
     TargetKeys::derive(entries, &target.namespace, &target.name).map_err(|error| unusable(error.to_string()))
 }
 
-/// Returns whether the Registry of `artifact` signs bootstrap charts.
-pub fn is_on_for(app: &App, artifact: &CachedRenderArtifact) -> bool {
+/// Returns whether `registry` signs bootstrap charts. That covers release charts, too, through their digests.
+pub fn is_on_for(app: &App, registry: Option<&ObjectName>) -> bool {
     let cache = app.cache.read();
-    let registry = artifact.registry.as_ref().and_then(|name| cache.registries.get(name));
-    registry.is_some_and(|registry| registry.signing.is_some())
+    registry.and_then(|name| cache.registries.get(name)).is_some_and(|registry| registry.signing.is_some())
 }
 
 /// Returns `stored` for the status.

@@ -236,7 +236,9 @@ impl Push {
             if let Some(tgz) = blob.filter(|tgz| rendered.has_content_of(tgz)) {
                 let content = Artifact::chart(rendered.config.clone(), tgz, &rendered.annotations);
                 // A signature vouches for all bytes of the manifest, and Flux may read foreign ones differently.
-                if *content.digest() == manifest.digest || !self.registry_signs() {
+                if *content.digest() == manifest.digest
+                    || !signing::is_on_for(&self.job.app, self.task.registry.as_ref())
+                {
                     return Ok(Some(Existing { digest: manifest.digest, content }));
                 }
             }
@@ -257,13 +259,6 @@ impl Push {
                 RenderTaskType::Bootstrap => "Target's releases",
             }
         )))
-    }
-
-    /// Returns whether a signature covers the chart, directly or through its digest in a bootstrap chart.
-    fn registry_signs(&self) -> bool {
-        let cache = self.job.app.cache.read();
-        let registry = self.task.registry.as_ref().and_then(|name| cache.registries.get(name));
-        registry.is_some_and(|registry| registry.signing.is_some())
     }
 
     /// Returns whether the registry has the layer of this chart. This is only checked if the task has pushed it before, because

@@ -114,7 +114,11 @@ async fn has_lost_signatures(
     let has_task = app.cache.read().render_tasks.count(&IndexKey::Artifact(artifact.meta.name.clone())) > 0;
     // While there are several, a job is replacing them.
     match &signing::from_status(&artifact.status.get().signatures)[..] {
-        [stored] if stored.subject == *chart && has_task && signing::is_on_for(app, artifact) => {
+        [stored]
+            if stored.subject == *chart
+                && has_task
+                && signing::is_on_for(app, artifact.registry.as_ref()) =>
+        {
             Ok(!app.registry.has_signatures(endpoint, &artifact.coordinates.repository, stored).await?)
         }
         _ => Ok(false),

@@ -122,7 +122,7 @@ async fn delete_tag(
     // An artifact that was restored without its status does not know its signatures.
     if signed.is_empty()
         && is_bootstrap
-        && signing::is_on_for(app, artifact)
+        && signing::is_on_for(app, artifact.registry.as_ref())
         && let Ok(Some(chart)) =
             app.registry.head(&endpoint, request.repository, &Reference::tag(request.tag)).await
         && let Ok(listed) = app.registry.listed_signatures(&endpoint, request.repository, &chart).await
