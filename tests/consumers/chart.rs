@@ -468,3 +468,169 @@ fn the_labels_to_inherit_become_one_flag() {
     let args = container(&objects)["args"].as_array().unwrap();
     assert!(args.contains(&"--inherit-labels=team,example.com/cost".into()), "{args:?}");
 }
+
+/// The name of the objects of the page.
+const UI: &str = "solar-controller-ui";
+/// The page with its proxy. All of these values are needed.
+const UI_VALUES: [&str; 5] = [
+    "ui.enabled=true",
+    "ui.url=https://solar.example.com/",
+    "ui.proxy.issuerURL=https://login.example.com",
+    "ui.proxy.clientID=solar",
+    "ui.proxy.secretName=solar-login",
+];
+
+fn template_with_ui(helm: &Helm, values: &[&str]) -> Vec<Value> {
+    template(helm, &[&UI_VALUES[..], values].concat())
+}
+
+fn object_named<'a>(objects: &'a [Value], kind: &str, name: &str) -> &'a Value {
+    let found = objects.iter().find(|object| object["kind"] == kind && object["metadata"]["name"] == name);
+    found.unwrap_or_else(|| panic!("no {kind} {name}"))
+}
+
+fn ui_pod(objects: &[Value]) -> &Value {
+    &object_named(objects, "Deployment", UI)["spec"]["template"]["spec"]
+}
+
+fn strings(list: &Value) -> Vec<&str> {
+    list.as_array().unwrap().iter().map(|item| item.as_str().unwrap()).collect()
+}
+
+#[test]
+fn the_account_of_the_page_can_only_read() {
+    let Some(helm) = Helm::find() else { return };
+    let objects = template_with_ui(&helm, &MANY_VALUES[..12]);
+    assert_eq!(ui_pod(&objects)["serviceAccountName"], UI);
+    let bindings = [of_kind(&objects, "ClusterRoleBinding"), of_kind(&objects, "RoleBinding")].concat();
+    let own = bindings.iter().filter(|binding| binding["subjects"][0]["name"] == UI);
+    let bound: Vec<&str> = own.map(|binding| binding["roleRef"]["name"].as_str().unwrap()).collect();
+    assert_eq!(bound, [UI, "system:auth-delegator"]);
+
+    let rules = object_named(&objects, "ClusterRole", UI)["rules"].as_array().unwrap();
+    for rule in rules {
+        assert!(strings(&rule["verbs"]).iter().all(|verb| ["get", "list", "watch"].contains(verb)), "{rule}");
+        // Secrets are in the core group.
+        assert!(strings(&rule["apiGroups"]).iter().all(|group| group.contains('.')), "{rule}");
+    }
+    let mut kinds: Vec<String> = solar_api::crds().into_iter().map(|it| it.spec.names.plural).collect();
+    kinds.sort();
+    assert_eq!(strings(&rules[0]["resources"]), kinds);
+}
+
+#[test]
+fn no_selector_matches_both_the_controller_and_the_page() {
+    let Some(helm) = Helm::find() else { return };
+    let objects = template_with_ui(&helm, &["discovery.enabled=true", "networkPolicy.enabled=true"]);
+    let mut checked = 0;
+    for object in &objects {
+        let pointers = ["/spec/selector/matchLabels", "/spec/podSelector/matchLabels", "/spec/selector"];
+        let Some(selector) = pointers.iter().find_map(|pointer| object.pointer(pointer)) else { continue };
+        let selects = |name: &str| {
+            let labels =
+                &object_named(&objects, "Deployment", name)["spec"]["template"]["metadata"]["labels"];
+            selector.as_object().unwrap().iter().all(|(key, value)| labels.get(key) == Some(value))
+        };
+        let is_of_page = object["metadata"]["name"] == UI;
+        assert_eq!((selects(UI), selects("solar-controller")), (is_of_page, !is_of_page), "{object}");
+        checked += 1;
+    }
+    assert_eq!(checked, 8);
+    // The ServiceMonitor selects Services by this label.
+    assert_eq!(object_named(&objects, "Service", UI)["metadata"]["labels"]["app.kubernetes.io/name"], UI);
+}
+
+#[test]
+fn the_page_always_authenticates_and_its_service_leads_to_the_proxy_if_there_is_one() {
+    let Some(helm) = Helm::find() else { return };
+    let without_proxy = ["ui.enabled=true", "ui.proxy.enabled=false"];
+    for (values, count, port) in [(&UI_VALUES[..], 2, 4180), (&without_proxy[..], 1, 8084)] {
+        let objects = template(&helm, &[values, &["networkPolicy.enabled=true"]].concat());
+        let containers = ui_pod(&objects)["containers"].as_array().unwrap();
+        assert_eq!(containers.len(), count);
+        let args = strings(&containers[0]["args"]);
+        assert!(args.contains(&"--authenticate"), "{args:?}");
+        let cli = Cli::try_parse_from(std::iter::once("solar-controller").chain(args)).unwrap();
+        assert!(matches!(cli.command, Command::Ui(_)));
+
+        let entry = &containers[count - 1]["ports"][0];
+        assert_eq!(entry["containerPort"], port);
+        let exposed = json!([{ "name": "http", "port": 80, "targetPort": entry["name"] }]);
+        assert_eq!(object_named(&objects, "Service", UI)["spec"]["ports"], exposed);
+        let ingress = json!([{ "ports": [{ "port": entry["name"] }] }]);
+        assert_eq!(object_named(&objects, "NetworkPolicy", UI)["spec"]["ingress"], ingress);
+    }
+}
+
+#[test]
+fn the_flags_of_the_proxy_follow_the_values() {
+    let Some(helm) = Helm::find() else { return };
+    let objects = template_with_ui(&helm, &["ui.proxy.extraArgs={--cookie-refresh=30s}"]);
+    let args = strings(&ui_pod(&objects)["containers"][1]["args"]);
+    assert!(args.contains(&"--redirect-url=https://solar.example.com/oauth2/callback"), "{args:?}");
+    assert!(args.contains(&"--cookie-secure=true"), "{args:?}");
+    assert_eq!(args.last(), Some(&"--cookie-refresh=30s"));
+}
+
+#[test]
+fn the_page_has_the_image_security_contexts_and_scheduling_of_the_controller() {
+    let Some(helm) = Helm::find() else { return };
+    let more = ["tolerations[0].operator=Exists", "securityContext.runAsUser=1000", "image.tag=other"];
+    let objects = template_with_ui(&helm, &[&MANY_VALUES[..12], &more].concat());
+    let page = ui_pod(&objects);
+    let controller = &object_named(&objects, "Deployment", "solar-controller")["spec"]["template"]["spec"];
+    for field in [
+        "/imagePullSecrets",
+        "/priorityClassName",
+        "/nodeSelector",
+        "/tolerations",
+        "/securityContext",
+        "/containers/0/image",
+        "/containers/0/imagePullPolicy",
+        "/containers/0/securityContext",
+    ] {
+        assert_eq!(page.pointer(field).unwrap(), controller.pointer(field).unwrap(), "{field}");
+    }
+    assert_eq!(page["containers"][1]["securityContext"], page["containers"][0]["securityContext"]);
+}
+
+#[test]
+fn missing_and_invalid_values_of_the_page_are_refused() {
+    let Some(helm) = Helm::find() else { return };
+    for missing in &UI_VALUES[1..] {
+        let values: Vec<&str> = UI_VALUES.into_iter().filter(|value| value != missing).collect();
+        let refused = try_template(&helm, &values).unwrap_err();
+        let (name, _) = missing.split_once('=').unwrap();
+        assert!(refused.contains(&format!("{name} is needed")), "{refused}");
+    }
+    for invalid in ["ui.url=solar.example.com", "ui.url=https://example.com/solar", "ui.proxy.clientId=solar"]
+    {
+        let refused = try_template(&helm, &[&UI_VALUES[..], &[invalid]].concat()).unwrap_err();
+        assert!(refused.contains("schema"), "{invalid}: {refused}");
+    }
+}
+
+#[tokio::test]
+async fn an_upgrade_that_reuses_values_from_before_the_page_can_turn_it_on() {
+    let (Some(helm), Some(cluster)) = (Helm::find(), Cluster::builder().start()) else { return };
+    let (chart, kubeconfig) = (chart(), cluster.kubeconfig(ADMIN));
+    let older = helm.folder.join("without-ui");
+    copy_folder(&chart, &older);
+    let mut values = documents(&std::fs::read_to_string(older.join("values.yaml")).unwrap()).remove(0);
+    values.as_object_mut().unwrap().remove("ui").unwrap();
+    std::fs::write(older.join("values.yaml"), values.to_string()).unwrap();
+    let connect = ["--kubeconfig", path(&kubeconfig)];
+    let first = ["crds.install=false", "networkPolicy.enabled=true"];
+    helm.run(&[&["install"], &RELEASE[..], &[path(&older)], &connect, &set(&first)].concat());
+    let upgrade = |values: &[&str]| {
+        let options = [path(&chart), "--reuse-values"];
+        helm.run(&[&["upgrade"], &RELEASE[..3], &options, &connect, &set(values)].concat());
+        documents(&helm.run(&[&["get", "manifest"], &RELEASE[..3], &connect].concat()))
+    };
+
+    assert_eq!(upgrade(&[]), template(&helm, &first));
+    // The defaults in the template equal those in values.yaml.
+    assert_eq!(upgrade(&UI_VALUES), template_with_ui(&helm, &first));
+    let deployment = format!("/apis/apps/v1/namespaces/solar-system/deployments/{UI}");
+    assert!(get(&cluster.client(), &deployment).await.is_some());
+}

@@ -32,12 +32,47 @@ controller:
   extraVolumeMounts: []
 
 discovery:
-  # Create ComponentVersions for the components and charts in registries. Adds the permissions, and a Service for webhooks
+  # Create ComponentVersions for the components and charts in registries. Adds a Service for webhooks
   enabled: false
 
 packages:
   # Also run the controller for PackageRevisions of kpt packages, and install their CRDs unless the cluster has Porch
   enabled: false
+
+ui:
+  # Run the page of the fleet as a Deployment of its own, with a Service on port 80
+  enabled: false
+  # Number of pods of the page
+  replicas: 1
+  # Address that readers open, without a path, such as https://solar.example.com. Required with the proxy
+  url: ""
+  # Resources of the container of the page
+  resources:
+    requests:
+      cpu: 50m
+      memory: 64Mi
+    limits:
+      memory: 256Mi
+  proxy:
+    # Log readers in with oauth2-proxy. Otherwise the Service leads to the page, and your own proxy must send their tokens
+    enabled: true
+    # Image of oauth2-proxy
+    image: quay.io/oauth2-proxy/oauth2-proxy:v7.15.6
+    # OIDC issuer whose ID tokens the API server accepts. Required with the proxy
+    issuerURL: ""
+    # Client at the issuer. The API server must accept it as an audience. Required with the proxy
+    clientID: ""
+    # Secret with the keys client-secret and cookie-secret. Required with the proxy
+    secretName: ""
+    # More flags of oauth2-proxy, such as [--cookie-expire=8h]. They override those of the chart, or add to them if they are lists
+    extraArgs: []
+    # Resources of the container of the proxy
+    resources:
+      requests:
+        cpu: 10m
+        memory: 32Mi
+      limits:
+        memory: 128Mi
 
 crds:
   # Install the CRDs, and upgrade them with the chart. They always stay when the chart is uninstalled
@@ -114,7 +149,7 @@ metrics:
       grafana_dashboard: "1"
 
 networkPolicy:
-  # Only allow connections to the ports for health, metrics and webhooks. Outgoing connections stay allowed
+  # Only allow connections to the ports for health, metrics and webhooks, and to the one behind the Service of the page. Outgoing connections stay allowed
   enabled: false
   # Who may read the metrics, as in `from` of a NetworkPolicy; by default everybody
   metricsFrom: []

@@ -83,3 +83,57 @@ subjects:
 {{- $default := "http://127.0.0.1:8082/debug/docs" -}}
 {{- index . 1 | replace $default ((index . 0).Values.metrics.runbookBaseURL | default $default | trimSuffix "/") -}}
 {{- end }}
+
+{{/* The fields of a container that choose our image. */}}
+{{- define "solar-controller.image" -}}
+{{- with .Values.image -}}
+image: {{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
+{{- /* A node would look for the local name in a public registry, where it is not ours. */}}
+imagePullPolicy: {{ .pullPolicy | default (eq .repository "solar-controller" | ternary "Never" "IfNotPresent") }}
+{{- end }}
+{{- end }}
+
+{{/* The page has another name, because the selectors of the controller would ignore an additional label. */}}
+{{- define "solar-controller.ui.selectorLabels" -}}
+app.kubernetes.io/name: {{ .Chart.Name }}-ui
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* The metadata of an object of the page, without a namespace. Call it with a list of the root context and a suffix. */}}
+{{- define "solar-controller.ui.clusterMetadata" -}}
+{{- $root := index . 0 -}}
+{{- $own := include "solar-controller.ui.selectorLabels" $root | fromYaml -}}
+name: {{ print (include "solar-controller.fullname" $root) "-ui" (index . 1) | quote }}
+labels:
+  {{- include "solar-controller.labels" $root | fromYaml | merge $own | toYaml | nindent 2 }}
+{{- end }}
+
+{{- define "solar-controller.ui.metadata" -}}
+{{ include "solar-controller.ui.clusterMetadata" (list . "") }}
+namespace: {{ .Release.Namespace | quote }}
+{{- end }}
+
+{{- define "solar-controller.ui.subjects" -}}
+subjects:
+  - kind: ServiceAccount
+    name: {{ print (include "solar-controller.fullname" .) "-ui" | quote }}
+    namespace: {{ .Release.Namespace | quote }}
+{{- end }}
+
+{{/* The probes of a container of the page. Call it with a list of the path and the name of the port. */}}
+{{- define "solar-controller.ui.probes" -}}
+livenessProbe:
+  httpGet:
+    path: {{ index . 0 }}
+    port: {{ index . 1 }}
+  initialDelaySeconds: 5
+  periodSeconds: 10
+  timeoutSeconds: 2
+  failureThreshold: 6
+readinessProbe:
+  httpGet:
+    path: {{ index . 0 }}
+    port: {{ index . 1 }}
+  periodSeconds: 5
+  timeoutSeconds: 2
+{{- end }}

@@ -52,11 +52,7 @@ spec:
         {{- include "solar-controller.podSecurityContext" . | nindent 8 }}
       containers:
         - name: controller
-          {{- with .Values.image }}
-          image: {{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
-          {{- /* A node would look for the local name in a public registry, where it is not ours. */}}
-          imagePullPolicy: {{ .pullPolicy | default (eq .repository "solar-controller" | ternary "Never" "IfNotPresent") }}
-          {{- end }}
+          {{- include "solar-controller.image" . | nindent 10 }}
           args:
             - run
             {{- if not (contains "SOLAR_LOG_FORMAT" (toJson .Values.controller.extraEnv)) }}
