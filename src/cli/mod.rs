@@ -14,6 +14,7 @@ pub mod election;
 pub mod export;
 pub mod flags;
 pub mod function_runner;
+mod help;
 pub mod import;
 mod input;
 mod mirror;
@@ -98,7 +99,7 @@ pub enum Command {
     Status(StatusArgs),
     /// Show everything that an object depends on, and why it is not ready
     Trace(TraceArgs),
-    /// Serve a read-only page that shows the fleet in a browser
+    /// Serve a page that shows the fleet in a browser, and can steer rollouts
     Ui(UiArgs),
     /// Show what manifests would install, upgrade and uninstall. Exits with 1 if anything would change, and 2 on an error
     Plan(PlanArgs),
@@ -146,7 +147,7 @@ fn with_variable(flag: Arg) -> Arg {
 pub fn parse() -> Cli {
     completions::answer();
     let name = program_name();
-    let matches = Cli::command().bin_name(name).get_matches();
+    let matches = help::grouped(Cli::command()).bin_name(name).get_matches();
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
 }
 
@@ -184,7 +185,7 @@ pub fn run(cli: Cli) -> ExitCode {
             return checked(flags, || run::run(*args));
         }
         Command::Debug(args) => return checked(args.check(), || debug::run(&args)),
-        Command::Status(args) => status::run(&args),
+        Command::Status(args) => return status::run(&args).unwrap_or_else(|why| finished(Err(why))),
         Command::Trace(args) => return checked(args.reference().map(drop), || trace::run(&args)),
         Command::Ui(args) => ui::run(&args),
         Command::Plan(args) => return plan::run(&args),

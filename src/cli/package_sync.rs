@@ -19,13 +19,14 @@ use solar_api::conditions::package_revision::{READY, RENDERED};
 use solar_api::{Lifecycle, PackageRevision, PackageRevisionResources};
 use solar_core::condition::{self, Status};
 use solar_core::hash::sha256_hex;
+use solar_core::object::ObjectName;
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{
     ContentMeta, content_hash, content_size, files_patch, new_content, workspace,
 };
 
 use crate::adapters::kubernetes::Problem;
-use crate::cli::connect::{ConnectArgs, Connection};
+use crate::cli::connect::{self, ConnectArgs, Connection};
 use crate::cli::package::{Folder, tell, warn_of_errors, write_files};
 use crate::cli::{flags, say};
 
@@ -44,7 +45,7 @@ pub struct ClusterArgs {
     /// Which cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
-    /// Namespace of the PackageRevision; that of the context if not given
+    /// Namespace of the PackageRevision, if REVISION does not contain it; that of the context by default
     #[arg(short, long, value_name = "NAME")]
     pub namespace: Option<String>,
 }
@@ -52,8 +53,8 @@ pub struct ClusterArgs {
 /// Flags of `package pull`.
 #[derive(Debug, Args)]
 pub struct PullArgs {
-    /// The PackageRevision
-    #[arg(value_name = "NAME")]
+    /// The PackageRevision as NAMESPACE/NAME, or as NAME with --namespace
+    #[arg(value_name = "REVISION")]
     pub name: String,
     /// A folder that is empty or absent, or one that was pulled or pushed before
     #[arg(value_name = "DIR")]
@@ -69,8 +70,8 @@ pub struct PushArgs {
     /// The folder of the package
     #[arg(value_name = "DIR")]
     pub folder: PathBuf,
-    /// The PackageRevision, which must be a draft
-    #[arg(value_name = "NAME")]
+    /// The PackageRevision as NAMESPACE/NAME, or as NAME with --namespace. It must be a draft
+    #[arg(value_name = "REVISION")]
     pub name: String,
     /// Replace the files in the cluster even if they have changed since the last pull or push
     #[arg(long)]
@@ -148,6 +149,16 @@ fn listed(paths: &BTreeSet<&str>) -> String {
 }
 
 impl ClusterArgs {
+    /// Returns the name in `[NAMESPACE/]NAME`, and these flags with its namespace.
+    fn resolve(&self, text: &str) -> Result<(String, Self), String> {
+        let (namespace, name) = connect::reference("packagerevision", text, self.namespace.as_deref())?;
+        if !ObjectName::new(namespace.unwrap_or("default"), name).is_possible() {
+            let shown = namespace.map_or_else(|| name.to_owned(), |namespace| format!("{namespace}/{name}"));
+            return Err(format!("no PackageRevision can be named `{shown}`"));
+        }
+        Ok((name.to_owned(), Self { connect: self.connect.clone(), namespace: namespace.map(str::to_owned) }))
+    }
+
     fn open(&self) -> Result<Connection, String> {
         let connection = self.connect.open()?;
         Ok(match &self.namespace {
@@ -231,6 +242,8 @@ impl Connection {
 
 /// Writes the files of a PackageRevision into a folder.
 pub fn pull(args: &PullArgs) -> Result<(), String> {
+    let (name, cluster) = args.cluster.resolve(&args.name)?;
+    let args = &PullArgs { name, cluster, folder: args.folder.clone() };
     let connection = args.cluster.open()?;
     let Some(content) = connection.content(&args.name)? else {
         let revision = connection.revision(&args.name)?;
@@ -306,6 +319,8 @@ pub fn pull(args: &PullArgs) -> Result<(), String> {
 
 /// Replaces the files of a PackageRevision with those of a folder.
 pub fn push(args: &PushArgs) -> Result<(), String> {
+    let (name, cluster) = args.cluster.resolve(&args.name)?;
+    let args = &PushArgs { name, cluster, folder: args.folder.clone(), ..*args };
     let mut folder = read_folder(&args.folder)?;
     let base = Base::take(&mut folder)?.filter(|base| base.name == args.name);
     let files = texts(&folder)?;

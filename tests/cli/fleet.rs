@@ -170,6 +170,7 @@ fn bad_input_gives_one_clear_sentence() {
         (&["trace", "profile/fleet/a"], 1, "the definition of Profile is not installed in this cluster"),
         (&["trace", "target/fleet/a", "--context", "no"], 1, "the kubeconfig cannot be used"),
         (&["status", "-n", "A/b"], 1, "no namespace can have this name"),
+        (&["status", "--check", "--watch"], 2, "cannot be used with"),
         (&["status", "--context", "no"], 1, "the kubeconfig cannot be used"),
         (&["report", "fleet/a", "--context", "no"], 1, "context: no; check --context"),
         (&["report", "fleet/a", "--flux-namespace", "A/b"], 2, "no namespace can have this name"),
@@ -247,6 +248,16 @@ fn an_api_server_that_is_gone_is_reported_with_its_address() {
         assert_eq!(ran.status.code(), Some(1), "{said}");
         assert!(said.contains(&format!("http://127.0.0.1:{port}")) && said.contains("refused"), "{said}");
     }
+}
+
+#[test]
+fn status_with_check_fails_while_something_needs_attention() {
+    let fleet = Fleet::new(&[]);
+    let ran = fleet.run(&["status", "--check"]);
+    assert_eq!(ran.status.code(), Some(1));
+    assert!(text(&ran.stdout).starts_with("1 Target: 1 failed") && ran.stderr.is_empty(), "{ran:?}");
+    fleet.install_target("edge-1", "Ready");
+    assert!(fleet.prints(&["status", "--check"]).starts_with("1 Target: 1 ready"));
 }
 
 #[test]

@@ -151,6 +151,16 @@ fn links_to_merged_pages_lead_to_their_sections() {
 }
 
 #[test]
+fn the_help_groups_the_commands_and_each_command_has_its_own() {
+    for words in [["--help"], ["-h"], ["help"]] {
+        let help = text(&run(&words).stdout);
+        assert!(help.contains("\nFor everyone:\n  status "), "{help}");
+    }
+    let help = text(&run(&["help", "status"]).stdout);
+    assert!(help.contains("--check") && !help.contains("For everyone"), "{help}");
+}
+
+#[test]
 fn bash_completes_commands_and_flags() {
     let script = text(&run(&["completions", "bash"]).stdout);
     let ask = r#"function=$(complete -p solar-controller | sed 's/.*-F \([^ ]*\).*/\1/')

@@ -137,6 +137,25 @@ fn files_go_to_the_cluster_and_come_back() {
 }
 
 #[test]
+fn a_revision_can_be_named_with_its_namespace() {
+    let world = World::new();
+    world.write("web/Kptfile", KPTFILE);
+    world.run(&["push", "web", "default/web-v1"]).unwrap();
+    // Both spellings name the revision that the folder has recorded.
+    assert_eq!(world.run(&["pull", "web-v1", "web"]).unwrap(), "web is up to date");
+    assert_eq!(world.run(&["pull", "default/web-v1", "copy"]).unwrap(), "pulled Kptfile into copy");
+    for (arguments, says) in [
+        (&["pull", "other/web-v1", "new"][..], "`web-v1` in namespace `other` not found"),
+        (&["push", "web", "other/web-v1"], "`web-v1` in namespace `other` not found"),
+        (&["push", "web", "default/web-v1", "-n", "other"], "but --namespace is `other`"),
+        (&["pull", "a/b/c", "new"], "no PackageRevision can be named `a/b/c`"),
+    ] {
+        let refused = world.run(arguments).unwrap_err();
+        assert!(refused.contains(says), "{arguments:?}: {refused}");
+    }
+}
+
+#[test]
 fn nobody_loses_an_edit() {
     let world = World::new();
     world.write("web/Kptfile", KPTFILE);

@@ -335,7 +335,7 @@ pub fn crds() -> Advice {
     Advice::new(
         "Install the CRDs of this version.",
         "solar-controller crds | kubectl apply --server-side -f -",
-        "troubleshoot#a-watch-fails",
+        "troubleshoot#a-crd-is-outdated",
     )
 }
 

@@ -4,6 +4,7 @@ mod print;
 #[cfg(test)]
 mod tests;
 
+use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
@@ -36,6 +37,9 @@ pub struct StatusArgs {
     /// Keep the output up to date, until Ctrl-C
     #[arg(short, long)]
     pub watch: bool,
+    /// Exit with 1 if something needs attention: a failed or silent Target, a cause, or a warning
+    #[arg(long, conflicts_with = "watch")]
+    pub check: bool,
     /// Format of the output
     #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
     pub output: Output,
@@ -44,19 +48,34 @@ pub struct StatusArgs {
     pub connect: ConnectArgs,
 }
 
-/// Prints the state of the fleet.
+/// Prints the state of the fleet, and returns the exit code.
 ///
 /// # Errors
 /// Says why the Targets cannot be listed.
-pub fn run(args: &StatusArgs) -> Result<(), String> {
+pub fn run(args: &StatusArgs) -> Result<ExitCode, String> {
     let Connection { runtime, client, url, .. } = args.connect.open()?;
-    let text = runtime.block_on(show(args, &client, &url, &Clock::machine()))?;
+    let (text, summary) = runtime.block_on(read(args, &client, &url, &Clock::machine()))?;
     Terminal::print(text.trim_end());
-    Ok(())
+    Ok(if args.check && needs_attention(&summary) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+/// Returns whether `--check` fails. Updates, and changes that wait on purpose, do not count.
+fn needs_attention(summary: &Summary) -> bool {
+    summary.failed > 0 || summary.silent > 0 || !summary.causes.is_empty() || summary.warning.is_some()
 }
 
 /// Returns the output. With `--watch` it is printed again and again instead. `url` is the address of the API server.
 pub async fn show(args: &StatusArgs, client: &Client, url: &str, clock: &Clock) -> Result<String, String> {
+    read(args, client, url, clock).await.map(|(text, _)| text)
+}
+
+/// Like [`show`], and also returns the summary behind the output.
+async fn read(
+    args: &StatusArgs,
+    client: &Client,
+    url: &str,
+    clock: &Clock,
+) -> Result<(String, Summary), String> {
     let namespace = args.namespace.as_deref().filter(|name| !name.is_empty());
     namespace.map(connect::namespace_name).transpose().map_err(|why| format!("--namespace: {why}"))?;
     let source = Source::new(client.clone(), namespace);
@@ -75,7 +94,8 @@ pub async fn show(args: &StatusArgs, client: &Client, url: &str, clock: &Clock) 
         source.list(&kinds, |_, _| ()).await;
         has_targets()?;
         let examples = explain_examples(&source, clock.wall()).await;
-        return Ok(show(&summary(&source.snapshot(), &examples, clock.wall()), Terminal::of_stdout()));
+        let summary = summary(&source.snapshot(), &examples, clock.wall());
+        return Ok((show(&summary, Terminal::of_stdout()), summary));
     }
     let redraw = async {
         while kinds.iter().any(|kind| source.snapshot().listing(kind).is_none()) {
@@ -93,7 +113,7 @@ pub async fn show(args: &StatusArgs, client: &Client, url: &str, clock: &Clock) 
                 let is_news = terminal.is_screen || shown.as_ref() != Some(&summary);
                 if is_news && terminal.replace(&show(&summary, terminal)).is_err() {
                     // The reader has closed the pipe.
-                    return Ok(String::new());
+                    return Ok((String::new(), summary));
                 }
                 shown = Some(summary);
                 tokio::time::sleep(REDRAW).await;

@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use solar_core::object::ObjectName;
-use solar_explain::fleet::{Fleet, NOT_RECONCILED, Phase, State, Summary, summary};
+use solar_explain::fleet::{Fleet, NOT_RECONCILED, Phase, SampledCause, State, Summary, summary};
 
-use super::print;
+use super::{needs_attention, print};
 use crate::terminal::Terminal;
 
 /// A Target without its spec.
@@ -132,5 +132,26 @@ fn an_unprocessed_change_is_as_old_as_the_last_edit() {
         let fleet = Fleet::from([(ObjectName::new("fleet", "edge-1"), state)]);
         let text = print::text(&summary(&fleet), Terminal::default(), at(now), false);
         assert!(text.contains(advice), "{text}");
+    }
+}
+
+#[test]
+fn only_failures_silences_causes_and_warnings_need_attention() {
+    let causes = || {
+        let (subject, message) = ("Release fleet/web".to_owned(), "why".to_owned());
+        vec![SampledCause { subject, message, example: String::new(), reported_at: None }]
+    };
+    let none = Summary::default;
+    for (summary, expected) in [
+        (none(), false),
+        (Summary { targets: 3, ready: 1, updating: 1, ..none() }, false),
+        (Summary { waiting: causes(), ..none() }, false),
+        (Summary { unchecked: [("Profile", "forbidden".to_owned())].into(), ..none() }, false),
+        (Summary { targets: 1, failed: 1, ..none() }, true),
+        (Summary { targets: 1, silent: 1, ..none() }, true),
+        (Summary { causes: causes(), ..none() }, true),
+        (Summary { warning: Some("no controller is working".to_owned()), ..none() }, true),
+    ] {
+        assert_eq!(needs_attention(&summary), expected, "{summary:?}");
     }
 }
