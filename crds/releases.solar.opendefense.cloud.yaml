@@ -427,11 +427,22 @@ spec:
                     items:
                       description: Allows one revision to enter one stage.
                       properties:
+                        by:
+                          description: >-
+                            Who gave it, as the client states it. The proof is in the audit log of the API
+                            server.
+                          nullable: true
+                          type: string
                         revision:
                           description: The revision, as in `status.rollout.revision`.
                           type: string
                         stage:
                           description: Name of the stage.
+                          type: string
+                        time:
+                          description: When it was given, as the client states it.
+                          format: date-time
+                          nullable: true
                           type: string
                       required:
                       - revision
@@ -454,11 +465,22 @@ spec:
                     items:
                       description: Lets one revision go on without one Target.
                       properties:
+                        by:
+                          description: >-
+                            Who gave it, as the client states it. The proof is in the audit log of the API
+                            server.
+                          nullable: true
+                          type: string
                         revision:
                           description: The revision, as in `status.rollout.revision`.
                           type: string
                         target:
                           description: The Target as `NAMESPACE/NAME`, or as `NAME` in the namespace of the Release.
+                          type: string
+                        time:
+                          description: When it was given, as the client states it.
+                          format: date-time
+                          nullable: true
                           type: string
                       required:
                       - revision
@@ -884,12 +906,22 @@ spec:
                         name:
                           description: Name of the stage.
                           type: string
+                        passTime:
+                          description: When the stage passed.
+                          format: date-time
+                          nullable: true
+                          type: string
                         phase:
                           description: "`Waiting`, `Started` or `Passed`."
                           enum:
                           - Waiting
                           - Started
                           - Passed
+                          type: string
+                        startTime:
+                          description: When the stage started.
+                          format: date-time
+                          nullable: true
                           type: string
                         targets:
                           description: The first Targets that it has had, as `NAMESPACE/NAME`.

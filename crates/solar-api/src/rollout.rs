@@ -1,6 +1,6 @@
 //! The stages in which a change of a Release reaches its Targets.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, Time};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::KubeSchema;
 use schemars::JsonSchema;
@@ -130,6 +130,13 @@ pub struct TargetSkip {
     pub revision: String,
     /// The Target as `NAMESPACE/NAME`, or as `NAME` in the namespace of the Release.
     pub target: String,
+    /// When it was given, as the client states it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub time: Option<Time>,
+    /// Who gave it, as the client states it. The proof is in the audit log of the API server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
 }
 
 /// Allows one revision to enter one stage.
@@ -139,4 +146,11 @@ pub struct StageApproval {
     pub revision: String,
     /// Name of the stage.
     pub stage: String,
+    /// When it was given, as the client states it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub time: Option<Time>,
+    /// Who gave it, as the client states it. The proof is in the audit log of the API server.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
 }

@@ -112,6 +112,14 @@ pub struct StageRecord {
     /// The Targets that have failed in it, and have not reported the revision as healthy since.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failed: Vec<String>,
+    /// When the stage started.
+    #[serde(default, rename = "startTime", skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub start_time: Option<Time>,
+    /// When the stage passed.
+    #[serde(default, rename = "passTime", skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub pass_time: Option<Time>,
 }
 
 /// How far a revision has come in one stage.

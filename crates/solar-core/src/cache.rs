@@ -55,6 +55,17 @@ macro_rules! tables {
                     _ => None,
                 }
             }
+
+            /// Lets the object `name` of `kind` be as in `other`, without a copy.
+            pub fn mirror(&mut self, other: &Self, kind: &str, name: &ObjectName) {
+                match kind {
+                    $(stringify!($kind) => drop(match other.$table.get(name) {
+                        Some(cached) => self.insert_shared(cached.clone()),
+                        None => self.remove::<$object>(name),
+                    }),)*
+                    _ => {}
+                }
+            }
         }
 
         $(impl HasMeta for $object {
@@ -113,7 +124,10 @@ impl Cache {
         self.interner.meta(cached.meta_mut(), old.as_deref().map(HasMeta::meta));
         cached.share(&mut self.interner);
         self.interner.changed();
-        let cached = Arc::new(cached);
+        self.insert_shared(Arc::new(cached))
+    }
+
+    fn insert_shared<R: HasTable>(&mut self, cached: Arc<R>) -> Option<Arc<R>> {
         let old = R::table_mut(self).insert(cached.clone());
         R::changed(self, old.as_deref(), Some(&cached));
         old

@@ -291,7 +291,7 @@ pack_fields! {
         report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,
         withdrawn, last_request, revisions, without_health
     }
-    api::StageRecord { name, phase, targets, failed }
+    api::StageRecord { name, phase, targets, failed, start_time, pass_time }
     api::Withdrawal { revision, to, cause }
     api::RevisionCount { revision, targets }
     api::StageStatus { name, total, done, pending, failed, silent }

@@ -161,7 +161,7 @@ async fn advance(
     let wanted = release.content.id(&version);
     if !is_stored(app, release, &wanted) {
         let _reservation = reserve(app, release).await?;
-        store(app, release, live(app, release, &version).await?).await?;
+        store(app, release, live(app, release, &version).await?, rollout.change_cause.clone()).await?;
     }
     let state = if let Some(state) = state {
         state
@@ -229,7 +229,12 @@ async fn live(
     if rollout::id_of_spec(&name.namespace, &spec) == wanted { Ok(spec) } else { Err(awaited(&wanted)) }
 }
 
-async fn store(app: &App, release: &CachedRelease, spec: ReleaseRevisionSpec) -> Result<(), Halt> {
+async fn store(
+    app: &App,
+    release: &CachedRelease,
+    spec: ReleaseRevisionSpec,
+    change_cause: Option<String>,
+) -> Result<(), Halt> {
     let name = rollout::name(&release.meta.name, &rollout::id_of_spec(&release.meta.name.namespace, &spec));
     if app.cache.read().revisions.get(&name).is_some() {
         let message = format!("ReleaseRevision {name} has another content than its name says: delete it");
@@ -243,6 +248,8 @@ async fn store(app: &App, release: &CachedRelease, spec: ReleaseRevisionSpec) ->
     let owner = owned_by::<Release>(&release.meta.name, &release.meta.uid);
     revision.metadata.namespace = Some(name.namespace.to_string());
     revision.metadata.owner_references = Some(vec![owner]);
+    revision.metadata.annotations =
+        change_cause.map(|cause| [(rollout::CHANGE_CAUSE.to_owned(), cause)].into());
     match app.api.create(&revision).await {
         Ok(created) => drop(app.payloads.keep(created)),
         Err(ApiError { problem: Problem::AlreadyExists, .. }) => {}
@@ -279,7 +286,7 @@ async fn first_stable(
         .map_err(|why| Halt::Waits(INVALID, why))?;
     let id = rollout::id_of_spec(&release.meta.name.namespace, &spec);
     if id != wanted {
-        store(app, release, spec).await?;
+        store(app, release, spec, None).await?;
     }
     if is_stored(app, release, &id) { Ok(id) } else { Err(awaited(&id)) }
 }

@@ -127,8 +127,8 @@ fn rollout() -> Value {
             "maxSilent": "100%", "deadline": "1h", "soak": "2d", "gate": "Installed", "minTargets": 1, "batchInterval": "15m",
             "window": { "days": ["Mon"], "from": "22:00", "to": "04:00", "timeZone": "Europe/Berlin" },
         }],
-        "approvals": [{ "revision": "r2", "stage": "canary" }],
-        "skips": [{ "revision": "r2", "target": "a/b" }],
+        "approvals": [{ "revision": "r2", "stage": "canary", "time": "2026-01-02T03:04:05Z", "by": "a" }],
+        "skips": [{ "revision": "r2", "target": "a/b", "time": "2026-01-02T03:04:05Z", "by": "a" }],
         "undoAfter": "5m",
     })
 }
@@ -141,7 +141,10 @@ fn rollout_status() -> Value {
         "releaseUID": "uid", "awaitsApproval": "rest", "progress": "4/10",
         "stages": [{ "name": "canary", "total": 10, "done": 4, "pending": 3, "failed": 2, "silent": 1 }],
         "earlier": ["r9"], "reportRequestTime": time, "stallTime": time, "release": "a/web", "lastRequest": "1",
-        "records": [{ "name": "canary", "phase": "Started", "targets": ["a/b"], "failed": ["a/b"] }],
+        "records": [{
+            "name": "canary", "phase": "Passed", "targets": ["a/b"], "failed": ["a/b"],
+            "startTime": "2026-01-02T03:04:05Z", "passTime": "2026-01-02T03:04:06Z",
+        }],
         "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why" }],
         "revisions": [{ "revision": "r2", "targets": 4 }], "withoutHealth": 1,
     })

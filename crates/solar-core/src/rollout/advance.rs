@@ -131,6 +131,7 @@ impl<'a> Run<'a> {
 
     fn decide(&mut self) -> Wanted {
         let awaited = self.state.awaits_approval.take().map(|name| self.stages.named(&name));
+        let phases: Vec<_> = self.records.iter().map(|record| record.phase).collect();
         let flow = self.unless_withdrawn().and_then(|()| match self.state.phase {
             RolloutPhase::Staged => self.staged(awaited),
             RolloutPhase::AtOnce => self.at_once(),
@@ -168,7 +169,9 @@ impl<'a> Run<'a> {
                 self.skipped.contains(name)
                     || matches!(self.find(name), Some(Position::Open(State::Failed(_), _)))
             });
-            self.state.records = records.into_iter().filter(records::is_used).collect();
+            let stamped =
+                records.into_iter().zip(phases).map(|(it, before)| records::stamped(it, before, self.now));
+            self.state.records = stamped.filter(records::is_used).collect();
         }
         condition
     }

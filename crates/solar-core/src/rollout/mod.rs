@@ -34,5 +34,7 @@ pub use first::{Running, Sample, recover, running};
 pub use pick::{CachedRollout, Handed, durable, installed, is_published, publish};
 pub(crate) use pick::{report_request, wake_for_report, wake_passed, wake_rollouts_of};
 pub use records::Failures;
-pub use revision::{CachedRevision, find, id_in, id_of_spec, name, objects, unused};
+pub use revision::{
+    CHANGE_CAUSE, CachedRevision, change_cause, find, id_in, id_of_spec, name, objects, unused,
+};
 pub use stages::{Stages, target_name};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::names::{ROLLOUT_ANNOTATION, ROLLOUT_REQUEST_ANNOTATION};
-use solar_api::{self as api, RolloutPhase, RolloutStatus};
+use solar_api::{self as api, RolloutPhase, RolloutStatus, StageRecord};
 
 use super::begin::{Request, withdrawal};
 use super::revision;
@@ -30,6 +30,8 @@ pub struct CachedRollout {
     pub is_restored: bool,
     /// The last request of a person.
     pub request: Option<Request>,
+    /// The annotation that says why the Release was changed.
+    pub change_cause: Option<String>,
 }
 
 /// The Targets that may take a revision, because their batch has started.
@@ -51,7 +53,9 @@ impl Handed {
 
 /// Returns the part of a status that must survive a backup without status, as the value of the annotation.
 pub fn durable(state: &RolloutStatus) -> String {
+    let without_times = |it: &StageRecord| StageRecord { start_time: None, pass_time: None, ..it.clone() };
     let durable = RolloutStatus {
+        records: state.records.iter().map(without_times).collect(),
         batch_time: None,
         soak_time: None,
         report_request_time: None,
@@ -103,7 +107,7 @@ impl CachedRollout {
             annotation(metadata, ROLLOUT_REQUEST_ANNOTATION).and_then(|it| serde_json::from_str(&it).ok());
         let state = stored.or_else(copy).filter(is_own);
         let is_restored = state.as_ref().is_some_and(|state| state.release_uid != metadata.uid);
-        Some(Self { stages, state, is_restored, request })
+        Some(Self { stages, state, is_restored, request, change_cause: revision::change_cause(metadata) })
     }
 
     /// Returns the id of the revision for `target`. It keeps the revision that it `has` until its batch starts, unless that

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{RolloutPhase, RolloutStatus, StagePhase, StageRecord};
 
 use super::members::Members;
@@ -104,7 +106,47 @@ pub(super) fn current(
     members.iter().enumerate().map(record).collect()
 }
 
+/// Returns `record` with the times that follow from its step out of the phase `before`. A time that is unknown stays so.
+pub(super) fn stamped(record: StageRecord, before: StagePhase, now: Timestamp) -> StageRecord {
+    let time = |stored: &Option<Time>, has_reached: fn(StagePhase) -> bool| {
+        let time = if has_reached(before) { stored.clone() } else { Some(Time(now)) };
+        time.filter(|_| has_reached(record.phase))
+    };
+    StageRecord {
+        start_time: time(&record.start_time, |phase| phase != StagePhase::Waiting),
+        pass_time: time(&record.pass_time, |phase| phase == StagePhase::Passed),
+        ..record
+    }
+}
+
 /// Returns whether `record` says anything.
 pub(super) fn is_used(record: &StageRecord) -> bool {
     record.phase != StagePhase::Waiting || !record.targets.is_empty() || !record.failed.is_empty()
+}
+
+#[cfg(test)]
+mod tests {
+    use StagePhase::{Passed, Started, Waiting};
+
+    use super::*;
+
+    #[test]
+    fn a_stage_gets_a_time_when_it_starts_and_when_it_passes() {
+        let at = |second| Timestamp::from_second(second).unwrap();
+        for (before, phase, stored, expected) in [
+            (Waiting, Waiting, [Some(1), Some(2)], [None, None]),
+            (Waiting, Started, [Some(1), None], [Some(9), None]),
+            (Waiting, Passed, [None, None], [Some(9), Some(9)]),
+            (Started, Started, [None, None], [None, None]),
+            (Started, Passed, [Some(1), None], [Some(1), Some(9)]),
+            (Passed, Passed, [Some(1), Some(2)], [Some(1), Some(2)]),
+            (Passed, Started, [Some(1), Some(2)], [Some(1), None]),
+        ] {
+            let [start_time, pass_time] = stored.map(|time| time.map(|it| Time(at(it))));
+            let record = StageRecord { phase, start_time, pass_time, ..StageRecord::default() };
+            let StageRecord { start_time, pass_time, .. } = stamped(record, before, at(9));
+            let found = [start_time, pass_time].map(|time| time.map(|it| it.0.as_second()));
+            assert_eq!(found, expected, "{before:?} to {phase:?}");
+        }
+    }
 }

@@ -8,9 +8,10 @@ use solar_api as api;
 
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
+use crate::condition::{MAX_NOTE, fit_text};
 use crate::delivery::Content;
 use crate::fit::fit;
-use crate::object::{Meta, ObjectName};
+use crate::object::{Meta, ObjectName, annotation};
 use crate::protection::Protected;
 use crate::release::triggers::targets_of_release;
 use crate::release::{CachedRelease, RELEASE};
@@ -21,6 +22,8 @@ use crate::triggers::{Affected, Triggers, add, has_changed, protect};
 const MAX_PREFIX: usize = 240;
 /// The number of revisions that are kept for `undo`, whether they are in use or not.
 const KEPT: usize = 5;
+/// The annotation that says why a Release was changed. A revision keeps the value that it was made with.
+pub const CHANGE_CAUSE: &str = "kubernetes.io/change-cause";
 
 /// A ReleaseRevision.
 #[derive(Clone, Debug, PartialEq)]
@@ -29,6 +32,8 @@ pub struct CachedRevision {
     pub meta: Meta,
     /// When it was created, in seconds since 1970.
     pub created: i64,
+    /// Why it was made.
+    pub change_cause: Option<String>,
     /// Its Release.
     pub release: ObjectName,
     /// The [id](Content::id) of its content.
@@ -43,6 +48,11 @@ pub struct CachedRevision {
 pub fn id_of_spec(namespace: &str, spec: &api::ReleaseRevisionSpec) -> String {
     let (release, version) = objects(namespace, spec);
     Content::of(&release.spec, &namespace.into()).id(&CachedComponentVersion::from(&version))
+}
+
+/// Returns the start of the annotation [`CHANGE_CAUSE`].
+pub fn change_cause(metadata: &ObjectMeta) -> Option<String> {
+    annotation(metadata, CHANGE_CAUSE).map(|cause| fit_text(&cause, MAX_NOTE))
 }
 
 /// Returns the name of the revision `id` of `release`.
@@ -106,6 +116,7 @@ impl From<&api::ReleaseRevision> for CachedRevision {
         let version = CachedComponentVersion::from(&version);
         Self {
             created: revision.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
+            change_cause: change_cause(&revision.metadata),
             release: meta.name.sibling(revision.spec.release_ref.name.as_str()),
             id: content.id(&version),
             content,

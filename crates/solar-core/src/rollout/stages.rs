@@ -113,9 +113,12 @@ impl Stage {
 /// A valid `spec.rollout`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Stages {
-    pub(super) is_paused: bool,
-    pub(super) approvals: Vec<api::StageApproval>,
-    skips: Vec<api::TargetSkip>,
+    /// `spec.rollout.paused`.
+    pub is_paused: bool,
+    /// The approvals of all revisions.
+    pub approvals: Vec<api::StageApproval>,
+    /// The skips of all revisions.
+    pub skips: Vec<api::TargetSkip>,
     pub(super) undo_after: Option<SignedDuration>,
     /// The last one selects all Targets.
     pub(crate) list: Vec<Stage>,
@@ -184,6 +187,11 @@ impl Stages {
     /// Returns the position of the stage with this name. The first stage inherits the failures of a removed stage.
     pub(super) fn named(&self, name: &str) -> usize {
         self.list.iter().position(|stage| stage.name == name).unwrap_or_default()
+    }
+
+    /// Returns the names of the stages, in order.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.list.iter().map(|stage| &*stage.name)
     }
 
     /// Returns the name of the stage at `position`.
