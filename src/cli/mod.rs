@@ -9,6 +9,7 @@ pub mod crds;
 pub mod debug;
 #[cfg(feature = "dev")]
 pub mod dev;
+mod diff;
 pub mod docs;
 pub mod election;
 pub mod export;
@@ -187,7 +188,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Debug(args) => return checked(args.check(), || debug::run(&args)),
         Command::Status(args) => return status::run(&args).unwrap_or_else(|why| finished(Err(why))),
         Command::Trace(args) => return checked(args.reference().map(drop), || trace::run(&args)),
-        Command::Ui(args) => ui::run(&args),
+        Command::Ui(args) => return checked(args.check(), || ui::run(&args)),
         Command::Plan(args) => return plan::run(&args),
         Command::Rollout(command) => return rollout::run(&command),
         Command::Connect(args) => {

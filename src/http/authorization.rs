@@ -153,35 +153,37 @@ impl AccessReviewer {
     }
 
     async fn review(&self, token: &str, verb: &str, path: &str) -> Result<Access, kube::Error> {
-        let spec = TokenReviewSpec { token: token.to_owned(), ..TokenReviewSpec::default() };
-        let review = TokenReview { spec, ..TokenReview::default() };
-        let reviewed = Api::all(self.client.clone()).create(&PostParams::default(), &review).await?;
-        let status = reviewed.status.unwrap_or_default();
-        let Some(user) = status.user.filter(|_| status.authenticated == Some(true)) else {
-            return Ok(Access::Unauthenticated);
-        };
-        let name = user.username.clone().unwrap_or_default();
-        let review = SubjectAccessReview { spec: request_of(user, verb, path), ..Default::default() };
-        let reviewed = Api::all(self.client.clone()).create(&PostParams::default(), &review).await?;
-        Ok(match reviewed.status {
-            Some(status) if status.allowed => Access::Allowed,
-            _ => Access::Forbidden { user: name },
+        let Some(user) = user_of(&self.client, token).await? else { return Ok(Access::Unauthenticated) };
+        let url = NonResourceAttributes { path: Some(path.to_owned()), verb: Some(verb.to_owned()) };
+        let request = SubjectAccessReviewSpec { non_resource_attributes: Some(url), ..Default::default() };
+        Ok(if is_allowed(&self.client, &user, request).await? {
+            Access::Allowed
+        } else {
+            Access::Forbidden { user: user.username.unwrap_or_default() }
         })
     }
 }
 
-fn request_of(user: UserInfo, verb: &str, path: &str) -> SubjectAccessReviewSpec {
-    SubjectAccessReviewSpec {
-        user: user.username,
-        groups: user.groups,
-        uid: user.uid,
-        extra: user.extra,
-        non_resource_attributes: Some(NonResourceAttributes {
-            path: Some(path.to_owned()),
-            verb: Some(verb.to_owned()),
-        }),
-        resource_attributes: None,
-    }
+/// Returns the user of `token`, or `None` if the API server does not accept it.
+pub(crate) async fn user_of(client: &Client, token: &str) -> Result<Option<UserInfo>, kube::Error> {
+    let spec = TokenReviewSpec { token: token.to_owned(), ..TokenReviewSpec::default() };
+    let review = TokenReview { spec, ..TokenReview::default() };
+    let status =
+        Api::all(client.clone()).create(&PostParams::default(), &review).await?.status.unwrap_or_default();
+    Ok(status.user.filter(|_| status.authenticated == Some(true)))
+}
+
+/// Returns whether `user` may do what the attributes of `request` say.
+pub(crate) async fn is_allowed(
+    client: &Client,
+    user: &UserInfo,
+    request: SubjectAccessReviewSpec,
+) -> Result<bool, kube::Error> {
+    let UserInfo { username, groups, uid, extra } = user.clone();
+    let spec = SubjectAccessReviewSpec { user: username, groups, uid, extra, ..request };
+    let review = SubjectAccessReview { spec, ..Default::default() };
+    let reviewed = Api::all(client.clone()).create(&PostParams::default(), &review).await?;
+    Ok(reviewed.status.is_some_and(|status| status.allowed))
 }
 
 fn key(token: &str, verb: &str, path: &str) -> Key {
@@ -191,7 +193,7 @@ fn key(token: &str, verb: &str, path: &str) -> Key {
 }
 
 /// Describes a failed review. A response that cannot be parsed may contain the token.
-fn describe(problem: Problem) -> String {
+pub(crate) fn describe(problem: Problem) -> String {
     match problem {
         Problem::Unreadable(_) => "the response cannot be parsed".to_owned(),
         other => other.to_string(),
@@ -199,7 +201,7 @@ fn describe(problem: Problem) -> String {
 }
 
 /// Returns the token of an `Authorization: Bearer` header.
-fn bearer_token(headers: &HeaderMap) -> Option<&str> {
+pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
     let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
     Some(token.trim()).filter(|token| scheme.eq_ignore_ascii_case("bearer") && !token.is_empty())
 }

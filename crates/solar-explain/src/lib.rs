@@ -13,6 +13,7 @@ mod explain;
 mod finding;
 pub mod fleet;
 mod references;
+mod scope;
 mod severity;
 mod snapshot;
 mod tree;
@@ -23,6 +24,7 @@ pub use finding::Finding;
 #[allow(deprecated, reason = "it stays public")]
 pub use references::named_artifacts;
 pub use references::referred;
+pub use scope::Scope;
 pub use snapshot::{Gap, Notice, OBSTACLES, Query, Snapshot};
 pub use solar_core::escape;
 pub use tree::{Node, Tree};

@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use jiff::Timestamp;
 use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
@@ -15,11 +15,15 @@ use solar_core::target_report::Health;
 
 use crate::advice::Advice;
 use crate::fleet::{Fleet, Phase, State};
-use crate::{Explanation, Facts, Object, Unwritten, explain};
+use crate::{Explanation, Facts, Object, Scope, Unwritten, explain};
 
 /// The kinds besides Targets whose problems keep a change from arriving.
 pub const OBSTACLES: [&str; 6] =
     ["Release", "Profile", "Component", "Registry", "ReleaseBinding", "RegistryBinding"];
+
+/// The answer to a query outside the scope.
+static HIDDEN: LazyLock<Result<(), Gap>> =
+    LazyLock::new(|| Err(Gap::Forbidden("you may not list this kind in that namespace".to_owned())));
 
 /// A request for objects of one kind.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -106,6 +110,8 @@ pub struct Snapshot {
     pub notices: Vec<Notice>,
     /// The only namespace whose objects are listed.
     pub namespace: Option<Arc<str>>,
+    /// What the reader may see, if that is less than what the client may read.
+    pub scope: Option<Arc<Scope>>,
     /// The result of each query that was sent.
     pub answers: BTreeMap<Query, Result<(), Gap>>,
     /// The number of changes so far.
@@ -114,13 +120,24 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// Returns whether its scope has `kind` in `namespace`, or with `None` in any namespace.
+    pub fn shows(&self, kind: &str, namespace: Option<&str>) -> bool {
+        self.scope.as_ref().is_none_or(|scope| scope.allows(kind, namespace))
+    }
+
     /// Returns the result of listing `kind`, or `None` until there is one.
     pub fn listing(&self, kind: &'static str) -> Option<&Result<(), Gap>> {
+        if !self.shows(kind, None) {
+            return Some(&HIDDEN);
+        }
         self.answers.get(&Query::all(kind, self.namespace.clone()))
     }
 
     /// Returns the result of `query`, or of a list that includes it. Without one, the query is wanted.
     pub fn ask(&self, query: Query) -> Option<&Result<(), Gap>> {
+        if !self.shows(query.kind, query.namespace.as_deref()) {
+            return Some(&HIDDEN);
+        }
         let is_listed = self.namespace.is_none() || self.namespace == query.namespace;
         let answer = self.listing(query.kind).filter(|_| is_listed).or_else(|| self.answers.get(&query));
         if answer.is_none() {
@@ -139,6 +156,12 @@ impl Snapshot {
         let notices =
             self.notices.iter().map(|it| format!("{}: {}. {}", it.subject, it.message, it.advice.fix));
         self.warning.iter().cloned().chain(notices).collect()
+    }
+
+    /// Returns whether it has an object, readable or not.
+    pub fn has(&self, Object { kind, name }: &Object) -> bool {
+        self.cache.table(kind).is_some_and(|table| table.get(name).is_some())
+            || self.cache.unreadable.get(kind, name).is_some()
     }
 
     /// Returns whether `object` is known not to exist.

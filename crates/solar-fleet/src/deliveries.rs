@@ -11,7 +11,7 @@ use crate::DELIVERIES;
 /// may lack some of them, or other namespaces.
 pub fn deliveries(snapshot: &Snapshot, target: &CachedTarget, now: Timestamp) -> Vec<Delivery> {
     let has_all_kinds = DELIVERIES.iter().all(|kind| snapshot.listing(kind) == Some(&Ok(())));
-    if has_all_kinds && snapshot.namespace.is_none() {
+    if has_all_kinds && snapshot.namespace.is_none() && snapshot.scope.is_none() {
         target::deliveries(&snapshot.cache, target, now)
     } else {
         target::partial_deliveries(&snapshot.cache, target, now)

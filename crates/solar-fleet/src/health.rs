@@ -58,12 +58,18 @@ impl Source {
                 renewal.and_then(|renewal| renewal.wrong_clock()).into_iter().chain(crds).collect();
             snapshot.notices.extend(expiring_tokens(&snapshot.cache, now));
             snapshot.unwritten = unwritten(events.into_iter().flatten().flatten().collect(), now);
+            self.views().facts_changed(snapshot, Some(now));
         });
     }
 }
 
+/// Returns whether a notice comes from [`expiring_tokens`]. The others name no object of a namespace.
+pub(crate) fn is_about_token(notice: &Notice) -> bool {
+    notice.subject.starts_with("Target ")
+}
+
 /// Returns a notice about the agent's token that expires first, if its renewal is overdue.
-fn expiring_tokens(cache: &Cache, now: Timestamp) -> Option<Notice> {
+pub(crate) fn expiring_tokens(cache: &Cache, now: Timestamp) -> Option<Notice> {
     let reports = cache.reports.iter().filter(|report| cache.targets.get(&report.meta.name).is_some());
     let expiring: Vec<_> =
         reports.filter_map(|it| Some((it.expiring_token(now)?.expires, &it.meta.name))).collect();

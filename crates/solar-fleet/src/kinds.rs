@@ -31,6 +31,7 @@ pub const DELIVERIES: &[&str] = &[
 ];
 
 pub(crate) struct Kind {
+    pub name: &'static str,
     pub resource: ApiResource,
     /// Stores the object with this name, or removes it.
     pub put: fn(&mut Snapshot, &ObjectName, Option<&Raw>),
@@ -56,9 +57,9 @@ impl Kind {
             "RenderArtifact" => Self::of::<api::RenderArtifact, render_artifact::CachedRenderArtifact>(),
             "RenderBinding" => Self::of::<api::RenderBinding, render_binding::CachedRenderBinding>(),
             "RenderTask" => Self::of::<api::RenderTask, render_task::CachedRenderTask>(),
-            "Target" => Self { resource: ApiResource::erase::<api::Target>(&()), put: put_target },
+            "Target" => Self { put: put_target, ..Self::of::<api::Target, target::CachedTarget>() },
             "TargetReport" => {
-                Self { resource: ApiResource::erase::<api::TargetReport>(&()), put: put_report }
+                Self { put: put_report, ..Self::of::<api::TargetReport, target_report::CachedReport>() }
             }
             _ => panic!("commands do not read the kind {name}"),
         }
@@ -68,8 +69,13 @@ impl Kind {
         let put = |to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>| {
             put(to, name, raw, |it: &K| R::from(it));
         };
-        Self { resource: ApiResource::erase::<K>(&()), put }
+        Self { name: R::KIND, resource: ApiResource::erase::<K>(&()), put }
     }
+}
+
+/// Returns the name of `kind` in addresses and roles, such as `releases`.
+pub fn plural(kind: &str) -> String {
+    Kind::named(kind).resource.plural
 }
 
 /// Stores an object of `kind`, such as `Release`.

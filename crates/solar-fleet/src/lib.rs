@@ -10,11 +10,12 @@ mod kinds;
 mod namespaced;
 mod seen;
 mod source;
+mod views;
 
 pub use deliveries::deliveries;
 pub use error::{ApiError, NotLeading, Problem, cause, chain};
 pub use health::{LEASE, outdated_crds, outdated_in_openapi, wrong_clock};
-pub use kinds::{DELIVERIES, store};
+pub use kinds::{DELIVERIES, plural, store};
 pub use namespaced::{Namespaced, kind_name};
 pub use seen::{Raw, Seen, Whole};
 pub use source::Source;

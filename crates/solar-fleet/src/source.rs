@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
 use futures::StreamExt as _;
@@ -11,9 +11,10 @@ use kube::api::ListParams;
 use kube::runtime::watcher::{self, Event};
 use kube::{Api, Client};
 use solar_core::object::ObjectName;
-use solar_explain::{Gap, Query, Snapshot};
+use solar_explain::{Gap, Object, Query, Snapshot};
 
 use crate::kinds::Kind;
+use crate::views::Views;
 use crate::{Problem, Raw};
 
 /// Objects per page of a list.
@@ -28,6 +29,7 @@ const LONGEST_RETRY: Duration = Duration::from_secs(8);
 pub struct Source {
     pub(crate) client: Client,
     snapshot: RwLock<Snapshot>,
+    pub(crate) views: Mutex<Views>,
 }
 
 impl Source {
@@ -35,12 +37,17 @@ impl Source {
     pub fn new(client: Client, namespace: Option<&str>) -> Self {
         let mut snapshot = Snapshot::default();
         snapshot.namespace = namespace.map(Arc::from);
-        Self { client, snapshot: RwLock::new(snapshot) }
+        Self { client, snapshot: RwLock::new(snapshot), views: Mutex::default() }
     }
 
     /// Returns what has been read so far. The guard must not be held across an await.
     pub fn snapshot(&self) -> RwLockReadGuard<'_, Snapshot> {
         self.snapshot.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns the client that it reads with.
+    pub fn client(&self) -> &Client {
+        &self.client
     }
 
     /// Returns what has been read.
@@ -54,6 +61,16 @@ impl Source {
         change(&mut snapshot);
     }
 
+    /// Stores the object with this name, or removes it. `to` is the snapshot of this source.
+    fn put(&self, to: &mut Snapshot, kind: &Kind, name: &ObjectName, raw: Option<&Raw>) {
+        let object = Object::new(kind.name, name);
+        if to.shows(kind.name, Some(&name.namespace)) {
+            let existed = to.has(&object);
+            (kind.put)(to, name, raw);
+            self.views().object_changed(to, &object, existed);
+        }
+    }
+
     /// Lists all objects of `kinds`. `each` sees the whole objects, of which the cache only keeps a part.
     pub async fn list(&self, kinds: &[&'static str], each: impl Fn(&'static str, &Raw)) {
         let namespace = self.snapshot().namespace.clone();
@@ -64,7 +81,10 @@ impl Source {
     /// Returns the answer to `ask` from objects that are read anew. `ask` is repeated until it wants no further objects.
     pub async fn fetch<T>(&self, ask: impl Fn(&Snapshot) -> T) -> T {
         let fresh = Self::new(self.client.clone(), None);
-        fresh.change(|it| it.unwritten = self.snapshot().unwritten.clone());
+        fresh.change(|it| {
+            let own = self.snapshot();
+            (it.unwritten, it.scope) = (own.unwritten.clone(), own.scope.clone());
+        });
         loop {
             let answer = ask(&fresh.snapshot());
             let wanted = fresh.snapshot().take_wanted();
@@ -109,7 +129,7 @@ impl Source {
         let found = |object: &Raw| {
             let name = object.name();
             each(query.kind, object);
-            self.change(|snapshot| (kind.put)(snapshot, &name, Some(object)));
+            self.change(|snapshot| self.put(snapshot, &kind, &name, Some(object)));
             unseen.remove(&name);
         };
         let result = request(&self.api(&kind, query), query, found).await;
@@ -137,10 +157,12 @@ impl Source {
                     Some(Ok(Event::Init)) => unseen = self.known(&query),
                     Some(Ok(Event::InitApply(object) | Event::Apply(object))) => {
                         let name = object.name();
-                        self.change(|snapshot| (kind.put)(snapshot, &name, Some(&object)));
+                        self.change(|snapshot| self.put(snapshot, &kind, &name, Some(&object)));
                         unseen.remove(&name);
                     }
-                    Some(Ok(Event::Delete(object))) => self.change(|it| (kind.put)(it, &object.name(), None)),
+                    Some(Ok(Event::Delete(object))) => {
+                        self.change(|it| self.put(it, &kind, &object.name(), None))
+                    }
                     Some(Ok(Event::InitDone)) => {
                         self.finish(&query, std::mem::take(&mut unseen), Ok(()));
                         retry = FIRST_RETRY;
@@ -180,14 +202,15 @@ impl Source {
 
     /// Stores the answer, and removes the objects that it has not shown. During an outage they stay.
     fn finish(&self, query: &Query, unseen: BTreeSet<ObjectName>, answer: Result<(), Gap>) {
-        let put = Kind::named(query.kind).put;
+        let kind = Kind::named(query.kind);
         self.change(|snapshot| {
             if matches!(answer, Ok(()) | Err(Gap::Undefined | Gap::Forbidden(_))) {
                 for name in &unseen {
-                    put(snapshot, name, None);
+                    self.put(snapshot, &kind, name, None);
                 }
             }
             snapshot.answers.insert(query.clone(), answer);
+            self.views().facts_changed(snapshot, None);
         });
     }
 }

@@ -153,6 +153,12 @@ impl Cluster {
         }
     }
 
+    /// Returns the same cluster without any credentials or impersonation.
+    pub fn anonymous(mut self) -> Self {
+        self.config.auth_info = AuthInfo::default();
+        self
+    }
+
     /// Returns the namespace of the pod, or of the kubeconfig's context.
     pub fn namespace(&self) -> String {
         self.config.default_namespace.clone()

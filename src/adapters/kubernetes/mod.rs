@@ -21,7 +21,7 @@ mod secrets;
 pub use api::{Api, Expect, Listed, persistently};
 pub use backoff::WatchBackoff;
 pub use cache::SharedCache;
-pub use client::{bounded, metadata_only};
+pub use client::{bounded, metadata_only, with_token};
 pub use connect::{Cluster, ConnectError};
 pub use events::{EventSink, Regarding, deliver};
 pub use lease::{Elector, Holder, LeaseName, Taken};

@@ -199,8 +199,10 @@ impl Stack {
         let clusters =
             clusters::simulate(server.client_for("clusters", "default"), store.clone(), running.app.clock);
         let clusters = spawner.spawn("simulated clusters", clusters);
-        let ui =
-            spawner.spawn("ui", ui::serve(ui_listener, server.client_for("ui", "default"), api_url, None));
+        let ui = spawner.spawn(
+            "ui",
+            ui::serve(ui_listener, server.client_for("ui", "default"), api_url, None, ui::Audience::Operator),
+        );
         marks.push(("controller", Instant::now()));
         let (expected, versions) = if args.no_examples {
             (Vec::new(), Vec::new())

@@ -1,6 +1,6 @@
 //! The difference between two outcomes, with Targets grouped by what happens to them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use serde::Serialize;
@@ -9,8 +9,9 @@ use solar_core::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout, Stages};
 use solar_core::target::CachedTarget;
 
-use super::workloads::{Settings, Workload};
+use super::workloads::Workload;
 use super::world::{Outcome, TargetOutcome};
+use crate::cli::diff::{Difference, Settings, differences};
 
 /// What happens to a workload, in the order in which it is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -25,14 +26,6 @@ pub(super) enum Action {
     Unblocked,
     Install,
     Upgrade,
-}
-
-/// A changed setting of a workload. `before` and `after` are JSON, or a source such as `<userdata.domain>`.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
-pub(super) struct Difference {
-    pub path: String,
-    pub before: Option<String>,
-    pub after: Option<String>,
 }
 
 /// What happens to one workload of a Target.
@@ -213,17 +206,4 @@ impl Comparison<'_> {
         diff.extend(if is_explained { sources } else { own });
         diff
     }
-}
-
-fn differences(old: Option<&Settings>, new: &Settings) -> Vec<Difference> {
-    let paths: BTreeSet<_> = old.into_iter().flat_map(Settings::keys).chain(new.keys()).collect();
-    let difference = |path: &String| {
-        let (before, after) = (old.and_then(|old| old.get(path)), new.get(path));
-        (before != after).then(|| Difference {
-            path: path.clone(),
-            before: before.cloned(),
-            after: after.cloned(),
-        })
-    };
-    paths.into_iter().filter_map(difference).collect()
 }

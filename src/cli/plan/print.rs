@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 use solar_explain::escape;
 
-use super::changes::{Action, Change, Difference, Groups};
+use super::changes::{Action, Change, Groups};
 use crate::terminal::{Color, Terminal, counted, grouped};
 
 /// The most Targets that the text names for a change.
@@ -88,10 +88,7 @@ pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
         let (named, more) = names.split_at(names.len().min(MAX_NAMED));
         let more = if more.is_empty() { String::new() } else { format!(" and {} more", grouped(more.len())) };
         lines.push(paint(Color::Dim, format!("  {}{more}", named.join(", "))));
-        for Difference { path, before, after } in &change.diff {
-            lines.extend(before.iter().map(|value| paint(Color::Bad, format!("  - {path}: {value}"))));
-            lines.extend(after.iter().map(|value| paint(Color::Good, format!("  + {path}: {value}"))));
-        }
+        lines.extend(change.diff.iter().flat_map(|it| it.lines("  ", terminal)));
         lines.push(String::new());
     }
     let Summary { targets: affected, uninstall, keep, blocked, unblocked, install, upgrade } =

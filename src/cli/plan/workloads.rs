@@ -3,18 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use serde_json::Value;
 use solar_api::{self as api, JsonObject, TargetValues};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::delivery::Content;
-use solar_core::hash::{PayloadHash, canonical_json};
+use solar_core::hash::PayloadHash;
 use solar_core::object::ObjectName;
 use solar_core::render_task::InstalledRelease;
 use solar_core::target::{Accepted, CachedTarget};
 use solar_core::{layout, values};
 
-/// Settings as JSON, by path.
-pub(super) type Settings = BTreeMap<String, String>;
+use crate::cli::diff::{Settings, flatten};
 
 /// The specs of RenderTasks, by the address of their chart.
 pub(super) type Charts = BTreeMap<String, api::RenderTaskSpec>;
@@ -154,16 +152,6 @@ impl Workload {
             own,
             sources,
             fault,
-        }
-    }
-}
-
-fn flatten(prefix: &str, object: &JsonObject, to: &mut Settings) {
-    for (key, value) in object {
-        let path = format!("{prefix}{}", key.replace('\\', r"\\").replace('.', r"\."));
-        match value {
-            Value::Object(inner) if !inner.is_empty() => flatten(&format!("{path}."), inner, to),
-            value => drop(to.insert(path, canonical_json(value.clone()))),
         }
     }
 }

@@ -1,5 +1,8 @@
 //! `solar-controller rollout`: follows and steers the staged rollout of a Release.
 
+mod history;
+mod list;
+mod order;
 mod skip;
 mod status;
 mod undo;
@@ -8,23 +11,22 @@ use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{ArgAction, Args, Subcommand};
-use kube::api::{Api, Patch, PatchParams};
-use kube::{Client, ResourceExt as _};
-use serde_json::{Value, json};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use kube::Client;
+use kube::api::{Api, ListParams};
 use solar_api::conditions::rolled_out;
-use solar_api::names::ROLLOUT_REQUEST_ANNOTATION;
-use solar_api::{
-    ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RolloutStatus, StageApproval,
-};
+use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RolloutStatus};
 use solar_core::condition;
 use solar_core::object::ObjectName;
-use solar_core::rollout::{self, Action, CachedRollout, Request};
+use solar_core::rollout::{self, CachedRollout};
 
+pub(super) use self::history::{Role, compared};
+use self::order::Edit;
+pub(super) use self::order::Order;
 use super::connect::{self, ConnectArgs};
-use super::say;
 use crate::adapters::clock::Clock;
-use crate::adapters::kubernetes::{Namespaced, Problem, json_patch, kind_name};
-use crate::terminal::{Cell, Terminal, age, duration, table};
+use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
+use crate::terminal::{Output, Terminal, duration};
 
 /// What to do with a rollout.
 #[derive(Debug, Subcommand)]
@@ -40,42 +42,73 @@ pub enum RolloutCommand {
         /// Stop waiting after this time
         #[arg(long, value_parser = duration, value_name = "DURATION")]
         timeout: Option<Duration>,
+        /// Format of the output
+        #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
+        output: Output,
+    },
+    /// List the rollouts that are not complete
+    List {
+        /// Only the Releases of this namespace; all by default
+        #[arg(short, long, value_parser = connect::namespace_name, value_name = "NAME")]
+        namespace: Option<String>,
+        /// Format of the output
+        #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
+        output: Output,
+        /// Which cluster.
+        #[command(flatten)]
+        connect: ConnectArgs,
     },
     /// List the revisions
-    History(ReleaseArgs),
-    /// Approve the stage that waits
-    Approve {
+    History {
         /// Which Release.
         #[command(flatten)]
         release: ReleaseArgs,
-        /// Fail unless this revision is being rolled out
-        #[arg(long, value_name = "REVISION")]
-        revision: Option<String>,
+        /// Format of the output
+        #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
+        output: Output,
+    },
+    /// Print what changes from one revision to another
+    Diff {
+        /// Which Release.
+        #[command(flatten)]
+        release: ReleaseArgs,
+        /// The old revision; by default the stable one or, if no other is being rolled out, the one before
+        #[arg(value_name = "FROM")]
+        from: Option<String>,
+        /// The new revision; by default the current one
+        #[arg(value_name = "TO")]
+        to: Option<String>,
+        /// Format of the output
+        #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
+        output: Output,
+    },
+    /// Approve the stage that waits
+    Approve {
+        /// Which rollout.
+        #[command(flatten)]
+        rollout: RolloutArgs,
         /// Approve this stage, even if it does not wait yet
         #[arg(long, value_name = "NAME")]
         stage: Option<String>,
     },
     /// Keep the change from further Targets
-    Pause(ReleaseArgs),
+    Pause(RolloutArgs),
     /// Continue a paused rollout, or try a withdrawn revision again
-    Resume(ReleaseArgs),
+    Resume(RolloutArgs),
     /// Let the revision go on without Targets that have failed, are silent or were lost
     Skip {
-        /// Which Release.
+        /// Which rollout.
         #[command(flatten)]
-        release: ReleaseArgs,
+        rollout: RolloutArgs,
         /// The Targets as NAMESPACE/NAME, or as NAME in the namespace of the Release
         #[arg(value_name = "TARGET", required = true)]
         targets: Vec<String>,
-        /// Fail unless this revision is being rolled out
-        #[arg(long, value_name = "REVISION")]
-        revision: Option<String>,
     },
     /// Withdraw the revision, and set the Release back to the stable one or, after a complete rollout, to the one before
     Undo {
-        /// Which Release.
+        /// Which rollout.
         #[command(flatten)]
-        release: ReleaseArgs,
+        rollout: RolloutArgs,
         /// Set it to this revision instead
         #[arg(long, value_name = "REVISION")]
         to_revision: Option<String>,
@@ -99,16 +132,29 @@ pub struct ReleaseArgs {
     pub connect: ConnectArgs,
 }
 
+/// Which rollout.
+#[derive(Debug, Args)]
+pub struct RolloutArgs {
+    /// Which Release.
+    #[command(flatten)]
+    pub release: ReleaseArgs,
+    /// Fail unless this revision is being rolled out
+    #[arg(long, value_name = "REVISION")]
+    pub revision: Option<String>,
+}
+
 impl RolloutCommand {
-    fn release(&self) -> &ReleaseArgs {
+    fn connect(&self) -> &ConnectArgs {
         match self {
-            Self::Status { release, .. }
-            | Self::Approve { release, .. }
-            | Self::Skip { release, .. }
-            | Self::Undo { release, .. }
-            | Self::History(release)
-            | Self::Pause(release)
-            | Self::Resume(release) => release,
+            Self::List { connect, .. } => connect,
+            Self::Status { release, .. } | Self::History { release, .. } | Self::Diff { release, .. } => {
+                &release.connect
+            }
+            Self::Approve { rollout, .. }
+            | Self::Skip { rollout, .. }
+            | Self::Undo { rollout, .. }
+            | Self::Pause(rollout)
+            | Self::Resume(rollout) => &rollout.release.connect,
         }
     }
 }
@@ -123,7 +169,7 @@ impl ReleaseArgs {
 
 /// Runs `command`, and returns its exit code.
 pub fn run(command: &RolloutCommand) -> ExitCode {
-    let done = command.release().connect.open().and_then(|connection| {
+    let done = command.connect().open().and_then(|connection| {
         connection.runtime.block_on(execute(command, &connection.client, &Clock::machine()))
     });
     done.map_or_else(|message| super::finished(Err(message)), ExitCode::from)
@@ -134,7 +180,7 @@ pub fn run(command: &RolloutCommand) -> ExitCode {
 /// # Errors
 /// Says why it cannot be done.
 pub async fn execute(command: &RolloutCommand, client: &Client, clock: &Clock) -> Result<u8, String> {
-    execute_with(command, client, clock, say).await
+    execute_with(command, client, clock, Terminal::print).await
 }
 
 /// As [`execute`], but gives the answer to `print`. Only `status` prints by itself.
@@ -147,23 +193,61 @@ pub async fn execute_with(
     clock: &Clock,
     print: impl FnOnce(&str),
 ) -> Result<u8, String> {
-    let name = command.release().name(client.default_namespace())?;
-    let subject = Subject { release: staged(client, &name).await?, client, name };
+    let subject =
+        async |release: &ReleaseArgs| Subject::read(client, release.name(client.default_namespace())?).await;
+    let give = async |rollout: &RolloutArgs, order: Order| {
+        let subject = subject(&rollout.release).await?;
+        let edit = subject.prepare(&order, rollout.revision.as_deref(), clock.wall()).await?;
+        subject.apply(&edit).await.map_err(|problem| subject.refusal(&problem))?;
+        Ok::<_, String>(solar_explain::escape::lines(&edit.effect))
+    };
     let text = match command {
-        RolloutCommand::Status { watch, timeout, .. } => {
-            return status::follow(subject, if *watch { *timeout } else { Some(Duration::ZERO) }).await;
+        RolloutCommand::Status { release, watch, timeout, output } => {
+            let timeout = if *watch { *timeout } else { Some(Duration::ZERO) };
+            return status::follow(subject(release).await?, timeout, *output).await;
         }
-        RolloutCommand::History(_) => subject.history(clock).await?,
-        RolloutCommand::Approve { revision, stage, .. } => {
-            subject.approve(revision.as_deref(), stage.as_deref()).await?
+        RolloutCommand::List { namespace, output, .. } => {
+            list::open(client, namespace.as_deref(), *output).await?
         }
-        RolloutCommand::Pause(_) => subject.pause().await?,
-        RolloutCommand::Resume(_) => subject.resume().await?,
-        RolloutCommand::Skip { targets, revision, .. } => subject.skip(targets, revision.as_deref()).await?,
-        RolloutCommand::Undo { to_revision, now, .. } => subject.undo(to_revision.as_deref(), *now).await?,
+        RolloutCommand::History { release, output } => {
+            subject(release).await?.history(clock.wall(), *output).await?
+        }
+        RolloutCommand::Diff { release, from, to, output } => {
+            subject(release).await?.diff(from.as_deref(), to.as_deref(), *output).await?
+        }
+        RolloutCommand::Approve { rollout, stage } => {
+            give(rollout, Order::Approve { stage: stage.clone() }).await?
+        }
+        RolloutCommand::Pause(rollout) => give(rollout, Order::Pause).await?,
+        RolloutCommand::Resume(rollout) => give(rollout, Order::Resume).await?,
+        RolloutCommand::Skip { rollout, targets } => {
+            give(rollout, Order::Skip { targets: targets.clone() }).await?
+        }
+        RolloutCommand::Undo { rollout, to_revision, now } => {
+            give(rollout, Order::Undo { to: to_revision.clone(), now: *now }).await?
+        }
     };
     print(text.trim_end());
     Ok(0)
+}
+
+/// Returns the output of `-o json`.
+fn as_json(value: &impl serde::Serialize) -> String {
+    solar_explain::escape::lines(&format!("{:#}", serde_json::json!(value)))
+}
+
+/// Reads the revision `id` of `release`.
+pub(super) async fn stored(
+    client: &Client,
+    release: &ObjectName,
+    id: &str,
+) -> Result<ReleaseRevisionSpec, String> {
+    let name = rollout::name(release, id);
+    if !name.is_possible() || rollout::id_in(&name.name) != id {
+        return Err(format!("no revision can be named `{id}`"));
+    }
+    let revision = get::<ReleaseRevision>(client, &name).await;
+    Ok(revision.map_err(|why| format!("{why}; `rollout history` lists the revisions"))?.spec)
 }
 
 async fn get<K: Namespaced>(client: &Client, name: &ObjectName) -> Result<K, String> {
@@ -190,23 +274,31 @@ async fn staged(client: &Client, name: &ObjectName) -> Result<Release, String> {
     Ok(release)
 }
 
+/// Returns the condition `RolledOut`, if it describes the current spec.
+fn current_condition(release: &Release) -> Option<&Condition> {
+    let found = condition::find(&release.status.as_ref()?.conditions, rolled_out::TYPE);
+    found.filter(|found| found.observed_generation == release.metadata.generation)
+}
+
 /// A Release with `spec.rollout`.
-struct Subject<'a> {
+pub(super) struct Subject<'a> {
     client: &'a Client,
     name: ObjectName,
     release: Release,
 }
 
-impl Subject<'_> {
+impl<'a> Subject<'a> {
+    pub(super) async fn read(client: &'a Client, name: ObjectName) -> Result<Self, String> {
+        Ok(Self { release: staged(client, &name).await?, client, name })
+    }
+
     fn state(&self) -> Result<&RolloutStatus, String> {
         let state = self.release.status.as_ref().and_then(|status| status.rollout.as_ref());
         state.ok_or_else(|| format!("Release {} has no revision yet: `rollout status` says why", self.name))
     }
 
-    /// Returns the condition `RolledOut`, if it describes the current spec.
-    fn condition(&self) -> Option<&k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition> {
-        let found = condition::find(&self.release.status.as_ref()?.conditions, rolled_out::TYPE);
-        found.filter(|found| found.observed_generation == self.release.metadata.generation)
+    fn condition(&self) -> Option<&Condition> {
+        current_condition(&self.release)
     }
 
     /// Returns whether the ComponentVersion has an edit that the status lacks. It does not change the Release's generation.
@@ -232,103 +324,11 @@ impl Subject<'_> {
         request.is_some_and(|it| self.state().is_ok_and(|state| state.last_request != Some(it.id)))
     }
 
-    /// Sets fields, unless the spec has changed since it was read.
-    async fn set(&self, fields: impl IntoIterator<Item = (&str, Value)>) -> Result<(), String> {
-        let test = json!({ "op": "test", "path": "/metadata/generation", "value": self.release.metadata.generation });
-        let edits =
-            fields.into_iter().map(|(path, value)| json!({ "op": "add", "path": path, "value": value }));
-        let patch: Patch<Value> = json_patch([test].into_iter().chain(edits).collect());
-        let api = Api::<Release>::namespaced(self.client.clone(), &self.name.namespace);
-        let params =
-            PatchParams { field_manager: Some("solar-rollout".to_owned()), ..PatchParams::default() };
-        let patched = api.patch(&self.name.name, &params, &patch).await;
-        patched
-            .map(drop)
-            .map_err(|error| format!("cannot change Release {}: {}", self.name, Problem::from(error)))
-    }
-
-    /// Returns the field that asks the controller for `action`. It is an annotation, so no manager of the spec removes it.
-    fn request(&self, action: Action, revision: &str, to: Option<&str>) -> (&'static str, Value) {
-        let id = self.release.resource_version().unwrap_or_default();
-        let request =
-            json!(Request { id, revision: revision.to_owned(), action, to: to.map(Into::into) }).to_string();
-        match self.release.metadata.annotations {
-            Some(_) => ("/metadata/annotations/solar.opendefense.cloud~1rollout-request", request.into()),
-            None => ("/metadata/annotations", json!({ ROLLOUT_REQUEST_ANNOTATION: request })),
-        }
-    }
-
-    /// Returns the status, unless it has another revision than `expected`.
-    fn expected(&self, expected: Option<&str>) -> Result<&RolloutStatus, String> {
-        let state = self.state()?;
-        match expected.filter(|expected| *expected != state.revision) {
-            Some(expected) => {
-                Err(format!("Release {} rolls out revision {}, not {expected}", self.name, state.revision))
-            }
-            None => Ok(state),
-        }
-    }
-
-    async fn pause(&self) -> Result<String, String> {
-        self.set([("/spec/rollout/paused", true.into())]).await?;
-        Ok(format!("The rollout of Release {} is paused.", self.name))
-    }
-
-    async fn resume(&self) -> Result<String, String> {
-        let wanted = self.wanted().await;
-        let withdrawn = self
-            .state()
-            .ok()
-            .and_then(|state| rollout::withdrawal(state, wanted.as_ref().unwrap_or(&state.revision)));
-        if withdrawn.is_none() && self.release.spec.rollout.as_ref().is_some_and(|it| !it.paused) {
-            return Ok(format!("The rollout of Release {} is not paused.", self.name));
-        }
-        let request = withdrawn.map(|it| self.request(Action::Resume, &it.revision, None));
-        self.set([("/spec/rollout/paused", false.into())].into_iter().chain(request)).await?;
-        let again = withdrawn
-            .map(|it| format!(" The withdrawn revision {} starts again at the first stage.", it.revision));
-        Ok(format!("The rollout of Release {} is resumed.{}", self.name, again.unwrap_or_default()))
-    }
-
-    async fn approve(&self, expected: Option<&str>, stage: Option<&str>) -> Result<String, String> {
-        let RolloutStatus { revision, awaits_approval, .. } = self.expected(expected)?;
-        let stage = stage.or(awaits_approval.as_deref());
-        let stage =
-            stage.ok_or("no stage waits for an approval: name one with --stage to approve it in advance")?;
-        let mut spec = self.release.spec.rollout.clone().unwrap_or_default();
-        if spec.stages.iter().all(|known| known.name != stage) {
-            return Err(format!("Release {} has no stage {stage}", self.name));
-        }
-        spec.approvals.retain(|approval| approval.revision == *revision && approval.stage != stage);
-        spec.approvals.push(StageApproval { revision: revision.clone(), stage: stage.to_owned() });
-        self.set([("/spec/rollout/approvals", json!(spec.approvals))]).await?;
-        Ok(format!(
-            "Revision {revision} may enter stage {stage}{}.",
-            if spec.paused { " once the rollout is resumed" } else { "" }
-        ))
-    }
-
-    async fn history(&self, clock: &Clock) -> Result<String, String> {
-        let selector = format!("spec.releaseRef.name={}", self.name.name);
-        let mut revisions = self.list::<ReleaseRevision>(&self.name.namespace, &selector).await?;
-        revisions.sort_by_key(kube::ResourceExt::creation_timestamp);
-        let state = self.state()?;
-        let mut rows = vec![["REVISION", "ROLE", "COMPONENTVERSION", "AGE", "TARGETS"].map(Cell::from)];
-        for revision in &revisions {
-            let id = rollout::id_in(revision.metadata.name.as_deref().unwrap_or_default());
-            let roles = [
-                (Some(&state.stable), "stable"),
-                (rollout::withdrawal(state, id).map(|it| &it.revision), "withdrawn"),
-                (Some(&state.revision), "rolling out"),
-                (state.previous.as_ref(), "previous"),
-            ];
-            let role =
-                roles.into_iter().find(|(of, _)| of.is_some_and(|of| of == id)).map_or("", |(_, role)| role);
-            let age = revision.creation_timestamp().map(|time| age(time.0, clock.wall())).unwrap_or_default();
-            let targets =
-                state.revisions.iter().find(|it| it.revision == id).map_or(0, |it| it.targets).to_string();
-            rows.push([id, role, &revision.spec.component_version_ref.name, &age, &targets].map(Cell::from));
-        }
-        Ok(table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() }))
+    async fn list<K: Namespaced>(&self, namespace: &str, fields: &str) -> Result<Vec<K>, String> {
+        let api = Api::<K>::namespaced(self.client.clone(), namespace);
+        let listed = api.list(&ListParams::default().fields(fields)).await;
+        Ok(listed
+            .map_err(|error| format!("cannot list {}s: {}", kind_name::<K>(), Problem::from(error)))?
+            .items)
     }
 }

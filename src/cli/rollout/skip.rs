@@ -1,38 +1,44 @@
 //! `rollout skip`: lets a revision go on without some Targets.
 
-use kube::api::{Api, ListParams};
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
 use solar_api::{ReleaseBinding, RenderTask, RolloutPhase, StagePhase, TargetSkip};
 use solar_core::object::ObjectName;
 use solar_core::render_task::CachedRenderTask;
 use solar_core::rollout::{self, target_name};
 
-use super::Subject;
-use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
+use super::{Edit, Subject};
 
 impl Subject<'_> {
-    pub(super) async fn skip(&self, targets: &[String], expected: Option<&str>) -> Result<String, String> {
-        let (state, name) = (self.expected(expected)?, &self.name);
+    pub(super) async fn skip(&self, targets: &[String], now: Timestamp) -> Result<Edit, String> {
+        let (state, name) = (self.state()?, &self.name);
         if state.phase == RolloutPhase::Complete {
             return Err(format!("the rollout of Release {name} is complete, and waits for no Target"));
         }
         let mut skips = self.release.spec.rollout.clone().unwrap_or_default().skips;
         skips.retain(|skip| skip.revision == state.revision);
         let targets: Vec<_> = targets.iter().map(|target| target_name(target, &name.namespace)).collect();
+        let by = self.user().await;
         for target in &targets {
             if skips.iter().any(|skip| target_name(&skip.target, &name.namespace) == *target) {
                 continue;
             }
-            let mut remembered =
-                state.records.iter().flat_map(|record| record.failed.iter().chain(&record.targets));
-            if !remembered.any(|known| *known == target.to_string()) && !self.reaches(target).await? {
+            let is_remembered = state.records.iter().any(|record| {
+                record.failed.iter().chain(&record.targets).any(|known| *known == target.to_string())
+            });
+            if !is_remembered && !self.reaches(target).await? {
                 return Err(format!(
                     "Target {target} is not in the rollout of Release {name}, so nothing is skipped"
                 ));
             }
-            skips.push(TargetSkip { revision: state.revision.clone(), target: target.to_string() });
+            skips.push(TargetSkip {
+                revision: state.revision.clone(),
+                target: target.to_string(),
+                time: Some(Time(now)),
+                by: by.clone(),
+            });
         }
-        self.set([("/spec/rollout/skips", json!(skips))]).await?;
         let targets: Vec<_> = targets.iter().map(ToString::to_string).collect();
         let is_skipped = |target: &String| {
             skips.iter().any(|it| target_name(&it.target, &name.namespace).to_string() == *target)
@@ -45,12 +51,13 @@ impl Subject<'_> {
                 it.name
             )
         });
-        Ok(format!(
+        let effect = format!(
             "Revision {} goes on without {}.{}",
             state.revision,
             targets.join(", "),
             warnings.collect::<String>()
-        ))
+        );
+        Ok(Edit::new([("/spec/rollout/skips", json!(skips))], effect))
     }
 
     /// Returns whether the Release is bound to `target`, or is still in its charts.
@@ -70,13 +77,5 @@ impl Subject<'_> {
             let mut revisions = task.installs.iter().filter_map(|it| it.revision.as_deref());
             revisions.any(|revision| *revision == rollout::name(name, rollout::id_in(&revision.name)))
         }))
-    }
-
-    pub(super) async fn list<K: Namespaced>(&self, namespace: &str, fields: &str) -> Result<Vec<K>, String> {
-        let api = Api::<K>::namespaced(self.client.clone(), namespace);
-        let listed = api.list(&ListParams::default().fields(fields)).await;
-        Ok(listed
-            .map_err(|error| format!("cannot list {}s: {}", kind_name::<K>(), Problem::from(error)))?
-            .items)
     }
 }

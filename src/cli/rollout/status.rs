@@ -8,8 +8,9 @@ use solar_api::conditions::{STALLED, rolled_out};
 use solar_explain::escape;
 use tokio::time::Instant;
 
-use super::{Subject, staged};
-use crate::terminal::{Cell, Color, Terminal, table};
+use super::list::Progress;
+use super::{Subject, as_json, staged};
+use crate::terminal::{Cell, Color, Output, Terminal, table};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Width of a progress bar.
@@ -17,12 +18,18 @@ const BAR: i32 = 30;
 /// Failed reads in a row that end the command. A rollout outlasts a restart of the API server.
 const MAX_FAILURES: u32 = 60;
 
+pub(super) const UNSEEN: &str = "The controller has not processed the last change yet";
+
 const COMPLETE: u8 = 0;
 const HAS_STALLED: u8 = 1;
 const UNFINISHED: u8 = 3;
 
-/// Prints the progress for at most `timeout`, and returns the exit code.
-pub(super) async fn follow(mut subject: Subject<'_>, timeout: Option<Duration>) -> Result<u8, String> {
+/// Prints the progress for at most `timeout`, and returns the exit code. JSON is only printed at the end.
+pub(super) async fn follow(
+    mut subject: Subject<'_>,
+    timeout: Option<Duration>,
+    output: Output,
+) -> Result<u8, String> {
     let (began, mut shown, mut failures) = (Instant::now(), String::new(), 0);
     let clock = solar_fleet::wrong_clock(subject.client).await;
     let remark = clock
@@ -46,7 +53,11 @@ pub(super) async fn follow(mut subject: Subject<'_>, timeout: Option<Duration>) 
             _ => is_over.then_some(UNFINISHED),
         };
         let text = text(&subject, terminal, terminal.is_screen || code.is_some()) + &remark;
-        if text != shown {
+        if output == Output::Json {
+            if code.is_some() {
+                Terminal::print(&as_json(&Progress::from(&subject.release)));
+            }
+        } else if text != shown {
             // A screen that is redrawn cuts long lines, and the last message may name a cause.
             if terminal.is_screen && code.is_none() {
                 let _ = terminal.replace(&text);
@@ -69,7 +80,7 @@ pub(super) async fn follow(mut subject: Subject<'_>, timeout: Option<Duration>) 
 
 fn text(subject: &Subject<'_>, terminal: Terminal, has_bars: bool) -> String {
     let Some(condition) = subject.condition() else {
-        return "The controller has not processed the last change yet".to_owned();
+        return UNSEEN.to_owned();
     };
     let mut line = escape::line(&format!("{}: {}", condition.reason, condition.message));
     if let Some(count) = subject.state().ok().and_then(|state| state.without_health) {

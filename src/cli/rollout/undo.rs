@@ -2,14 +2,13 @@
 
 use serde_json::json;
 use solar_api::{
-    ChartSource, ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, ReleaseSpec, RolloutPhase,
-    RolloutStatus,
+    ChartSource, ComponentVersion, Release, ReleaseRevisionSpec, ReleaseSpec, RolloutPhase, RolloutStatus,
 };
 use solar_core::discovery::{self, Range};
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, Action};
 
-use super::{Subject, get};
+use super::{Edit, Subject, get, stored};
 
 /// Returns the manager that applies the content of `release` on the server. It could not remove a value that an edit adds.
 fn applier(release: &Release) -> Option<&str> {
@@ -63,12 +62,12 @@ fn targets(count: i32) -> String {
 }
 
 impl Subject<'_> {
-    pub(super) async fn undo(&self, to: Option<&str>, now: bool) -> Result<String, String> {
+    pub(super) async fn undo(&self, to: Option<&str>, now: bool) -> Result<Edit, String> {
         let (state, name) = (self.state()?, &self.name);
         let is_complete = self.condition().is_some_and(|it| it.status == "True");
         let id = destination(state, is_complete, to, now)
             .map_err(|why| format!("Release {name} stays as it is: {why}"))?;
-        let revision = self.stored(id).await?;
+        let revision = stored(self.client, name, id).await?;
         let (undone, manager) = (&state.revision, applier(&self.release));
         let withdraws = undone != id && (now || state.phase == RolloutPhase::Staged);
         let mut spec = match manager {
@@ -102,7 +101,7 @@ impl Subject<'_> {
             && !(withdraws && has_other_version)
             && (!now || id == state.stable)
         {
-            return Ok(format!("Release {name} already has revision {id}."));
+            return Ok(Edit::new([], format!("Release {name} already has revision {id}.")));
         }
         if let Some(rollout) = spec.rollout.as_mut().filter(|_| undone != id) {
             rollout.approvals.retain(|approval| approval.revision != *undone);
@@ -115,7 +114,6 @@ impl Subject<'_> {
             .then_some(edit)
             .into_iter()
             .chain((withdraws || now).then_some(request));
-        self.set(edits).await?;
 
         let count = |counts: &dyn Fn(&str) -> bool| {
             targets(state.revisions.iter().filter(|it| counts(&it.revision)).map(|it| it.targets).sum())
@@ -138,16 +136,7 @@ impl Subject<'_> {
             }
             None => format!("Release {name} is set to revision {id}. It goes through the stages, which changes {others}."),
         });
-        Ok(said.join(" "))
-    }
-
-    async fn stored(&self, id: &str) -> Result<ReleaseRevisionSpec, String> {
-        let name = rollout::name(&self.name, id);
-        if !name.is_possible() {
-            return Err(format!("no revision can be named `{id}`"));
-        }
-        let revision = get::<ReleaseRevision>(self.client, &name).await;
-        Ok(revision.map_err(|why| format!("{why}; `rollout history` lists the revisions"))?.spec)
+        Ok(Edit::new(edits, said.join(" ")))
     }
 
     /// Returns the spec with the content of the revision `id`.

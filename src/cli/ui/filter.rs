@@ -6,6 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use solar_core::selector;
 use solar_explain::fleet::Phase;
 
+use super::pages::Route;
 use super::parts::slug;
 
 /// The parameters that have a value.
@@ -18,13 +19,19 @@ pub(super) struct Filter {
 }
 
 impl Filter {
+    pub fn of(uri: &http::Uri) -> Self {
+        Self::parse(uri.path(), uri.query().unwrap_or_default())
+    }
+
     /// Parses the query of the page at `path`.
-    pub fn parse(path: &str, query: &str) -> Self {
-        let known: &[&str] = match path.trim_end_matches('/') {
-            "" => &["name", "namespace", "label", "release", "state", "group", "page"],
-            "/releases" => &["name", "page"],
-            "/catalog" => &["name", "component", "page"],
-            _ => &[],
+    fn parse(path: &str, query: &str) -> Self {
+        let known: &[&str] = match Route::of(path) {
+            Route::Fleet => &["name", "namespace", "label", "release", "state", "group", "page"],
+            Route::Releases => &["name", "page"],
+            Route::Catalog => &["name", "component", "page"],
+            Route::Release(_) => &["from", "to", "page"],
+            Route::Action(..) => &["revision", "stage", "target", "to"],
+            Route::Target(_) | Route::Unknown => &[],
         };
         let mut filter = Self::default();
         for (name, value) in

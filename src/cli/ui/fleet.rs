@@ -69,20 +69,20 @@ pub(super) fn page(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page
         div.columns {
             div hidden[causes.is_empty() && obstacles.is_empty()] {
                 h2 { "Causes" }
-                @for cause in causes.iter().take(CAUSES) { (card(cause)) }
+                @for cause in causes.iter().take(CAUSES) { (card(cause, now)) }
                 @if causes.len() > CAUSES {
                     details {
                         summary { (counted(causes.len() - CAUSES, "other cause")) }
-                        @for cause in causes.iter().skip(CAUSES).take(MORE_CAUSES) { (card(cause)) }
+                        @for cause in causes.iter().skip(CAUSES).take(MORE_CAUSES) { (card(cause, now)) }
                         @if causes.len() > CAUSES + MORE_CAUSES { p.soft { "Filter the Targets to see the rest." } }
                     }
                 }
-                @for obstacle in obstacles.iter().take(MORE_CAUSES) { (parts::cause(obstacle, &obstacle.message)) }
+                @for obstacle in obstacles.iter().take(MORE_CAUSES) { (parts::cause(obstacle, &obstacle.message, now)) }
             }
             div hidden[rollouts.is_empty()] {
                 h2 { "Rollouts" }
                 @for release in rollouts.iter().take(ROLLOUTS) {
-                    div.panel { h3 { (link("releases", &release.meta.name)) } (release::progress(release)) }
+                    div.panel { h3 { (link("releases", &release.meta.name)) } (release::progress(release, now)) }
                 }
                 @if rollouts.len() > ROLLOUTS { p { a href="/releases" { "And " (counted(rollouts.len() - ROLLOUTS, "other rollout")) } } }
             }
@@ -90,7 +90,7 @@ pub(super) fn page(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page
         h2 #targets { "Targets" }
         (form(snapshot, filter))
         div { @if let Some(by) = filter.get("group") { (groups(snapshot, filter, by, &rows)) } }
-        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(&Grid::new(snapshot, now), filter, &rows)) }
+        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(snapshot, filter, &rows, now)) }
     };
     Page::new(title, body)
 }
@@ -147,16 +147,16 @@ fn tiles(filter: &Filter, counts: &Counts) -> Markup {
     }
 }
 
-fn card(cause: &SharedCause) -> Markup {
+fn card(cause: &SharedCause, now: Timestamp) -> Markup {
     let SharedCause { title, example, targets } = cause;
     let advice = advice::of(example);
     html! {
         section {
             h3 { span.count { (counted(targets.len(), "Target")) } (text(title)) }
             dl {
-                @if *title != example.message { dt { "Message" } dd { (text(&example.message)) } }
+                @if *title != example.message { dt { "Message" } dd { (parts::prose(&example.message, now)) } }
                 dt { "Affects" } dd { (parts::some_targets(targets, targets.len(), 4)) }
-                dt { "Advice" } dd { (text(&advice.fix)) }
+                dt { "Advice" } dd { (parts::prose(&advice.fix, now)) }
             }
         }
     }
@@ -239,8 +239,9 @@ fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> M
     }
 }
 
-/// The grid of Targets by Releases. It has the Releases with the most Targets on this page.
-fn table(grid: &Grid<'_>, filter: &Filter, rows: &[Row<'_>]) -> Markup {
+/// The grid of Targets by Releases. Releases with failures on this page come first, then open rollouts, then the most common.
+fn table(snapshot: &Snapshot, filter: &Filter, rows: &[Row<'_>], now: Timestamp) -> Markup {
+    let grid = Grid::new(snapshot, now);
     let page = filter.page(rows.len(), ROWS);
     let rows: Vec<_> = rows
         .iter()
@@ -248,17 +249,20 @@ fn table(grid: &Grid<'_>, filter: &Filter, rows: &[Row<'_>]) -> Markup {
         .take(ROWS)
         .map(|(name, state)| (*name, state, grid.row(name)))
         .collect();
-    let mut uses: BTreeMap<&ObjectName, usize> = BTreeMap::new();
-    rows.iter()
-        .flat_map(|(.., cells)| cells.keys())
-        .for_each(|release| *uses.entry(release).or_default() += 1);
+    let mut uses: BTreeMap<&ObjectName, Counts> = BTreeMap::new();
+    for (release, cell) in rows.iter().flat_map(|(.., cells)| cells) {
+        uses.entry(release).or_default().add(cell.phase);
+    }
     let mut releases: Vec<_> = uses.keys().copied().collect();
-    releases.sort_by_key(|it| {
-        (filter.get("release").is_none_or(|name| !is_named(it, name)), std::cmp::Reverse(uses[it]))
+    releases.sort_by_cached_key(|it| {
+        let is_chosen = filter.get("release").is_some_and(|name| is_named(it, name));
+        let is_rolling = snapshot.cache.releases.get(it).is_some_and(|it| release::is_rolling(it));
+        std::cmp::Reverse((is_chosen, uses[it][Phase::Failed] > 0, is_rolling, uses[it].total()))
     });
-    let columns: BTreeSet<_> = releases.iter().take(COLUMNS).copied().collect();
+    let columns: Vec<_> = releases.iter().take(COLUMNS).copied().collect();
     html! {
-        div.table tabindex="0" role="region" aria-label="Targets by Releases" { table.wide.grid {
+        p #more .soft hidden { "More Releases are to the right →" }
+        div.table.scrolls tabindex="0" role="region" aria-label="Targets by Releases" { table.wide.grid {
             thead { tr {
                 th { "Target" } th { "State" }
                 @for release in &columns {

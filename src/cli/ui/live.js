@@ -52,6 +52,16 @@ async function refresh(tag) {
   return response.headers.get("ETag") ?? "";
 }
 
+/**
+ * Says whether the grid has columns beyond its right edge.
+ * @returns {void}
+ */
+function markOverflow() {
+  const grid = document.querySelector(".scrolls");
+  const fits = !grid || grid.scrollLeft + grid.clientWidth >= grid.scrollWidth - 1;
+  document.getElementById("more")?.toggleAttribute("hidden", fits);
+}
+
 /** @returns {Promise<never>} */
 async function follow() {
   for (let tag = ""; ; ) {
@@ -59,7 +69,11 @@ async function follow() {
     if (document.hidden) continue;
     tag = await refresh(tag).catch(() => "");
     document.getElementById("lost")?.toggleAttribute("hidden", tag !== "");
+    markOverflow();
   }
 }
 
+addEventListener("resize", markOverflow);
+addEventListener("scroll", markOverflow, { capture: true, passive: true });
+markOverflow();
 follow();

@@ -1,31 +1,45 @@
 //! `solar-controller ui`: the fleet in a browser.
 //!
-//! `solar-fleet` follows the objects with the user's own permissions, `grid` and `filter` select from them, and the other
-//! modules print pages. Causes and advice come from `solar-explain`, as for `status` and `trace`.
+//! `solar-fleet` follows the objects, `readers` decides who sees which of them, `grid` and `filter` select from them, and the
+//! other modules print pages. Causes and advice come from `solar-explain`, as for `status` and `trace`.
 
+mod action;
 mod catalog;
 mod filter;
 mod fleet;
 mod grid;
+mod pages;
 mod parts;
+mod readers;
 mod release;
+mod revisions;
 mod server;
 mod target;
+mod timeline;
 
 use clap::Args;
 
-pub use self::server::document;
-pub(super) use self::server::serve;
+pub use self::pages::document;
+use self::readers::Readers;
+pub(super) use self::server::{Audience, serve};
 use super::connect::{self, ConnectArgs, Connection};
 use super::say;
+use crate::adapters::kubernetes::Cluster;
 use crate::http::address::{ListenAddress, listen};
+use crate::runtime::signals::Signals;
 
 /// Flags of `ui`.
 #[derive(Debug, Args)]
 pub struct UiArgs {
-    /// Address of the page, on this machine; port 0 picks a free one
-    #[arg(long, default_value = "127.0.0.1:8084", value_parser = loopback, value_name = "HOST:PORT")]
+    /// Address of the page, on this machine unless --authenticate is given; port 0 picks a free one
+    #[arg(long, default_value = "127.0.0.1:8084", value_name = "HOST:PORT")]
     pub address: ListenAddress,
+    /// Require a bearer token of the cluster. Each reader sees what they may list, with values, and acts with their own token
+    #[arg(long)]
+    pub authenticate: bool,
+    /// Show values, and let every user of this machine steer rollouts with your kubeconfig
+    #[arg(long)]
+    pub allow_actions: bool,
     /// Only the objects of this namespace; all by default
     #[arg(short, long, value_parser = connect::namespace_name, value_name = "NAME")]
     pub namespace: Option<String>,
@@ -39,10 +53,32 @@ pub fn kinds() -> impl Iterator<Item = &'static str> {
     ["Component", "Profile"].into_iter().chain(solar_fleet::DELIVERIES.iter().copied())
 }
 
+const NEEDS_LOOPBACK: &str = "the page has no login, so it needs a loopback address, such as 127.0.0.1:8084";
+
 /// Parses an address that only this machine can reach.
+#[cfg(feature = "dev")]
 pub(super) fn loopback(text: &str) -> Result<ListenAddress, String> {
-    let why = "the page has no login, so it needs a loopback address, such as 127.0.0.1:8084";
-    Some(text.parse()?).filter(ListenAddress::is_loopback).ok_or_else(|| why.to_owned())
+    Some(text.parse()?).filter(ListenAddress::is_loopback).ok_or_else(|| NEEDS_LOOPBACK.to_owned())
+}
+
+impl UiArgs {
+    /// Checks that a page without a login stays on this machine.
+    pub(super) fn check(&self) -> Result<(), String> {
+        if self.authenticate || self.address.is_loopback() {
+            return Ok(());
+        }
+        Err(format!("--address {}: {NEEDS_LOOPBACK}. To share it, add --authenticate", self.address))
+    }
+
+    async fn audience(&self, client: &kube::Client) -> Result<Audience, String> {
+        if !self.authenticate {
+            return Ok(if self.allow_actions { Audience::Operator } else { Audience::Viewer });
+        }
+        let cluster =
+            Cluster::find(self.connect.kubeconfig.as_deref(), self.connect.context.as_deref()).await;
+        let anonymous = cluster.and_then(|it| it.anonymous().client()).map_err(|error| error.to_string())?;
+        Ok(Audience::Team(Box::new(Readers::new(client.clone(), anonymous))))
+    }
 }
 
 /// Serves the page until the process is ended.
@@ -54,8 +90,16 @@ pub fn run(args: &UiArgs) -> Result<(), String> {
     runtime.block_on(async {
         let listener = listen("--address", &args.address).await?;
         let address = listener.local_addr().map_err(|error| error.to_string())?;
+        let audience = args.audience(&client).await?;
+        // The first process of a container is not killed by a signal that it does not handle.
+        let signals =
+            args.authenticate.then(Signals::listen).transpose().map_err(|error| error.to_string())?;
         say(&format!("The fleet on http://{address}/\nCtrl-C ends it."));
-        serve(listener, client, url, args.namespace.clone()).await;
+        let served = serve(listener, client, url, args.namespace.clone(), audience);
+        match signals {
+            Some(mut signals) => tokio::select! { biased; _ = signals.next() => {}, () = served => {} },
+            None => served.await,
+        }
         Ok(())
     })
 }

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use http::StatusCode;
+use http::{StatusCode, Uri};
+use jiff::Timestamp;
 use maud::{DOCTYPE, Markup, html};
 use solar_core::condition::fit_text;
 use solar_core::object::ObjectName;
@@ -13,7 +14,7 @@ use solar_explain::{Explanation, Gap, Snapshot, escape};
 use super::filter::Filter;
 use super::grid::{Cell, INSTALLED};
 use crate::cli::{as_typed, connect};
-use crate::terminal::grouped;
+use crate::terminal::{age, grouped};
 
 /// The longest message on a page, in bytes.
 const MAX_MESSAGE: usize = 600;
@@ -21,13 +22,15 @@ const MAX_MESSAGE: usize = 600;
 /// A page without its frame.
 pub(super) struct Page {
     pub status: StatusCode,
+    /// Whether it keeps itself up to date. A question must not change while the reader answers it.
+    pub is_live: bool,
     pub title: String,
     pub body: Markup,
 }
 
 impl Page {
     pub fn new(title: impl Into<String>, body: Markup) -> Self {
-        Self { status: StatusCode::OK, title: title.into(), body }
+        Self { status: StatusCode::OK, is_live: true, title: title.into(), body }
     }
 
     pub fn missing(title: &str, why: &str) -> Self {
@@ -38,8 +41,15 @@ impl Page {
     }
 }
 
-/// Returns the whole document for the page at `path`. `cluster` is the address of the API server.
-pub(super) fn frame(page: &Page, path: &str, filter: &Filter, snapshot: &Snapshot, cluster: &str) -> Markup {
+/// Returns the whole document for the page at `uri`. `cluster` is the address of the API server.
+pub(super) fn frame(
+    page: &Page,
+    uri: &Uri,
+    user: Option<&str>,
+    snapshot: &Snapshot,
+    cluster: &str,
+) -> Markup {
+    let (path, filter) = (uri.path(), &Filter::of(uri));
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -49,7 +59,7 @@ pub(super) fn frame(page: &Page, path: &str, filter: &Filter, snapshot: &Snapsho
                 title { (page.title) " · solar-controller" }
                 link rel="stylesheet" href="/style.css";
                 link rel="icon" href="/icon.svg";
-                script src="/live.js" defer {}
+                @if page.is_live { script src="/live.js" defer {} }
             }
             body {
                 a.skip href="#main" { "Skip to the content" }
@@ -58,9 +68,9 @@ pub(super) fn frame(page: &Page, path: &str, filter: &Filter, snapshot: &Snapsho
                     @for (href, name) in [("/", "Fleet"), ("/releases", "Releases"), ("/catalog", "Catalog")] {
                         a href=(href) aria-current=[(href == path).then_some("page")] { (name) }
                     }
-                    span.cluster { (cluster) @if let Some(namespace) = &snapshot.namespace { " · " (namespace) } }
+                    span.cluster { (text(user.unwrap_or(cluster))) @if let Some(namespace) = &snapshot.namespace { " · " (namespace) } }
                 }
-                p #lost .note.failed role="alert" hidden { "The connection is lost, so this page is out of date. It keeps trying. Is solar-controller still running?" }
+                p #lost .note.failed role="alert" hidden { "The connection is lost, so this page is out of date. It keeps trying. " @if user.is_some() { "Reload it to log in again." } @else { "Is solar-controller still running?" } }
                 main #main { div.notes { (notes(filter, snapshot, cluster)) } (page.body) }
             }
         }
@@ -103,6 +113,9 @@ fn describe(gap: &Gap, snapshot: &Snapshot, cluster: &str) -> String {
     let restart = "After a change of the kubeconfig, start this command again";
     match (gap, &snapshot.namespace) {
         (Gap::Undefined, _) => "the CRD is not installed: apply crds/, or correct --context".to_owned(),
+        (Gap::Forbidden(_), _) if snapshot.scope.is_some() => {
+            "you may not list them in any namespace with objects".to_owned()
+        }
         (Gap::Forbidden(_), Some(_)) => "you may not list and watch them in this namespace".to_owned(),
         (Gap::Forbidden(_), None) => {
             "you may not list and watch them in all namespaces: choose one with --namespace".to_owned()
@@ -115,6 +128,26 @@ fn describe(gap: &Gap, snapshot: &Snapshot, cluster: &str) -> String {
 /// Returns foreign text as one line of limited length, without invisible characters.
 pub(super) fn text(foreign: &str) -> String {
     escape::line(&fit_text(foreign, MAX_MESSAGE))
+}
+
+/// Like [`text`], with what is between backticks as code, and with relative times.
+pub(super) fn prose(foreign: &str, now: Timestamp) -> Markup {
+    let line = text(foreign);
+    let pieces: Vec<_> = line.split('`').collect();
+    let words = |piece: &str| {
+        html! { @for word in piece.split_inclusive(' ') {
+            @let bare = word.trim_end_matches([' ', ',', '.', ';', ':']);
+            @if let Ok(at) = bare.parse() { (time(at, now)) (word[bare.len()..]) } @else { (word) }
+        } }
+    };
+    html! { @for (at, piece) in pieces.iter().enumerate() {
+        @if at % 2 == 0 { (words(piece)) } @else if at + 1 < pieces.len() { code { (piece) } } @else { "`" (words(piece)) }
+    } }
+}
+
+/// A time relative to `now`. The exact one is its tooltip.
+pub(super) fn time(at: Timestamp, now: Timestamp) -> Markup {
+    html! { time datetime=(at) title=(at) { @if at > now { (age(now, at)) " from now" } @else { (age(at, now)) " ago" } } }
 }
 
 /// Returns the name of a phase in addresses and styles.
@@ -207,16 +240,16 @@ pub(super) fn legend(counts: &Counts, word: fn(Phase) -> &'static str) -> Markup
 }
 
 /// A cause with its message, what to do, a command to copy, and the page of the manual.
-pub(super) fn cause(explanation: &Explanation, message: &str) -> Markup {
+pub(super) fn cause(explanation: &Explanation, message: &str, now: Timestamp) -> Markup {
     let Advice { fix, command, docs } = advice::of(explanation);
     let (first, subject) = (explanation.path[0].object.to_string(), explanation.subject());
     html! {
         section class=(slug(explanation.phase())) {
             h3 { "Cause: " (text(&subject)) }
             dl {
-                dt { "Message" } dd { (text(message)) }
+                dt { "Message" } dd { (prose(message, now)) }
                 @if first != subject { dt { "Affects" } dd { (text(&first)) } }
-                dt { "Advice" } dd { (text(&fix)) " " code { (text(&as_typed(&command))) } }
+                dt { "Advice" } dd { (prose(&fix, now)) " " code { (text(&as_typed(&command))) } }
                 dt { "Manual" } dd { code { (docs) } }
             }
         }
@@ -248,6 +281,21 @@ pub(super) fn field(
             (label)
             input type="search" name=(name) value=[filter.get(name)] placeholder=(hint) list={ "of-" (name) } autocomplete="off";
             datalist id={ "of-" (name) } { @for option in options.into_iter().take(100) { option value=(option) {} } }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_message_gets_code_and_relative_times_but_no_other_markup() {
+        let time = r#"<time datetime="1970-01-01T00:05:00Z" title="1970-01-01T00:05:00Z">5m from now</time>"#;
+        for (message, expected) in [
+            ("run `a <b>` now", "run <code>a &lt;b&gt;</code> now".to_owned()),
+            ("a ` <i>", "a ` &lt;i&gt;".to_owned()),
+            ("until 1970-01-01T00:05:00Z, or", format!("until {time}, or")),
+        ] {
+            assert_eq!(super::prose(message, jiff::Timestamp::UNIX_EPOCH).into_string(), expected);
         }
     }
 }

@@ -5,22 +5,24 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use maud::{Markup, html};
-use solar_api::StageStatus;
 use solar_api::conditions::rolled_out;
+use solar_api::{RolloutPhase, StageStatus};
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::release::CachedRelease;
-use solar_core::rollout::id_in;
-use solar_core::table::IndexKey;
+use solar_core::rollout::{id_in, installed, target_name};
 use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::{Counts, Phase};
 use solar_explain::{Explanation, Object, Snapshot};
 
 use super::filter::Filter;
-use super::grid::Grid;
+use super::grid::{Cell, Grid};
 use super::parts::{self, Page, badge, field, link, text};
+use super::readers::Grade;
+use super::{action, revisions, timeline};
 use crate::cli::as_typed;
-use crate::terminal::{age, counted, grouped};
+use crate::cli::rollout::Order;
+use crate::terminal::{counted, grouped};
 
 const ROWS: usize = 50;
 /// The most lines of versions, and the most Targets in each.
@@ -40,14 +42,14 @@ fn phase_of(rollout: &Condition) -> Phase {
 }
 
 /// What a rollout waits for, and a bar for each stage.
-pub(super) fn progress(release: &CachedRelease) -> Markup {
+pub(super) fn progress(release: &CachedRelease, now: Timestamp) -> Markup {
     let stages = release.status.get().rollout.map(|it| it.stages).unwrap_or_default();
     html! {
         @if let Some(rollout) = rollout(release) {
-            p { b { (badge(phase_of(&rollout), &rollout.reason)) } br; (text(&rollout.message)) }
+            p { b { (badge(phase_of(&rollout), &rollout.reason)) } br; (parts::prose(&rollout.message, now)) }
             @if phase_of(&rollout).is_broken() || phase_of(&rollout) == Phase::Idle {
                 @let Advice { fix, command, .. } = advice::rollout(&release.meta.name, &rollout.reason);
-                p { (fix) " " code { (as_typed(&command)) } }
+                p { (parts::prose(&fix, now)) " " code { (as_typed(&command)) } }
             }
         }
         div.stages { @for stage in &stages { (self::stage(stage)) } }
@@ -114,7 +116,14 @@ pub(super) fn list(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page
     Page::new("Releases", body)
 }
 
-pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, now: Timestamp) -> Page {
+pub(super) fn page(
+    snapshot: &Snapshot,
+    name: &ObjectName,
+    filter: &Filter,
+    grade: Grade,
+    changes: &Markup,
+    now: Timestamp,
+) -> Page {
     let title = format!("Release {name}");
     let problem = snapshot.explain(&Object::new("Release", name)).filter(Explanation::is_broken);
     let Some(release) = snapshot.cache.releases.get(name) else {
@@ -139,11 +148,19 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, now: Timestamp) -> Pa
     let below = html! {
         "Wants " a href={ "/catalog" (Filter::default().link("component", &component)) } { (text(&version.to_string())) }
     };
+    let state = release.rollout.as_ref().and_then(|it| it.state.as_ref());
+    let stages = release.rollout.as_ref().and_then(|it| it.stages.as_ref().ok());
     let body = html! {
         (parts::headline(phase, &title, below))
-        div { @if let Some(problem) = &problem { (parts::cause(problem, &problem.message)) } }
+        div { @if let Some(problem) = &problem { (parts::cause(problem, &problem.message, now)) } }
         h2 { "Rollout" }
-        @if release.rollout.is_some() { div.panel { (progress(release)) } } @else { p.soft { "It has no stages, so a change goes to all Targets at once." } }
+        @if let Some(rollout) = &release.rollout {
+            div.panel { (progress(release, now)) @if grade == Grade::Acts { (action::buttons(name, rollout)) } }
+        } @else {
+            p.soft { "It has no stages, so a change goes to all Targets at once." }
+        }
+        div { (changes) }
+        div { @if let Some((stages, state)) = stages.zip(state) { (timeline::of(snapshot, name, stages, state, now)) } }
         h2 { "What runs where" }
         p.names { (parts::legend(&counts, word)) a href={ "/" (Filter::default().link("release", &name.to_string())) } { "Show " (counted(cells.len(), "Target")) " in the fleet" } }
         div.table { table.wide {
@@ -159,33 +176,62 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, now: Timestamp) -> Pa
             } }
         } }
         @if versions.len() > VERSIONS { p.soft { "And " (counted(versions.len() - VERSIONS, "other line")) "." } }
-        @if release.rollout.is_some() { (revisions(snapshot, release, now)) }
+        @if let Some(state) = state { (revisions::list(snapshot, name, state, now)) (targets(snapshot, release, &cells, filter, grade)) }
     };
     Page::new(title, body)
 }
 
-fn revisions(snapshot: &Snapshot, release: &CachedRelease, now: Timestamp) -> Markup {
-    let state = release.status.get().rollout.unwrap_or_default();
-    let mut revisions: Vec<_> =
-        snapshot.cache.revisions.by(&IndexKey::Release(release.meta.name.clone())).collect();
-    revisions.sort_by_key(|it| std::cmp::Reverse(it.created));
-    let role = |id: &str| match id {
-        _ if id == state.stable => badge(Phase::Ready, "Stable"),
-        _ if id == state.revision => badge(Phase::Updating, "New"),
-        _ if Some(id) == state.previous.as_deref() => badge(Phase::Idle, "Previous"),
-        _ => badge(Phase::Idle, "Earlier"),
+/// Each Target with its stage and its revision, the worst first. That includes lost Targets that the rollout still waits for.
+fn targets(
+    snapshot: &Snapshot,
+    release: &CachedRelease,
+    cells: &BTreeMap<&ObjectName, Cell<'_>>,
+    filter: &Filter,
+    grade: Grade,
+) -> Markup {
+    let name = &release.meta.name;
+    let rollout = release.rollout.as_ref();
+    let Some((stages, state)) = rollout.and_then(|it| it.stages.as_ref().ok().zip(it.state.as_ref())) else {
+        return html! {};
     };
+    let remembered =
+        state.records.iter().flat_map(|it| it.failed.iter().chain(&it.targets)).map(|it| target_name(it, ""));
+    let lost: BTreeSet<_> = remembered
+        .filter(|it| !cells.contains_key(it) && snapshot.shows("Target", Some(&it.namespace)))
+        .collect();
+    let gone = Cell { phase: Phase::Idle, word: "No longer bound", version: None, message: None };
+    let mut rows: Vec<_> =
+        lost.iter().map(|it| (it, &gone)).chain(cells.iter().map(|(it, cell)| (*it, cell))).collect();
+    rows.sort_by_key(|(it, cell)| (!lost.contains(it), cell.phase));
+    let page = filter.page(rows.len(), ROWS);
+    let is_skipped = |target: &ObjectName| {
+        stages
+            .skips
+            .iter()
+            .any(|it| it.revision == state.revision && target_name(&it.target, &name.namespace) == *target)
+    };
+    let may_skip = grade == Grade::Acts && state.phase != RolloutPhase::Complete;
     html! {
-        h2 { "Revisions" }
+        h2 #targets { "Targets" }
         div.table { table.wide {
-            thead { tr { th { "Revision" } th { "Role" } th { "ComponentVersion" } th { "Age" } } }
-            tbody { @for it in revisions.iter().take(ROWS) {
-                @let id = id_in(&it.meta.name.name);
+            thead { tr { th { "Target" } th { "Stage" } th { "Revision" } th colspan="2" { "State" } } }
+            tbody { @for (target, cell) in rows.iter().skip((page.0 - 1) * ROWS).take(ROWS) {
+                @let revision = installed(&snapshot.cache, name, target).and_then(|it| it.revision.as_deref()).map(|it| id_in(&it.name));
                 tr {
-                    th scope="row" { code { (id) } } td { (role(id)) } td { (text(&it.version.meta.name.to_string())) }
-                    td { (age(Timestamp::from_second(it.created).unwrap_or(now), now)) }
+                    th scope="row" { (link("targets", target)) }
+                    td { @if let Some(it) = snapshot.cache.targets.get(target) { (text(stages.name(stages.of(&it.labels)))) } }
+                    td { @if let Some(id) = revision { code { (text(id)) } " " (revisions::role(state, id)) } }
+                    td { (parts::cell(cell)) }
+                    td {
+                        @if is_skipped(target) {
+                            span.soft { "skipped" }
+                        } @else if may_skip && cell.phase != Phase::Ready && (cell.phase != Phase::Updating || revision == Some(&state.revision)) {
+                            (action::button(name, &state.revision, &Order::Skip { targets: vec![target.to_string()] }))
+                        }
+                    }
                 }
             } }
         } }
+        (parts::pager(filter, page))
     }
 }

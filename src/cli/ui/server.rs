@@ -1,34 +1,49 @@
-//! The routes, and the headers that protect the pages.
+//! Decides whether a request is answered, and adds the headers that protect the pages.
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::Uri;
 use http::request::Parts;
+use http::{HeaderMap, HeaderName, HeaderValue};
 use http_server::{Limits, Method, Request, Response, StatusCode, header};
-use jiff::Timestamp;
 use kube::Client;
-use solar_core::object::ObjectName;
-use solar_core::table::IndexKey;
-use solar_explain::{Object, Snapshot};
 use solar_fleet::Source;
 use tokio::net::TcpListener;
 
-use super::filter::Filter;
+use super::action::{self, Outcome};
+use super::pages::{Pages, Route};
 use super::parts::{self, Page};
-use super::{catalog, fleet, release, target};
+use super::readers::{self, Grade, Reader, Readers};
+use super::revisions::Contents;
 use crate::adapters::clock::Clock;
+use crate::adapters::kubernetes::Problem;
+use crate::http::authorization::{bearer_token, describe};
 use crate::http::pages::{STYLE, names_this_machine};
 
 /// Only this server's own files are loaded. Nothing inline runs, and no other page can embed these.
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
                       form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
-const TEXT: &str = "text/plain; charset=utf-8";
-/// Without a change, a page is renewed after this many seconds, for its ages.
-const RENEWAL: i64 = 5;
 /// How often the objects that are not watched are read.
 const REFRESH: Duration = Duration::from_secs(10);
+
+/// Who the pages are for.
+pub(in crate::cli) enum Audience {
+    /// The users of this machine, who see no values and change nothing.
+    Viewer,
+    /// The users of this machine, with all permissions of the client.
+    Operator,
+    /// Users with a token, each with their own permissions.
+    Team(Box<Readers>),
+}
+
+struct Site {
+    source: Arc<Source>,
+    /// The address of the API server.
+    url: String,
+    audience: Audience,
+    pages: Pages,
+}
 
 /// Serves the pages for the cluster at `url`, forever.
 pub(in crate::cli) async fn serve(
@@ -36,32 +51,25 @@ pub(in crate::cli) async fn serve(
     client: Client,
     url: String,
     namespace: Option<String>,
+    audience: Audience,
 ) {
-    let (source, url) = (Arc::new(Source::new(client, namespace.as_deref())), Arc::<str>::from(url));
+    let source = Arc::new(Source::new(client.clone(), namespace.as_deref()));
+    let site =
+        Arc::new(Site { source: source.clone(), url, audience, pages: Pages::new(Contents::new(client)) });
     let connect = || {
-        let (source, url) = (source.clone(), url.clone());
+        let site = site.clone();
         move |request: Request| {
-            let (source, url, (head, _)) = (source.clone(), url.clone(), request.into_parts());
-            async move {
-                let tag = tag(&source.snapshot(), head.uri.path());
-                let (status, content_type, body) = respond(&source, &url, &head, &tag).await;
-                Response::builder()
-                    .status(status)
-                    .header(header::CONTENT_TYPE, content_type)
-                    .header(header::ETAG, tag)
-                    .header(header::ALLOW, "GET")
-                    .header(header::CONTENT_SECURITY_POLICY, POLICY)
-                    .header(header::X_CONTENT_TYPE_OPTIONS, "nosniff")
-                    .header(header::REFERRER_POLICY, "no-referrer")
-                    .header(header::CACHE_CONTROL, "no-store")
-                    .body(body)
-            }
+            let (site, (head, _)) = (site.clone(), request.into_parts());
+            async move { Ok::<_, Infallible>(site.respond(&head).await) }
         }
     };
-    let limits = Limits { connections: 64, ..Limits::default() };
+    let limits = Limits { connections: 256, ..Limits::default() };
     let refresh = async {
         loop {
             tokio::join!(biased; source.check(Clock::machine().wall()), source.refresh_others());
+            if let Audience::Team(readers) = &site.audience {
+                readers.forget_absent();
+            }
             tokio::time::sleep(REFRESH).await;
         }
     };
@@ -69,80 +77,151 @@ pub(in crate::cli) async fn serve(
     tokio::join!(biased; source.watch(&kinds), refresh, http_server::serve(listener, limits, connect, std::future::pending()));
 }
 
-/// Returns the segments of a path, and the object that it names.
-fn split(path: &str) -> (Vec<&str>, Option<ObjectName>) {
-    let segments: Vec<_> = path.split('/').filter(|it| !it.is_empty()).collect();
-    let [_, namespace, name] = *segments else { return (segments, None) };
-    (segments, Some(ObjectName::new(namespace, name)).filter(ObjectName::is_possible))
+fn response(status: StatusCode, content_type: &'static str, body: impl Into<String>) -> Response<String> {
+    let mut response = Response::new(body.into());
+    *response.status_mut() = status;
+    let headers = [
+        (header::CONTENT_TYPE, content_type),
+        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
+        // With `no-referrer`, browsers hide the origin of our own forms.
+        (header::REFERRER_POLICY, "same-origin"),
+        (header::CACHE_CONTROL, "no-store"),
+    ];
+    response.headers_mut().extend(headers.map(|(name, value)| (name, HeaderValue::from_static(value))));
+    response
 }
 
-/// Returns a text that changes with the page at `path`.
-fn tag(snapshot: &Snapshot, path: &str) -> String {
-    let (segments, name) = split(path);
-    // The page of a Target reads from the API server, so changes of other Targets must not renew it.
-    let version = name
-        .filter(|_| segments[0] == "targets")
-        .map_or(snapshot.changes, |name| version_of(snapshot, &name));
-    format!("\"{version}-{}\"", Clock::machine().wall().as_second() / RENEWAL)
+fn text(status: StatusCode, line: &str) -> Response<String> {
+    response(status, "text/plain; charset=utf-8", format!("{line}\n"))
 }
 
-/// Returns a number that changes with a Target, its report, its bindings and their Releases.
-fn version_of(snapshot: &Snapshot, target: &ObjectName) -> u64 {
-    let (cache, mut hasher) = (&snapshot.cache, DefaultHasher::new());
-    cache.targets.get(target).map(|it| &it.meta.resource_version).hash(&mut hasher);
-    cache.reports.get(target).map(|it| &it.meta.resource_version).hash(&mut hasher);
-    for binding in cache.release_bindings.by(&IndexKey::Target(target.clone())) {
-        binding.meta.resource_version.hash(&mut hasher);
-        cache.releases.get(&binding.release).map(|it| &it.meta.resource_version).hash(&mut hasher);
-    }
-    hasher.finish()
+fn with(name: HeaderName, value: &str, mut response: Response<String>) -> Response<String> {
+    response.headers_mut().extend(HeaderValue::from_str(value).map(|value| (name, value)));
+    response
 }
 
-async fn respond(source: &Source, url: &str, head: &Parts, tag: &str) -> (StatusCode, &'static str, String) {
-    if !names_this_machine(&head.headers) {
-        return (
-            StatusCode::FORBIDDEN,
-            TEXT,
-            "use localhost or an IP address in the URL: other names could belong to a website\n".to_owned(),
-        );
+/// Returns whether a browser has sent a request for another site. Other clients send neither header.
+fn is_cross_site(headers: &HeaderMap) -> bool {
+    if let Some(site) = headers.get("sec-fetch-site") {
+        return site != "same-origin";
     }
-    if head.method != Method::GET {
-        return (StatusCode::METHOD_NOT_ALLOWED, TEXT, "only GET is allowed here\n".to_owned());
-    }
-    match head.uri.path() {
-        "/style.css" => (StatusCode::OK, "text/css; charset=utf-8", [STYLE, include_str!("ui.css")].concat()),
-        "/live.js" => (StatusCode::OK, "text/javascript; charset=utf-8", include_str!("live.js").to_owned()),
-        "/icon.svg" => (StatusCode::OK, "image/svg+xml", include_str!("icon.svg").to_owned()),
-        _ if head.headers.get(header::IF_NONE_MATCH).is_some_and(|it| it == tag) => {
-            (StatusCode::NOT_MODIFIED, TEXT, String::new())
+    headers.get(header::ORIGIN).is_some_and(|origin| {
+        let host = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
+        host.zip(headers.get(header::HOST)).is_none_or(|((_, host), own)| own != host)
+    })
+}
+
+impl Site {
+    async fn respond(&self, head: &Parts) -> Response<String> {
+        let (path, now) = (head.uri.path(), Clock::machine().wall());
+        if path == "/healthz" && head.method == Method::GET {
+            return text(StatusCode::OK, "ok");
         }
-        _ => {
-            let (status, html) = document(source, url, &head.uri, Clock::machine().wall()).await;
-            (status, "text/html; charset=utf-8", html)
-        }
-    }
-}
-
-/// Returns the status and the HTML of the page at `uri`. `url` is the address of the API server.
-pub async fn document(source: &Source, url: &str, uri: &Uri, now: Timestamp) -> (StatusCode, String) {
-    let filter = Filter::parse(uri.path(), uri.query().unwrap_or_default());
-    let page = page(source, uri.path(), &filter, now).await;
-    (page.status, parts::frame(&page, uri.path(), &filter, &source.snapshot(), url).into_string())
-}
-
-async fn page(source: &Source, path: &str, filter: &Filter, now: Timestamp) -> Page {
-    let (segments, name) = split(path);
-    match (&*segments, name) {
-        ([], _) => fleet::page(&source.snapshot(), filter, now),
-        (["catalog"], _) => catalog::page(&source.snapshot(), filter),
-        (["releases"], _) => release::list(&source.snapshot(), filter, now),
-        (["releases", ..], Some(name)) => release::page(&source.snapshot(), &name, now),
-        (["targets", ..], Some(name)) => {
-            match source.fetch(|snapshot| snapshot.tree(&Object::new("Target", &name), true)).await {
-                Ok(tree) => target::page(&source.snapshot(), &name, &tree, now),
-                Err(why) => Page::missing(&format!("Target {name}"), &why),
+        let route = Route::of(path);
+        let reader = match self.reader(head, &route).await {
+            Ok(reader) => reader,
+            Err(refusal) => return refusal,
+        };
+        let html = |page: &Page| {
+            let document =
+                parts::frame(page, &head.uri, reader.name.as_deref(), &reader.source.snapshot(), &self.url);
+            response(page.status, "text/html; charset=utf-8", document)
+        };
+        match (&route, &head.method) {
+            (Route::Action(..), &Method::POST) if is_cross_site(&head.headers) => {
+                text(StatusCode::FORBIDDEN, "another site cannot start an action")
             }
+            (Route::Action(name, verb), &Method::GET | &Method::POST)
+                if reader.grade != Grade::SeesNoValues =>
+            {
+                match action::handle(&reader, self.pages.contents(), name, verb, head, now).await {
+                    Outcome::Shown(page) => html(&page),
+                    Outcome::Done => with(
+                        header::LOCATION,
+                        &parts::href("releases", name),
+                        text(StatusCode::SEE_OTHER, "done"),
+                    ),
+                }
+            }
+            (_, &Method::GET) => match path {
+                "/style.css" => response(
+                    StatusCode::OK,
+                    "text/css; charset=utf-8",
+                    [STYLE, include_str!("ui.css")].concat(),
+                ),
+                "/live.js" => {
+                    response(StatusCode::OK, "text/javascript; charset=utf-8", include_str!("live.js"))
+                }
+                "/icon.svg" => response(StatusCode::OK, "image/svg+xml", include_str!("icon.svg")),
+                _ => {
+                    let rendered = self.pages.get(&reader.source, reader.grade, &head.uri, now).await;
+                    let is_known =
+                        head.headers.get(header::IF_NONE_MATCH).is_some_and(|it| *it == rendered.tag);
+                    let answer =
+                        if is_known { text(StatusCode::NOT_MODIFIED, "") } else { html(&rendered.page) };
+                    with(header::ETAG, &rendered.tag, answer)
+                }
+            },
+            _ => with(header::ALLOW, "GET", text(StatusCode::METHOD_NOT_ALLOWED, "only GET is allowed here")),
         }
-        _ => Page::missing("There is no such page", "Choose one at the top."),
+    }
+
+    #[allow(clippy::result_large_err, reason = "a reader is no smaller")]
+    async fn reader(&self, head: &Parts, route: &Route<'_>) -> Result<Reader, Response<String>> {
+        let client = self.source.client().clone();
+        let grade = match (&self.audience, route.release()) {
+            (Audience::Team(readers), release) => {
+                let found = match bearer_token(&head.headers) {
+                    Some(token) => readers.identify(token, &self.source, release).await,
+                    None => Ok(None),
+                };
+                let found = found.map_err(|error| {
+                    let why =
+                        format!("the API server did not check the token: {}", describe(Problem::from(error)));
+                    text(StatusCode::SERVICE_UNAVAILABLE, &why)
+                })?;
+                let why = "log in again, or send a valid token of this cluster in the header `Authorization: Bearer TOKEN`";
+                return found.ok_or_else(|| {
+                    with(header::WWW_AUTHENTICATE, "Bearer", text(StatusCode::UNAUTHORIZED, why))
+                });
+            }
+            _ if !names_this_machine(&head.headers) => {
+                let why = "use localhost or an IP address in the URL: other names could belong to a website";
+                return Err(text(StatusCode::FORBIDDEN, why));
+            }
+            (Audience::Viewer, _) => Grade::SeesNoValues,
+            (Audience::Operator, Some(release)) => readers::own_grade(&client, release).await,
+            (Audience::Operator, None) => Grade::SeesValues,
+        };
+        Ok(Reader { name: None, source: self.source.clone(), client, grade })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_this_site_and_programs_may_start_an_action() {
+        for (site, origin, expected) in [
+            (None, None, false),
+            (Some("same-origin"), Some("https://behind.a.proxy"), false),
+            (Some("same-site"), Some("http://fleet:8084"), true),
+            (Some("cross-site"), None, true),
+            (None, Some("http://fleet:8084"), false),
+            (None, Some("http://fleet:8085"), true),
+            (None, Some("null"), true),
+        ] {
+            let headers = [("host", Some("fleet:8084")), ("sec-fetch-site", site), ("origin", origin)];
+            let header = |(name, value): (_, Option<_>)| {
+                Some((HeaderName::from_static(name), HeaderValue::from_static(value?)))
+            };
+            assert_eq!(
+                is_cross_site(&headers.into_iter().filter_map(header).collect()),
+                expected,
+                "{site:?} {origin:?}"
+            );
+        }
     }
 }

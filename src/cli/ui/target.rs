@@ -43,7 +43,7 @@ pub(super) fn page(snapshot: &Snapshot, name: &ObjectName, tree: &Tree, now: Tim
             @let label = format!("{key}={value}");
             a.label href={ "/" (Filter::default().link("label", &label)) } { (label) }
         } }
-        div { @if let Some((explanation, _, finding)) = tree.cause() { (parts::cause(explanation, &finding.message)) } }
+        div { @if let Some((explanation, _, finding)) = tree.cause() { (parts::cause(explanation, &finding.message, now)) } }
         h2 { "From the bindings to the workloads" }
         div.table tabindex="0" role="region" aria-label="Tree" { ul.tree { (picture.branch(&tree.root)) } }
     };

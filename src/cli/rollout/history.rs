@@ -1,0 +1,150 @@
+//! `rollout history` and `rollout diff`: the revisions of a Release, and what they change.
+
+use jiff::Timestamp;
+use kube::ResourceExt as _;
+use serde::Serialize;
+use serde_json::json;
+use solar_api::{ReleaseRevision, RolloutStatus};
+use solar_core::rollout;
+use solar_explain::escape;
+
+use super::{Subject, as_json, stored};
+use crate::cli::diff::{self, differences};
+use crate::terminal::{Cell, Output, Terminal, age, table};
+
+/// What a revision is to its rollout.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+pub(in crate::cli) enum Role {
+    Stable,
+    Withdrawn,
+    New,
+    Previous,
+    Earlier,
+}
+
+impl Role {
+    pub fn of(state: &RolloutStatus, id: &str) -> Self {
+        match id {
+            _ if id == state.stable => Self::Stable,
+            _ if rollout::withdrawal(state, id).is_some() => Self::Withdrawn,
+            _ if id == state.revision => Self::New,
+            _ if Some(id) == state.previous.as_deref() => Self::Previous,
+            _ => Self::Earlier,
+        }
+    }
+
+    fn word(self) -> &'static str {
+        match self {
+            Self::Stable => "stable",
+            Self::Withdrawn => "withdrawn",
+            Self::New => "rolling out",
+            Self::Previous => "previous",
+            Self::Earlier => "",
+        }
+    }
+}
+
+/// Returns the old and the new revision of a diff, or `None` if there is no old one.
+pub(in crate::cli) fn compared<'a>(
+    state: &'a RolloutStatus,
+    from: Option<&'a str>,
+    to: Option<&'a str>,
+) -> Option<[&'a str; 2]> {
+    let to = to.unwrap_or(&state.revision);
+    let before = if to == state.stable { state.previous.as_deref() } else { Some(&*state.stable) };
+    Some([from.or(before)?, to])
+}
+
+/// A revision in the history.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Entry<'a> {
+    revision: &'a str,
+    role: Role,
+    component_version: &'a str,
+    created: Option<Timestamp>,
+    change_cause: Option<String>,
+    targets: i32,
+}
+
+impl<'a> Entry<'a> {
+    fn of(revision: &'a ReleaseRevision, state: &RolloutStatus) -> Self {
+        let id = rollout::id_in(revision.metadata.name.as_deref().unwrap_or_default());
+        Self {
+            revision: id,
+            role: Role::of(state, id),
+            component_version: &revision.spec.component_version_ref.name,
+            created: revision.creation_timestamp().map(|time| time.0),
+            change_cause: rollout::change_cause(&revision.metadata),
+            targets: state.revisions.iter().find(|it| it.revision == id).map_or(0, |it| it.targets),
+        }
+    }
+}
+
+impl Subject<'_> {
+    pub(super) async fn history(&self, now: Timestamp, output: Output) -> Result<String, String> {
+        let selector = format!("spec.releaseRef.name={}", self.name.name);
+        let mut revisions = self.list::<ReleaseRevision>(&self.name.namespace, &selector).await?;
+        revisions.sort_by_key(kube::ResourceExt::creation_timestamp);
+        let state = self.state()?;
+        let entries: Vec<_> = revisions.iter().map(|it| Entry::of(it, state)).collect();
+        if output == Output::Json {
+            return Ok(as_json(&entries));
+        }
+        let mut rows =
+            vec![["REVISION", "ROLE", "COMPONENTVERSION", "AGE", "TARGETS", "CHANGE-CAUSE"].map(Cell::from)];
+        for it in entries {
+            let age = it.created.map(|time| age(time, now)).unwrap_or_default();
+            let (targets, cause) = (it.targets.to_string(), it.change_cause.unwrap_or_default());
+            rows.push(
+                [it.revision, it.role.word(), it.component_version, &age, &targets, &cause].map(Cell::from),
+            );
+        }
+        Ok(table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() }))
+    }
+
+    pub(super) async fn diff(
+        &self,
+        from: Option<&str>,
+        to: Option<&str>,
+        output: Output,
+    ) -> Result<String, String> {
+        let name = &self.name;
+        let [from, to] = compared(self.state()?, from, to).ok_or_else(|| {
+            format!("Release {name} has no earlier revision; `rollout history` lists the revisions")
+        })?;
+        let old = diff::of_revision(&name.namespace, &stored(self.client, name, from).await?);
+        let new = diff::of_revision(&name.namespace, &stored(self.client, name, to).await?);
+        let diff = differences(Some(&old), &new);
+        if output == Output::Json {
+            return Ok(as_json(
+                &json!({ "release": name.to_string(), "from": from, "to": to, "diff": diff }),
+            ));
+        }
+        let end = if diff.is_empty() { ": nothing changes" } else { "" };
+        let title = escape::line(&format!("Release {name} from revision {from} to {to}{end}"));
+        let terminal = Terminal::of_stdout();
+        let lines = diff.iter().flat_map(|it| it.lines("", terminal));
+        Ok([title].into_iter().chain(lines).collect::<Vec<_>>().join("\n"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_diff_shows_the_open_change_or_else_the_last_one() {
+        for (revision, previous, from, to, expected) in [
+            ("new", Some("old"), None, None, Some(["stable", "new"])),
+            ("stable", Some("old"), None, None, Some(["old", "stable"])),
+            ("stable", None, None, None, None),
+            ("new", None, Some("a"), None, Some(["a", "new"])),
+            ("stable", None, Some("a"), Some("b"), Some(["a", "b"])),
+        ] {
+            let state =
+                json!({ "phase": "Staged", "revision": revision, "stable": "stable", "previous": previous });
+            assert_eq!(compared(&serde_json::from_value(state).unwrap(), from, to), expected);
+        }
+    }
+}

@@ -1,0 +1,177 @@
+//! Approve, pause, resume, skip and undo. The address of an action names the revision that the reader saw: a GET shows what
+//! would happen, and a POST does it.
+
+use http::request::Parts;
+use http::{Method, StatusCode};
+use jiff::Timestamp;
+use maud::{Markup, html};
+use solar_api::{RolloutPhase, RolloutStatus};
+use solar_core::object::ObjectName;
+use solar_core::rollout::{self, CachedRollout};
+use solar_explain::Object;
+use solar_explain::fleet::Phase;
+
+use super::filter::Filter;
+use super::parts::{self, Page};
+use super::readers::{Grade, Reader};
+use super::revisions::Contents;
+use crate::adapters::kubernetes::Problem;
+use crate::cli::rollout::{Order, Subject};
+
+/// What a request for an action leads to.
+pub(super) enum Outcome {
+    Shown(Page),
+    Done,
+}
+
+fn label(order: &Order) -> String {
+    match order {
+        Order::Approve { stage } => format!("Approve stage {}", stage.as_deref().unwrap_or_default()),
+        Order::Pause => "Pause".to_owned(),
+        Order::Resume => "Resume".to_owned(),
+        Order::Skip { targets } => format!("Skip {}", targets.join(", ")),
+        Order::Undo { .. } => "Undo".to_owned(),
+    }
+}
+
+/// Returns the order in an address. The inverse of [`button`].
+fn parse(verb: &str, filter: &Filter) -> Option<Order> {
+    let get = |name| filter.get(name).map(str::to_owned);
+    Some(match verb {
+        "approve" => Order::Approve { stage: Some(get("stage")?) },
+        "pause" => Order::Pause,
+        "resume" => Order::Resume,
+        "skip" => Order::Skip { targets: vec![get("target")?] },
+        "undo" => Order::Undo { to: get("to"), now: false },
+        _ => return None,
+    })
+}
+
+/// A link to the question about `order`.
+pub(super) fn button(release: &ObjectName, revision: &str, order: &Order) -> Markup {
+    let (verb, detail) = match order {
+        Order::Approve { stage } => ("approve", stage.as_deref().map(|it| ("stage", it))),
+        Order::Pause => ("pause", None),
+        Order::Resume => ("resume", None),
+        Order::Skip { targets } => ("skip", targets.first().map(|it| ("target", &**it))),
+        Order::Undo { to, .. } => ("undo", to.as_deref().map(|it| ("to", it))),
+    };
+    let pairs = [("revision", revision)].into_iter().chain(detail);
+    let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish();
+    let href = format!("{}/{verb}?{query}", parts::href("releases", release));
+    html! { a.button.main[verb == "approve"] href=(href) { (parts::text(&label(order))) } }
+}
+
+/// Returns the orders for a whole rollout that make sense now.
+fn offered(state: &RolloutStatus, is_paused: bool) -> Vec<Order> {
+    let is_withdrawn = rollout::withdrawal(state, &state.revision).is_some();
+    let is_running = state.phase == RolloutPhase::Staged && !is_withdrawn && !is_paused;
+    let can_return =
+        state.revision != state.stable || state.phase == RolloutPhase::Complete && state.previous.is_some();
+    let orders = [
+        (state.awaits_approval.is_some(), Order::Approve { stage: state.awaits_approval.clone() }),
+        (is_running, Order::Pause),
+        (is_paused || is_withdrawn, Order::Resume),
+        (can_return, Order::Undo { to: None, now: false }),
+    ];
+    orders.into_iter().filter_map(|(is_offered, order)| is_offered.then_some(order)).collect()
+}
+
+pub(super) fn buttons(release: &ObjectName, rollout: &CachedRollout) -> Markup {
+    let is_paused = rollout.stages.as_ref().is_ok_and(|it| it.is_paused);
+    html! { @if let Some(state) = &rollout.state {
+        p.names { @for order in offered(state, is_paused) { (button(release, &state.revision, &order)) } }
+    } }
+}
+
+/// Answers a request for the action `verb` on the Release `name`. All requests to the API server are the reader's own.
+pub(super) async fn handle(
+    reader: &Reader,
+    contents: &Contents,
+    name: &ObjectName,
+    verb: &str,
+    head: &Parts,
+    now: Timestamp,
+) -> Outcome {
+    let back = html! { a href=(parts::href("releases", name)) { "Back to the Release" } };
+    let refused = |status, why: &str| {
+        let title = "Nothing was changed";
+        let body = html! { (parts::headline(Phase::Failed, title, parts::prose(why, now))) p { (back) } };
+        Outcome::Shown(Page { status, is_live: false, ..Page::new(title, body) })
+    };
+    if !reader.source.snapshot().has(&Object::new("Release", name)) {
+        return refused(StatusCode::NOT_FOUND, "The Release does not exist, or you may not see it.");
+    }
+    let filter = Filter::of(&head.uri);
+    let Some((order, revision)) = parse(verb, &filter).zip(filter.get("revision")) else {
+        return refused(
+            StatusCode::BAD_REQUEST,
+            "The address lacks the action, its revision, its stage or its Target.",
+        );
+    };
+    let subject = match Subject::read(&reader.client, name.clone()).await {
+        Ok(subject) => subject,
+        Err(why) => return refused(StatusCode::CONFLICT, &why),
+    };
+    let edit = match subject.prepare(&order, Some(revision), now).await {
+        Ok(edit) => edit,
+        Err(why) => return refused(StatusCode::CONFLICT, &why),
+    };
+    if head.method == Method::POST {
+        return match subject.apply(&edit).await {
+            Ok(()) => Outcome::Done,
+            Err(problem @ Problem::Forbidden(_)) => {
+                refused(StatusCode::FORBIDDEN, &subject.refusal(&problem))
+            }
+            Err(problem @ (Problem::Unreachable(_) | Problem::TimedOut(_) | Problem::Server { .. })) => {
+                let why = format!("The API server has not confirmed it, so look at the Release: {problem}");
+                let body = html! { (parts::headline(Phase::Silent, "The result is not known", parts::prose(&why, now))) p { (back) } };
+                Outcome::Shown(Page {
+                    status: StatusCode::BAD_GATEWAY,
+                    is_live: false,
+                    ..Page::new("The result is not known", body)
+                })
+            }
+            Err(problem) => refused(StatusCode::CONFLICT, &subject.refusal(&problem)),
+        };
+    }
+    if reader.grade != Grade::Acts {
+        return refused(StatusCode::FORBIDDEN, "You may not patch this Release.");
+    }
+    let changes = contents.changes(&reader.source, name, None, Some(revision), reader.grade).await;
+    let title = format!("{}?", label(&order));
+    let body = html! {
+        (parts::headline(Phase::Updating, &title, html! { "Release " (parts::text(&name.to_string())) ", revision " code { (parts::text(revision)) } }))
+        div.panel {
+            p { b { "Afterwards: " } (parts::prose(&edit.effect, now)) }
+            form method="post" { button { (parts::text(&label(&order))) } (back) }
+        }
+        (changes)
+    };
+    Outcome::Shown(Page { is_live: false, ..Page::new(title, body) })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_actions_with_an_effect_are_offered() {
+        for (phase, revision, more, is_paused, expected) in [
+            ("Staged", "new", json!({ "awaitsApproval": "b" }), false, "Approve stage b, Pause, Undo"),
+            ("Staged", "new", json!({}), true, "Resume, Undo"),
+            ("Staged", "new", json!({ "withdrawn": [{ "revision": "new" }] }), false, "Resume, Undo"),
+            ("AtOnce", "stable", json!({ "previous": "old" }), false, ""),
+            ("Complete", "stable", json!({ "previous": "old" }), false, "Undo"),
+            ("Complete", "stable", json!({}), false, ""),
+        ] {
+            let mut state = json!({ "phase": phase, "revision": revision, "stable": "stable" });
+            json_patch::merge(&mut state, &more);
+            let labels: Vec<_> =
+                offered(&serde_json::from_value(state).unwrap(), is_paused).iter().map(label).collect();
+            assert_eq!(labels.join(", "), expected, "{phase} {more}");
+        }
+    }
+}

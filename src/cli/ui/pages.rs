@@ -1,0 +1,165 @@
+//! Chooses the page for an address. Readers with the same permissions share what was rendered.
+
+use std::hash::{DefaultHasher, Hash as _, Hasher as _};
+use std::num::NonZeroUsize;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use http::{StatusCode, Uri};
+use jiff::Timestamp;
+use lru::LruCache;
+use solar_core::object::ObjectName;
+use solar_core::table::IndexKey;
+use solar_explain::{Object, Scope, Snapshot};
+use solar_fleet::Source;
+use tokio::time::Instant;
+
+use super::filter::Filter;
+use super::parts::{self, Page};
+use super::readers::Grade;
+use super::revisions::Contents;
+use super::{catalog, fleet, release, target};
+
+/// Without a change, a page is renewed after this many seconds, for its ages.
+const RENEWAL: i64 = 5;
+/// A page is shared for this long in spite of changes. Browsers ask once a second, so a change shows within two.
+const SHARED_FOR: Duration = Duration::from_millis(800);
+/// The most pages that are kept.
+const KEPT: NonZeroUsize = NonZeroUsize::new(64).unwrap();
+
+/// What an address leads to.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Route<'a> {
+    Fleet,
+    Catalog,
+    Releases,
+    Release(ObjectName),
+    Action(ObjectName, &'a str),
+    Target(ObjectName),
+    Unknown,
+}
+
+impl<'a> Route<'a> {
+    pub fn of(path: &'a str) -> Self {
+        let segments: Vec<_> = path.split('/').filter(|it| !it.is_empty()).collect();
+        let name = segments.get(1..3).map(|it| ObjectName::new(it[0], it[1])).filter(ObjectName::is_possible);
+        match (&*segments, name) {
+            ([], _) => Self::Fleet,
+            (["catalog"], _) => Self::Catalog,
+            (["releases"], _) => Self::Releases,
+            (["releases", _, _], Some(name)) => Self::Release(name),
+            (["releases", _, _, action], Some(name)) => Self::Action(name, action),
+            (["targets", _, _], Some(name)) => Self::Target(name),
+            _ => Self::Unknown,
+        }
+    }
+
+    pub fn release(&self) -> Option<&ObjectName> {
+        match self {
+            Self::Release(name) | Self::Action(name, _) => Some(name),
+            _ => None,
+        }
+    }
+}
+
+/// All that a page depends on, besides the objects and the time.
+type Key = (Option<Arc<Scope>>, Grade, Uri);
+
+/// A page, and which one.
+#[derive(Clone)]
+pub(super) struct Rendered {
+    pub page: Arc<Page>,
+    /// Changes with the page.
+    pub tag: String,
+    time: Instant,
+}
+
+/// The last pages, and what they were made of.
+pub(super) struct Pages {
+    kept: Mutex<LruCache<Key, Rendered>>,
+    contents: Contents,
+}
+
+impl Pages {
+    pub fn new(contents: Contents) -> Self {
+        Self { kept: Mutex::new(LruCache::new(KEPT)), contents }
+    }
+
+    /// Returns the page at `uri` with the objects of `source`.
+    pub async fn get(&self, source: &Source, grade: Grade, uri: &Uri, now: Timestamp) -> Rendered {
+        let (key, route) = ((source.snapshot().scope.clone(), grade, uri.clone()), Route::of(uri.path()));
+        let (tag, time) = (tag(&source.snapshot(), &key, &route, now), Instant::now());
+        let kept = self.kept().get(&key).cloned();
+        if let Some(kept) = kept.filter(|it| it.tag == tag || it.time.elapsed() < SHARED_FOR) {
+            return kept;
+        }
+        let page = Arc::new(self.render(source, grade, &route, &Filter::of(uri), now).await);
+        let rendered = Rendered { page, tag, time };
+        self.kept().put(key, rendered.clone());
+        rendered
+    }
+
+    pub fn contents(&self) -> &Contents {
+        &self.contents
+    }
+
+    fn kept(&self) -> MutexGuard<'_, LruCache<Key, Rendered>> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn render(
+        &self,
+        source: &Source,
+        grade: Grade,
+        route: &Route<'_>,
+        filter: &Filter,
+        now: Timestamp,
+    ) -> Page {
+        match route {
+            Route::Fleet => fleet::page(&source.snapshot(), filter, now),
+            Route::Catalog => catalog::page(&source.snapshot(), filter),
+            Route::Releases => release::list(&source.snapshot(), filter, now),
+            Route::Release(name) => {
+                let changes =
+                    self.contents.changes(source, name, filter.get("from"), filter.get("to"), grade).await;
+                release::page(&source.snapshot(), name, filter, grade, &changes, now)
+            }
+            Route::Target(name) => {
+                match source.fetch(|snapshot| snapshot.tree(&Object::new("Target", name), true)).await {
+                    Ok(tree) => target::page(&source.snapshot(), name, &tree, now),
+                    Err(why) => Page::missing(&format!("Target {name}"), &why),
+                }
+            }
+            Route::Action(..) | Route::Unknown => {
+                Page::missing("There is no such page", "Choose one at the top.")
+            }
+        }
+    }
+}
+
+fn tag(snapshot: &Snapshot, key: &Key, route: &Route<'_>, now: Timestamp) -> String {
+    // The page of a Target reads from the API server, so changes of other Targets must not renew it.
+    let version = if let Route::Target(name) = route { version_of(snapshot, name) } else { snapshot.changes };
+    let mut hasher = DefaultHasher::new();
+    (key, version, now.as_second() / RENEWAL).hash(&mut hasher);
+    format!("\"{:x}\"", hasher.finish())
+}
+
+/// Returns a number that changes with a Target, its report, its bindings and their Releases.
+fn version_of(snapshot: &Snapshot, target: &ObjectName) -> u64 {
+    let (cache, mut hasher) = (&snapshot.cache, DefaultHasher::new());
+    cache.targets.get(target).map(|it| &it.meta.resource_version).hash(&mut hasher);
+    cache.reports.get(target).map(|it| &it.meta.resource_version).hash(&mut hasher);
+    for binding in cache.release_bindings.by(&IndexKey::Target(target.clone())) {
+        binding.meta.resource_version.hash(&mut hasher);
+        cache.releases.get(&binding.release).map(|it| &it.meta.resource_version).hash(&mut hasher);
+    }
+    hasher.finish()
+}
+
+/// Returns the status and the HTML of the read-only page at `uri`. `url` is the address of the API server.
+pub async fn document(source: &Source, url: &str, uri: &Uri, now: Timestamp) -> (StatusCode, String) {
+    let pages = Pages::new(Contents::new(source.client().clone()));
+    let Rendered { page, .. } = pages.get(source, Grade::SeesNoValues, uri, now).await;
+    (page.status, parts::frame(&page, uri, None, &source.snapshot(), url).into_string())
+}
