@@ -94,7 +94,7 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
     if story["waits"]["isBroken"] == true && (kind == "Target" || OBSTACLES.contains(&kind)) {
         let status = run(sim, &["status"]).await;
         assert_eq!(status["advice"][subject]["fix"], fix, "{subject}: {status:#}");
-        let source = Source::new(sim.client.clone(), None);
+        let source = std::sync::Arc::new(Source::new(sim.client.clone(), None));
         source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
         let path = traced.strip_prefix("target/").map_or("/".to_owned(), |name| format!("/targets/{name}"));
         let (_, page) = ui::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await;
@@ -335,7 +335,7 @@ fn a_workload_is_unhealthy_or_its_health_is_not_reported() {
         assert_eq!(status["namespaces"][0]["notReady"][0]["reason"], "Unhealthy");
         let advice = &status["advice"]["TargetReport fleet/lab"];
         assert_eq!(advice["docs"], "solar-controller docs troubleshoot#a-workload-is-unhealthy");
-        let source = Source::new(sim.client.clone(), None);
+        let source = std::sync::Arc::new(Source::new(sim.client.clone(), None));
         source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
         let page = async |path: &str| {
             ui::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await.1
@@ -621,7 +621,7 @@ fn the_page_of_a_release_counts_only_the_targets_with_its_new_values() {
         sim.until("the canary has the values", has("AwaitingApproval")).await;
         // Within one namespace, the Registry of the Targets is not known.
         for namespace in [None, Some("fleet")] {
-            let source = Source::new(sim.client.clone(), namespace);
+            let source = std::sync::Arc::new(Source::new(sim.client.clone(), namespace));
             source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
             let (_, page) = ui::document(
                 &source,
@@ -633,7 +633,7 @@ fn the_page_of_a_release_counts_only_the_targets_with_its_new_values() {
             assert!(page.contains(">1 installed<") && page.contains(">1 not yet<"), "{namespace:?}: {page}");
         }
         let page = || async {
-            let source = Source::new(sim.client.clone(), Some("fleet"));
+            let source = std::sync::Arc::new(Source::new(sim.client.clone(), Some("fleet")));
             source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
             let (path, now) = ("/releases/fleet/web-stable".parse().unwrap(), sim.running.app.clock.wall());
             ui::document(&source, "", &path, now).await.1

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use crate::coordinates::Coordinates;
 use crate::interner::Interner;
-use crate::journal::Journal;
+use crate::journal::{Bookmark, Journal};
 use crate::object::{Meta, ObjectName};
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_binding::CachedRenderBinding;
@@ -139,6 +139,11 @@ impl Cache {
         self.interner.changed();
         R::changed(self, Some(&old), None);
         Some(old)
+    }
+
+    /// Returns the Targets that have changed since `bookmark`, and moves it. Returns `None` if any may have changed.
+    pub fn changed_targets(&self, bookmark: &mut Bookmark) -> Option<BTreeSet<ObjectName>> {
+        self.journal.read(bookmark, usize::MAX)
     }
 
     /// Returns the number of Targets by readiness.

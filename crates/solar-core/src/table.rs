@@ -155,6 +155,11 @@ impl<R: CachedObject> Table<R> {
         all.into_iter()
     }
 
+    /// Returns all objects, in no particular order. Nothing may depend on that order.
+    pub fn unordered(&self) -> impl Iterator<Item = &Arc<R>> {
+        self.rows.iter().map(|ByName(cached)| cached)
+    }
+
     /// Returns the names of all objects, in no particular order. Nothing may depend on that order.
     pub fn names(&self) -> impl ExactSizeIterator<Item = &ObjectName> {
         self.rows.iter().map(|ByName(cached)| &cached.meta().name)

@@ -226,6 +226,8 @@ impl Snapshot {
 
     /// Returns all Targets with their states.
     pub fn targets(&self) -> impl Iterator<Item = (&ObjectName, Cow<'_, State>)> {
-        self.states.keys().filter_map(|name| Some((name, self.state(name)?)))
+        self.states.iter().filter_map(|(name, state)| {
+            Some((name, if self.unwritten.is_empty() { Cow::Borrowed(state) } else { self.state(name)? }))
+        })
     }
 }

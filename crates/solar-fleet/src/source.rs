@@ -161,7 +161,7 @@ impl Source {
                         unseen.remove(&name);
                     }
                     Some(Ok(Event::Delete(object))) => {
-                        self.change(|it| self.put(it, &kind, &object.name(), None))
+                        self.change(|it| self.put(it, &kind, &object.name(), None));
                     }
                     Some(Ok(Event::InitDone)) => {
                         self.finish(&query, std::mem::take(&mut unseen), Ok(()));

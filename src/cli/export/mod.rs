@@ -87,7 +87,7 @@ fn export(args: &ExportArgs) -> Result<(), String> {
     if let Some(position) = transfer::beside_bootstrap(inventory.entries()) {
         return Err(format!(
             "{} is in the repository of the bootstrap chart, where its tag could decide what the site runs. \
-             Remove it, or use --skip-image",
+             Remove it or, if it is an image, use --skip-image",
             owners[position]
         ));
     }

@@ -29,15 +29,30 @@ pub(in crate::cli) struct Edit {
     fields: Vec<(&'static str, Value)>,
     /// What is true afterwards.
     pub effect: String,
+    /// The revision that an undo returns to.
+    pub destination: Option<String>,
 }
 
 impl Edit {
     pub(super) fn new(fields: impl IntoIterator<Item = (&'static str, Value)>, effect: String) -> Self {
-        Self { fields: fields.into_iter().collect(), effect }
+        Self { fields: fields.into_iter().collect(), effect, destination: None }
+    }
+
+    pub(super) fn returning_to(self, revision: &str) -> Self {
+        Self { destination: Some(revision.to_owned()), ..self }
     }
 }
 
 impl Subject<'_> {
+    /// Returns how the revision stands. The same order has another effect once that changes.
+    pub(in crate::cli) fn standing(&self) -> &'static str {
+        match self.state() {
+            Ok(state) if rollout::withdrawal(state, &state.revision).is_some() => "withdrawn",
+            Ok(state) if state.revision == state.stable => "stable",
+            _ => "open",
+        }
+    }
+
     /// Returns the edit for `order`, unless another revision than `expected` is being rolled out.
     pub(in crate::cli) async fn prepare(
         &self,
@@ -53,7 +68,9 @@ impl Subject<'_> {
             }
             // Approvals and skips name their revision. These two would act on an edit that the status still lacks.
             let acts_on_spec = matches!(order, Order::Undo { .. } | Order::Resume);
-            if acts_on_spec && self.has_unseen_edit().await {
+            let is_current =
+                |wanted: Option<String>| wanted.map_or(self.condition().is_some(), |id| id == expected);
+            if acts_on_spec && !is_current(self.wanted().await) {
                 return Err(format!("Release {name} was edited since revision {expected}"));
             }
         }

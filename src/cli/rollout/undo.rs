@@ -136,7 +136,7 @@ impl Subject<'_> {
             }
             None => format!("Release {name} is set to revision {id}. It goes through the stages, which changes {others}."),
         });
-        Ok(Edit::new(edits, said.join(" ")))
+        Ok(Edit::new(edits, said.join(" ")).returning_to(id))
     }
 
     /// Returns the spec with the content of the revision `id`.

@@ -113,6 +113,13 @@ pub(super) async fn handle(
         Ok(subject) => subject,
         Err(why) => return refused(StatusCode::CONFLICT, &why),
     };
+    let standing = subject.standing();
+    if filter.get("was").is_some_and(|was| was != standing) {
+        return refused(
+            StatusCode::CONFLICT,
+            &format!("Revision {revision} has become {standing} since you were asked."),
+        );
+    }
     let edit = match subject.prepare(&order, Some(revision), now).await {
         Ok(edit) => edit,
         Err(why) => return refused(StatusCode::CONFLICT, &why),
@@ -138,13 +145,14 @@ pub(super) async fn handle(
     if reader.grade != Grade::Acts {
         return refused(StatusCode::FORBIDDEN, "You may not patch this Release.");
     }
-    let changes = contents.changes(&reader.source, name, None, Some(revision), reader.grade).await;
+    let (from, to) = edit.destination.as_deref().map_or((None, revision), |to| (Some(revision), to));
+    let changes = contents.changes(&reader.source, name, from, Some(to), reader.grade).await;
     let title = format!("{}?", label(&order));
     let body = html! {
         (parts::headline(Phase::Updating, &title, html! { "Release " (parts::text(&name.to_string())) ", revision " code { (parts::text(revision)) } }))
         div.panel {
             p { b { "Afterwards: " } (parts::prose(&edit.effect, now)) }
-            form method="post" { button { (parts::text(&label(&order))) } (back) }
+            form method="post" action=(filter.link("was", standing)) { button { (parts::text(&label(&order))) } (back) }
         }
         (changes)
     };

@@ -8,10 +8,11 @@ use maud::{Markup, html};
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
 use solar_explain::fleet::{self, Counts, Phase, SharedCause, State};
-use solar_explain::{Explanation, Object, Snapshot, advice};
+use solar_explain::{Explanation, Snapshot, advice};
 
 use super::filter::Filter;
 use super::grid::Grid;
+use super::memo::Memo;
 use super::parts::{self, Page, badge, field, link, slug, text};
 use super::release;
 use crate::terminal::{counted, grouped};
@@ -26,7 +27,7 @@ const ROLLOUTS: usize = 6;
 
 type Row<'w> = (&'w ObjectName, Cow<'w, State>);
 
-pub(super) fn page(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page {
+pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: Timestamp) -> Page {
     let scope: Vec<_> = snapshot.targets().filter(|(name, _)| is_selected(snapshot, filter, name)).collect();
     let counts: Counts = scope.iter().map(|(_, state)| state.phase).collect();
     let mut rows: Vec<_> = scope
@@ -35,7 +36,7 @@ pub(super) fn page(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page
         .collect();
     rows.sort_by_key(|(_, state)| (state.phase, !state.is_unconfirmed()));
     let broken = rows.iter().filter(|(_, state)| state.needs_explanation(now));
-    let causes = fleet::causes(broken.filter_map(|(name, _)| snapshot.explain(&Object::new("Target", name))));
+    let causes = fleet::causes(broken.filter_map(|(name, _)| memo.explain(snapshot, name)));
     let mut subjects: BTreeSet<_> = causes.iter().map(|it| it.example.subject()).collect();
     let is_in_scope = |it: &Explanation| {
         filter.get("namespace").is_none_or(|name| *name == *it.path[0].object.name.namespace)
@@ -90,7 +91,7 @@ pub(super) fn page(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page
         h2 #targets { "Targets" }
         (form(snapshot, filter))
         div { @if let Some(by) = filter.get("group") { (groups(snapshot, filter, by, &rows)) } }
-        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(snapshot, filter, &rows, now)) }
+        @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(snapshot, memo, filter, &rows, now)) }
     };
     Page::new(title, body)
 }
@@ -130,7 +131,9 @@ fn is_selected(snapshot: &Snapshot, filter: &Filter, target: &ObjectName) -> boo
     };
     filter.get("namespace").is_none_or(|it| *it == *target.namespace)
         && filter.get("name").is_none_or(|it| target.name.contains(&it.to_lowercase()))
-        && filter.has_labels(snapshot.cache.targets.get(target).map(|it| &it.labels))
+        && filter
+            .get("label")
+            .is_none_or(|_| filter.has_labels(snapshot.cache.targets.get(target).map(|it| &it.labels)))
         && filter.get("release").is_none_or(has_release)
 }
 
@@ -163,8 +166,9 @@ fn card(cause: &SharedCause, now: Timestamp) -> Markup {
 }
 
 fn form(snapshot: &Snapshot, filter: &Filter) -> Markup {
-    let namespaces: BTreeSet<_> = snapshot.targets().map(|(name, _)| &name.namespace).collect();
-    let keys: BTreeSet<_> = snapshot.cache.targets.iter().flat_map(|it| it.labels.keys()).collect();
+    let namespaces: BTreeSet<_> = snapshot.states.keys().map(|name| &name.namespace).collect();
+    let mut keys = BTreeSet::new();
+    keys.extend(snapshot.cache.targets.unordered().flat_map(|it| it.labels.keys()));
     let groups = ["namespace", "release", "state"]
         .map(str::to_owned)
         .into_iter()
@@ -240,17 +244,17 @@ fn groups(snapshot: &Snapshot, filter: &Filter, by: &str, rows: &[Row<'_>]) -> M
 }
 
 /// The grid of Targets by Releases. Releases with failures on this page come first, then open rollouts, then the most common.
-fn table(snapshot: &Snapshot, filter: &Filter, rows: &[Row<'_>], now: Timestamp) -> Markup {
+fn table(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, rows: &[Row<'_>], now: Timestamp) -> Markup {
     let grid = Grid::new(snapshot, now);
     let page = filter.page(rows.len(), ROWS);
     let rows: Vec<_> = rows
         .iter()
         .skip((page.0 - 1) * ROWS)
         .take(ROWS)
-        .map(|(name, state)| (*name, state, grid.row(name)))
+        .map(|(name, state)| (*name, state, memo.row(&grid, name)))
         .collect();
     let mut uses: BTreeMap<&ObjectName, Counts> = BTreeMap::new();
-    for (release, cell) in rows.iter().flat_map(|(.., cells)| cells) {
+    for (release, cell) in rows.iter().flat_map(|(.., cells)| &cells.0) {
         uses.entry(release).or_default().add(cell.phase);
     }
     let mut releases: Vec<_> = uses.keys().copied().collect();
@@ -274,7 +278,7 @@ fn table(snapshot: &Snapshot, filter: &Filter, rows: &[Row<'_>], now: Timestamp)
                     th scope="row" { (link("targets", name)) }
                     td { (parts::state(state)) }
                     @for release in &columns {
-                        td { @if let Some(cell) = cells.get(*release) { (parts::cell(cell)) } }
+                        td { @if let Some(cell) = cells.get(release) { (parts::cell(cell)) } }
                     }
                 }
             } }

@@ -33,14 +33,24 @@ struct Column<'s> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Cell<'s> {
+pub(super) struct Cell {
     pub phase: Phase,
     /// The state in a word or two.
     pub word: &'static str,
     /// The installed chart version.
-    pub version: Option<&'s str>,
+    pub version: Option<Box<str>>,
     /// The cause of a problem.
     pub message: Option<String>,
+}
+
+/// The cells of a Target, each with its Release.
+#[derive(Default)]
+pub(super) struct Row(pub Box<[(ObjectName, Cell)]>);
+
+impl Row {
+    pub fn get(&self, release: &ObjectName) -> Option<&Cell> {
+        self.0.iter().find(|(name, _)| name == release).map(|(_, cell)| cell)
+    }
 }
 
 impl<'s> Grid<'s> {
@@ -65,10 +75,12 @@ impl<'s> Grid<'s> {
     }
 
     /// Returns the cells of a Target by Release.
-    pub fn row(&self, target: &ObjectName) -> BTreeMap<ObjectName, Cell<'s>> {
-        let Some(target) = self.snapshot.cache.targets.get(target) else { return BTreeMap::new() };
+    pub fn row(&self, target: &ObjectName) -> Row {
+        let Some(target) = self.snapshot.cache.targets.get(target) else { return Row::default() };
         let deliveries = solar_fleet::deliveries(self.snapshot, target, self.now);
-        deliveries.iter().map(|it| (it.release.clone(), self.cell(target, it))).collect()
+        let cells: BTreeMap<_, _> =
+            deliveries.iter().map(|it| (it.release.clone(), self.cell(target, it))).collect();
+        Row(cells.into_iter().collect())
     }
 
     /// Returns the Targets that have a binding for a Release.
@@ -76,7 +88,7 @@ impl<'s> Grid<'s> {
         self.snapshot.cache.release_bindings.by(&IndexKey::Release(release.clone())).map(|it| &it.target)
     }
 
-    fn cell(&self, target: &CachedTarget, delivery: &Delivery) -> Cell<'s> {
+    fn cell(&self, target: &CachedTarget, delivery: &Delivery) -> Cell {
         let column = self.columns.get(&delivery.release);
         let report =
             self.snapshot.cache.reports.get(&target.meta.name).and_then(|it| it.of_target(target).ok());
@@ -93,7 +105,7 @@ impl<'s> Grid<'s> {
         Cell {
             phase,
             word,
-            version: chart.and_then(|it| it.version.as_deref()),
+            version: chart.and_then(|it| it.version.as_deref().map(Into::into)),
             message: message.map(str::to_owned),
         }
     }

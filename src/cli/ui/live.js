@@ -35,6 +35,8 @@ function update(old, wanted) {
  */
 async function refresh(tag) {
   const headers = new Headers(tag ? { "If-None-Match": tag } : {});
+  // With this, a login proxy answers 401 instead of starting a login every second.
+  headers.set("Accept", "text/html, application/json");
   const response = await fetch(location.href, { headers, signal: AbortSignal.timeout(TIMEOUT_MS) });
   if (response.status === 304) return tag;
   const page = new DOMParser().parseFromString(await response.text(), "text/html");

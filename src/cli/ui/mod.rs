@@ -8,6 +8,7 @@ mod catalog;
 mod filter;
 mod fleet;
 mod grid;
+mod memo;
 mod pages;
 mod parts;
 mod readers;

@@ -2,7 +2,7 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::num::NonZeroUsize;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use http::{StatusCode, Uri};
@@ -15,6 +15,7 @@ use solar_fleet::Source;
 use tokio::time::Instant;
 
 use super::filter::Filter;
+use super::memo::Memo;
 use super::parts::{self, Page};
 use super::readers::Grade;
 use super::revisions::Contents;
@@ -77,16 +78,17 @@ pub(super) struct Rendered {
 /// The last pages, and what they were made of.
 pub(super) struct Pages {
     kept: Mutex<LruCache<Key, Rendered>>,
+    memos: Mutex<Vec<(Weak<Source>, Memo)>>,
     contents: Contents,
 }
 
 impl Pages {
     pub fn new(contents: Contents) -> Self {
-        Self { kept: Mutex::new(LruCache::new(KEPT)), contents }
+        Self { kept: Mutex::new(LruCache::new(KEPT)), memos: Mutex::default(), contents }
     }
 
     /// Returns the page at `uri` with the objects of `source`.
-    pub async fn get(&self, source: &Source, grade: Grade, uri: &Uri, now: Timestamp) -> Rendered {
+    pub async fn get(&self, source: &Arc<Source>, grade: Grade, uri: &Uri, now: Timestamp) -> Rendered {
         let (key, route) = ((source.snapshot().scope.clone(), grade, uri.clone()), Route::of(uri.path()));
         let (tag, time) = (tag(&source.snapshot(), &key, &route, now), Instant::now());
         let kept = self.kept().get(&key).cloned();
@@ -107,22 +109,35 @@ impl Pages {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    fn with_memo(&self, source: &Arc<Source>, render: impl FnOnce(&Snapshot, &mut Memo) -> Page) -> Page {
+        let (mut memos, own) =
+            (self.memos.lock().unwrap_or_else(PoisonError::into_inner), Arc::downgrade(source));
+        memos.retain(|(of, _)| of.strong_count() > 0);
+        let at = memos.iter().position(|(of, _)| of.ptr_eq(&own)).unwrap_or_else(|| {
+            memos.push((own, Memo::default()));
+            memos.len() - 1
+        });
+        let (snapshot, memo) = (source.snapshot(), &mut memos[at].1);
+        memo.update(&snapshot);
+        render(&snapshot, memo)
+    }
+
     async fn render(
         &self,
-        source: &Source,
+        source: &Arc<Source>,
         grade: Grade,
         route: &Route<'_>,
         filter: &Filter,
         now: Timestamp,
     ) -> Page {
         match route {
-            Route::Fleet => fleet::page(&source.snapshot(), filter, now),
+            Route::Fleet => self.with_memo(source, |it, memo| fleet::page(it, memo, filter, now)),
             Route::Catalog => catalog::page(&source.snapshot(), filter),
-            Route::Releases => release::list(&source.snapshot(), filter, now),
+            Route::Releases => self.with_memo(source, |it, memo| release::list(it, memo, filter, now)),
             Route::Release(name) => {
                 let changes =
                     self.contents.changes(source, name, filter.get("from"), filter.get("to"), grade).await;
-                release::page(&source.snapshot(), name, filter, grade, &changes, now)
+                self.with_memo(source, |it, memo| release::page(it, memo, name, filter, grade, &changes, now))
             }
             Route::Target(name) => {
                 match source.fetch(|snapshot| snapshot.tree(&Object::new("Target", name), true)).await {
@@ -158,7 +173,7 @@ fn version_of(snapshot: &Snapshot, target: &ObjectName) -> u64 {
 }
 
 /// Returns the status and the HTML of the read-only page at `uri`. `url` is the address of the API server.
-pub async fn document(source: &Source, url: &str, uri: &Uri, now: Timestamp) -> (StatusCode, String) {
+pub async fn document(source: &Arc<Source>, url: &str, uri: &Uri, now: Timestamp) -> (StatusCode, String) {
     let pages = Pages::new(Contents::new(source.client().clone()));
     let Rendered { page, .. } = pages.get(source, Grade::SeesNoValues, uri, now).await;
     (page.status, parts::frame(&page, uri, None, &source.snapshot(), url).into_string())

@@ -205,10 +205,10 @@ pub(super) fn some_targets<'a>(
 }
 
 /// The installed version with its state. The word is only left to screen readers if all is well.
-pub(super) fn cell(cell: &Cell<'_>) -> Markup {
+pub(super) fn cell(cell: &Cell) -> Markup {
     html! {
         span class={ "state " (slug(cell.phase)) } {
-            @if let Some(version) = cell.version { b { (text(&fit_text(version, 40))) } " " }
+            @if let Some(version) = &cell.version { b { (text(&fit_text(version, 40))) } " " }
             span.unseen[cell.word == INSTALLED && cell.version.is_some()] { (cell.word) }
         }
     }

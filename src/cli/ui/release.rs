@@ -17,6 +17,7 @@ use solar_explain::{Explanation, Object, Snapshot};
 
 use super::filter::Filter;
 use super::grid::{Cell, Grid};
+use super::memo::Memo;
 use super::parts::{self, Page, badge, field, link, text};
 use super::readers::Grade;
 use super::{action, revisions, timeline};
@@ -80,7 +81,7 @@ fn word(phase: Phase) -> &'static str {
     }
 }
 
-pub(super) fn list(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page {
+pub(super) fn list(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: Timestamp) -> Page {
     let releases = snapshot.cache.releases.iter().filter(|it| {
         filter.get("name").is_none_or(|name| it.meta.name.to_string().contains(&name.to_lowercase()))
     });
@@ -89,10 +90,11 @@ pub(super) fn list(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page
     let (page, title) = (filter.page(releases.len(), ROWS), counted(releases.len(), "Release"));
     let shown: Vec<_> = releases.into_iter().skip((page.0 - 1) * ROWS).take(ROWS).collect();
     let grid = Grid::new(snapshot, now);
-    let targets: BTreeSet<_> = shown.iter().flat_map(|it| grid.targets_of(&it.meta.name)).collect();
-    let mut by_release: BTreeMap<ObjectName, Counts> = BTreeMap::new();
-    for (release, cell) in targets.into_iter().flat_map(|target| grid.row(target)) {
-        by_release.entry(release).or_default().add(cell.phase);
+    let mut by_release: BTreeMap<_, _> = shown.iter().map(|it| (&it.meta.name, Counts::default())).collect();
+    for target in snapshot.cache.targets.names() {
+        for (release, cell) in &memo.row(&grid, target).0 {
+            by_release.get_mut(release).into_iter().for_each(|counts| counts.add(cell.phase));
+        }
     }
     let body = html! {
         (parts::headline(Phase::Idle, &title, html! { "Open rollouts come first." }))
@@ -118,6 +120,7 @@ pub(super) fn list(snapshot: &Snapshot, filter: &Filter, now: Timestamp) -> Page
 
 pub(super) fn page(
     snapshot: &Snapshot,
+    memo: &mut Memo,
     name: &ObjectName,
     filter: &Filter,
     grade: Grade,
@@ -133,11 +136,11 @@ pub(super) fn page(
         );
     };
     let grid = Grid::new(snapshot, now);
-    let cells: BTreeMap<_, _> =
-        grid.targets_of(name).filter_map(|it| Some((it, grid.row(it).remove(name)?))).collect();
+    let rows: Vec<_> = grid.targets_of(name).map(|it| (it, memo.row(&grid, it))).collect();
+    let cells: BTreeMap<_, _> = rows.iter().filter_map(|(it, row)| Some((*it, row.get(name)?))).collect();
     let mut versions: BTreeMap<_, Vec<&ObjectName>> = BTreeMap::new();
     for (target, cell) in &cells {
-        versions.entry((cell.phase, cell.word, cell.version)).or_default().push(target);
+        versions.entry((cell.phase, cell.word, cell.version.as_deref())).or_default().push(target);
     }
     let counts: Counts = cells.values().map(|it| it.phase).collect();
     let phases = versions.keys().map(|(phase, ..)| *phase).chain(rollout(release).as_ref().map(phase_of));
@@ -170,7 +173,7 @@ pub(super) fn page(
                     th scope="row" { (text(version.unwrap_or("not reported"))) } td { (badge(*phase, word)) } td { (grouped(targets.len())) }
                     td {
                         (parts::some_targets(targets.iter().copied(), targets.len(), TARGETS))
-                        @if let Some(message) = targets.iter().find_map(|it| cells[it].message.as_ref()) { small { (text(message)) } }
+                        @if let Some(message) = targets.iter().take(ROWS).find_map(|it| cells[it].message.as_ref()) { small { (text(message)) } }
                     }
                 }
             } }
@@ -185,7 +188,7 @@ pub(super) fn page(
 fn targets(
     snapshot: &Snapshot,
     release: &CachedRelease,
-    cells: &BTreeMap<&ObjectName, Cell<'_>>,
+    cells: &BTreeMap<&ObjectName, &Cell>,
     filter: &Filter,
     grade: Grade,
 ) -> Markup {
@@ -201,7 +204,7 @@ fn targets(
         .collect();
     let gone = Cell { phase: Phase::Idle, word: "No longer bound", version: None, message: None };
     let mut rows: Vec<_> =
-        lost.iter().map(|it| (it, &gone)).chain(cells.iter().map(|(it, cell)| (*it, cell))).collect();
+        lost.iter().map(|it| (it, &gone)).chain(cells.iter().map(|(it, cell)| (*it, *cell))).collect();
     rows.sort_by_key(|(it, cell)| (!lost.contains(it), cell.phase));
     let page = filter.page(rows.len(), ROWS);
     let is_skipped = |target: &ObjectName| {

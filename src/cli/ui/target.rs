@@ -1,7 +1,5 @@
 //! The page of a Target: the tree of `trace` as a picture.
 
-use std::collections::BTreeMap;
-
 use jiff::Timestamp;
 use maud::{Markup, html};
 use solar_api::conditions::installed;
@@ -10,7 +8,7 @@ use solar_explain::fleet::Phase;
 use solar_explain::{Finding, Node, Snapshot, Tree};
 
 use super::filter::Filter;
-use super::grid::{Cell, Grid};
+use super::grid::{Grid, Row};
 use super::parts::{self, Page, badge, text};
 use crate::terminal::age;
 
@@ -54,7 +52,7 @@ struct Picture<'a> {
     grid: Grid<'a>,
     target: &'a ObjectName,
     /// The Target's cells by Release.
-    cells: BTreeMap<ObjectName, Cell<'a>>,
+    cells: Row,
     now: Timestamp,
 }
 
@@ -101,7 +99,7 @@ impl Picture<'_> {
         Some(html! {
             div class={ "node " (parts::slug(cell.phase)) } {
                 small { "Workload" }
-                span.name { (text(cell.version.unwrap_or("no version"))) @if let Some(wanted) = self.grid.wanted(release) { span.soft { " · wants " (text(wanted)) } } }
+                span.name { (text(cell.version.as_deref().unwrap_or("no version"))) @if let Some(wanted) = self.grid.wanted(release) { span.soft { " · wants " (text(wanted)) } } }
                 (badge(cell.phase, cell.word))
                 @if let Some(message) = &cell.message { p title=(text(message)) { (text(message)) } }
             }

@@ -27,7 +27,11 @@ pub(super) fn of(
         html! { span { (text(what)) @if let Some(by) = by { " by " b { (text(by)) } } @if let Some(time) = time { " " (parts::time(time.0, now)) } } }
     };
     let approvals = || stages.approvals.iter().filter(|it| it.revision == state.revision);
-    let skips: Vec<_> = stages.skips.iter().filter(|it| it.revision == state.revision).collect();
+    let is_shown = |target: &str| {
+        snapshot.shows("Target", Some(&rollout::target_name(target, &release.namespace).namespace))
+    };
+    let skips: Vec<_> =
+        stages.skips.iter().filter(|it| it.revision == state.revision && is_shown(&it.target)).collect();
     html! {
         h2 { "Timeline" }
         ol.timeline {
@@ -45,6 +49,7 @@ pub(super) fn of(
                     }
                 }
             }
+            @if state.phase == RolloutPhase::Complete { li { (badge(Phase::Ready, "Complete")) } }
             @for it in skips.iter().take(SKIPS) { li { b { (text(&it.target)) } (event("skipped", it.by.as_deref(), it.time.as_ref())) } }
             @if skips.len() > SKIPS { li.soft { "And " (skips.len() - SKIPS) " more skips" } }
         }
