@@ -71,7 +71,14 @@ impl Browser {
         }
     }
 
-    fn resize(&mut self, width: u64, height: u64) {
+    /// Sends a bearer token with every request from now on, or none.
+    pub fn authorize(&mut self, token: Option<&str>) {
+        let headers = token.map_or(json!({}), |it| json!({ "Authorization": format!("Bearer {it}") }));
+        self.call("Network.enable", json!({}));
+        self.call("Network.setExtraHTTPHeaders", json!({ "headers": headers }));
+    }
+
+    pub fn resize(&mut self, width: u64, height: u64) {
         self.call(
             "Emulation.setDeviceMetricsOverride",
             json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false }),
@@ -81,6 +88,20 @@ impl Browser {
     pub fn open(&mut self, url: &str) {
         self.call("Page.navigate", json!({ "url": url }));
         self.until(&format!("location.href == '{url}' && document.readyState == 'complete'"));
+    }
+
+    /// Clicks the first element that matches `selector`, and waits for the next page. Returns its HTTP status.
+    pub fn follow(&mut self, selector: &str) -> Value {
+        let element = format!("document.querySelector({})", json!(selector));
+        self.until(&format!("{element} != null"));
+        self.get(&format!("window.isLeft = true; {element}.click()"));
+        self.until("!window.isLeft && document.readyState == 'complete'");
+        self.status()
+    }
+
+    /// Returns the HTTP status of the page.
+    pub fn status(&mut self) -> Value {
+        self.get("performance.getEntriesByType('navigation')[0].responseStatus")
     }
 
     /// Returns the value of a JavaScript expression.

@@ -10,6 +10,7 @@ mod fleet;
 mod function_runner;
 #[path = "../../crates/git-folder/tests/server/mod.rs"]
 mod git;
+mod issuer;
 mod links;
 mod manual;
 mod oidc;
@@ -20,6 +21,7 @@ mod package_sync;
 #[path = "../support/published.rs"]
 mod published;
 mod sites;
+mod team;
 mod ui;
 
 use std::io::{BufRead as _, BufReader, Write as _};

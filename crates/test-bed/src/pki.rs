@@ -10,7 +10,7 @@ use rcgen::{
     KeyUsagePurpose,
 };
 use ring::rand::SystemRandom;
-use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair};
+use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, KeyPair as _};
 use serde_json::{Value, json};
 
 /// The paths of a certificate and its private key, as PEM files.
@@ -101,6 +101,14 @@ impl Signer {
         let random = SystemRandom::new();
         let key = EcdsaKeyPair::from_pkcs8(&ECDSA_P256_SHA256_FIXED_SIGNING, &pair.serialize_der(), &random);
         Self { key: key.expect("a key of this curve"), header: URL_SAFE_NO_PAD.encode(header.to_string()) }
+    }
+
+    /// Returns the public key as a JSON Web Key.
+    pub fn public_key(&self) -> Value {
+        // The first byte says that the point is not compressed.
+        let (x, y) = self.key.public_key().as_ref()[1..].split_at(32);
+        let [x, y] = [x, y].map(|it| URL_SAFE_NO_PAD.encode(it));
+        json!({ "kty": "EC", "crv": "P-256", "alg": "ES256", "use": "sig", "x": x, "y": y })
     }
 
     /// Returns a token with these claims.

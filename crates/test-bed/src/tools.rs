@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 /// The programs that [`tool`] can find, besides the optional `helm-controller`.
-pub const PROGRAMS: [&str; 13] = [
+pub const PROGRAMS: [&str; 14] = [
     "etcd",
     "kube-apiserver",
     "kube-controller-manager",
@@ -14,6 +14,7 @@ pub const PROGRAMS: [&str; 13] = [
     "registry",
     "source-controller",
     "crane",
+    "oauth2-proxy",
     "docker-registry",
     "promtool",
     "curl",
