@@ -32,6 +32,43 @@ fn request(address: &str, line: &str, host: &str) -> String {
     response
 }
 
+/// Pauses and undoes the rollout of `fleet/shop`, which waits for an approval.
+fn steer(browser: &mut Browser, url: &str, kubectl: &impl Fn(&str)) {
+    let release = format!("{url}/releases/fleet/shop");
+    let ask = |browser: &mut Browser, label: &str, texts: &[&str]| {
+        let button =
+            format!("[...document.querySelectorAll('a.button')].find(it => it.innerText == '{label}')");
+        browser.until(&format!("!!{button}"));
+        browser.get(&format!("{button}.click()"));
+        browser.shows(texts);
+    };
+    let confirm =
+        |browser: &mut Browser| browser.get("document.querySelector('form[method=post] button').click()");
+    browser.open(&release);
+    ask(browser, "Pause", &["Pause?", "is paused"]);
+    confirm(browser);
+    ask(
+        browser,
+        "Undo",
+        &["Undo?", "is withdrawn from 1 Target", r#""fleet/podinfo-6.7.1" "fleet/podinfo-6.7.0""#],
+    );
+    browser.open(&release);
+    ask(browser, "Resume", &["Resume?", "is resumed"]);
+
+    // The revision is withdrawn while the question is open. A resume would now roll it out again.
+    let revision = browser.get("new URLSearchParams(location.search).get('revision')");
+    let request = serde_json::json!({ "id": "test", "revision": revision, "action": "Undo" });
+    kubectl(&format!("annotate release shop 'solar.opendefense.cloud/rollout-request={request}'"));
+    kubectl("wait release/shop --for=jsonpath={.status.rollout.withdrawn[0].revision} --timeout=2m");
+    confirm(browser);
+    browser.shows(&["Nothing was changed", "has become withdrawn"]);
+
+    browser.open(&release);
+    ask(browser, "Undo", &["Undo?", "is set to revision"]);
+    confirm(browser);
+    browser.shows(&["Wants fleet/podinfo-6.7.0"]);
+}
+
 #[test]
 fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     let Some(mut browser) = test_bed::tool("kubectl").and_then(|_| Browser::start()) else { return };
@@ -118,6 +155,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     browser.press_enter();
     browser.shows(&["What runs where"]);
     assert_eq!(browser.complaints, [""; 0]);
+    steer(&mut browser, &url, &kubectl);
     assert!(dev.interrupt());
     browser.shows(&["The connection is lost"]);
 }

@@ -98,6 +98,7 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
         source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
         let path = traced.strip_prefix("target/").map_or("/".to_owned(), |name| format!("/targets/{name}"));
         let (_, page) = ui::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await;
+        let page = page.replace("<code>", "`").replace("</code>", "`");
         assert!(page.contains(subject) && page.contains(&fix), "{subject}: {fix} {page}");
     }
     Some((subject.to_owned(), fix))

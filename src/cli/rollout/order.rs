@@ -66,8 +66,8 @@ impl Subject<'_> {
             if revision != expected {
                 return Err(format!("Release {name} rolls out revision {revision}, not {expected}"));
             }
-            // Approvals and skips name their revision. These two would act on an edit that the status still lacks.
-            let acts_on_spec = matches!(order, Order::Undo { .. } | Order::Resume);
+            // Approvals and skips name their revision. The others would act on an edit that the status still lacks.
+            let acts_on_spec = !matches!(order, Order::Approve { .. } | Order::Skip { .. });
             let is_current =
                 |wanted: Option<String>| wanted.map_or(self.condition().is_some(), |id| id == expected);
             if acts_on_spec && !is_current(self.wanted().await) {

@@ -37,7 +37,7 @@ pub struct StatusArgs {
     /// Keep the output up to date, until Ctrl-C
     #[arg(short, long)]
     pub watch: bool,
-    /// Exit with 1 if something needs attention: a failed or silent Target, a cause, or a warning
+    /// Exit with 1 if something needs attention: a failed or silent Target, a cause, a warning, or no Target at all
     #[arg(long, conflicts_with = "watch")]
     pub check: bool,
     /// Format of the output
@@ -59,9 +59,13 @@ pub fn run(args: &StatusArgs) -> Result<ExitCode, String> {
     Ok(if args.check && needs_attention(&summary) { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }
 
-/// Returns whether `--check` fails. Updates, and changes that wait on purpose, do not count.
+/// Returns whether `--check` fails. Updates, and changes that wait on purpose, do not count. No Target at all is no good news.
 fn needs_attention(summary: &Summary) -> bool {
-    summary.failed > 0 || summary.silent > 0 || !summary.causes.is_empty() || summary.warning.is_some()
+    summary.targets == 0
+        || summary.failed > 0
+        || summary.silent > 0
+        || !summary.causes.is_empty()
+        || summary.warning.is_some()
 }
 
 /// Returns the output. With `--watch` it is printed again and again instead. `url` is the address of the API server.

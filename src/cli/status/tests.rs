@@ -141,9 +141,10 @@ fn only_failures_silences_causes_and_warnings_need_attention() {
         let (subject, message) = ("Release fleet/web".to_owned(), "why".to_owned());
         vec![SampledCause { subject, message, example: String::new(), reported_at: None }]
     };
-    let none = Summary::default;
+    let none = || Summary { targets: 1, ..Summary::default() };
     for (summary, expected) in [
         (none(), false),
+        (Summary::default(), true),
         (Summary { targets: 3, ready: 1, updating: 1, ..none() }, false),
         (Summary { waiting: causes(), ..none() }, false),
         (Summary { unchecked: [("Profile", "forbidden".to_owned())].into(), ..none() }, false),

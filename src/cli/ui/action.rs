@@ -30,7 +30,8 @@ fn label(order: &Order) -> String {
         Order::Pause => "Pause".to_owned(),
         Order::Resume => "Resume".to_owned(),
         Order::Skip { targets } => format!("Skip {}", targets.join(", ")),
-        Order::Undo { .. } => "Undo".to_owned(),
+        Order::Undo { to: None, .. } => "Undo".to_owned(),
+        Order::Undo { to: Some(to), .. } => format!("Undo to {to}"),
     }
 }
 

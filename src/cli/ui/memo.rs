@@ -92,3 +92,41 @@ fn basis(snapshot: &Snapshot) -> u64 {
     snapshot.unwritten.len().hash(&mut hasher);
     hasher.finish()
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+    use solar_fleet::{Raw, store};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn a_result_stays_until_its_target_changes_or_it_expires() {
+        let put = |snapshot: &mut Snapshot, kind: &str, name: &str, spec: Value| {
+            let metadata = json!({ "name": name, "namespace": "fleet" });
+            let object = json!({ "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec });
+            store(snapshot, kind, &Raw::from_json(&object.to_string()).unwrap());
+        };
+        let target = || json!({ "renderRegistryRef": { "name": "charts" } });
+        let rows = |memo: &mut Memo, snapshot: &Snapshot| {
+            memo.update(snapshot);
+            let grid = Grid::new(snapshot, jiff::Timestamp::UNIX_EPOCH);
+            ["a", "b"].map(|name| memo.row(&grid, &ObjectName::new("fleet", name)))
+        };
+        let kept =
+            |old: &[Arc<Row>; 2], new: &[Arc<Row>; 2]| [0, 1].map(|at| Arc::ptr_eq(&old[at], &new[at]));
+        let (mut snapshot, mut memo) = (Snapshot::default(), Memo::default());
+        put(&mut snapshot, "TargetReport", "a", json!(solar_api::TargetReportSpec::default()));
+        put(&mut snapshot, "Target", "a", target());
+        put(&mut snapshot, "Target", "b", target());
+        let first = rows(&mut memo, &snapshot);
+        put(&mut snapshot, "Target", "b", target());
+        let second = rows(&mut memo, &snapshot);
+        assert_eq!(kept(&first, &second), [true, false]);
+        put(&mut snapshot, "Release", "web", json!({ "componentVersionRef": { "name": "web-1" } }));
+        let third = rows(&mut memo, &snapshot);
+        assert_eq!(kept(&second, &third), [false, false]);
+        tokio::time::advance(4 * LIFETIME).await;
+        assert_eq!(kept(&third, &rows(&mut memo, &snapshot)), [false, false]);
+    }
+}

@@ -179,7 +179,7 @@ pub(super) fn page(
             } }
         } }
         @if versions.len() > VERSIONS { p.soft { "And " (counted(versions.len() - VERSIONS, "other line")) "." } }
-        @if let Some(state) = state { (revisions::list(snapshot, name, state, now)) (targets(snapshot, release, &cells, filter, grade)) }
+        @if let Some(state) = state { (revisions::list(snapshot, name, state, grade, now)) (targets(snapshot, release, &cells, filter, grade)) }
     };
     Page::new(title, body)
 }

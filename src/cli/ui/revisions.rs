@@ -16,11 +16,12 @@ use solar_explain::fleet::Phase;
 use solar_explain::{Snapshot, escape};
 use solar_fleet::Source;
 
+use super::action;
 use super::filter::Filter;
 use super::parts::{self, badge, text};
 use super::readers::Grade;
 use crate::cli::diff::{self, Difference, Settings};
-use crate::cli::rollout::{Role, compared, stored};
+use crate::cli::rollout::{Order, Role, compared, stored};
 use crate::terminal::counted;
 
 /// The most revisions whose contents are kept.
@@ -143,6 +144,7 @@ pub(super) fn list(
     snapshot: &Snapshot,
     release: &ObjectName,
     state: &RolloutStatus,
+    grade: Grade,
     now: Timestamp,
 ) -> Markup {
     let mut revisions: Vec<_> = snapshot.cache.revisions.by(&IndexKey::Release(release.clone())).collect();
@@ -150,7 +152,7 @@ pub(super) fn list(
     html! {
         h2 { "Revisions" }
         div.table { table.wide {
-            thead { tr { th { "Revision" } th { "Role" } th { "ComponentVersion" } th { "Made" } th colspan="2" { "Cause" } } }
+            thead { tr { th { "Revision" } th { "Role" } th { "ComponentVersion" } th { "Made" } th colspan="3" { "Cause" } } }
             tbody { @for it in revisions.iter().take(ROWS) {
                 @let id = id_in(&it.meta.name.name);
                 tr {
@@ -158,6 +160,9 @@ pub(super) fn list(
                     td { (parts::time(Timestamp::from_second(it.created).unwrap_or(now), now)) }
                     td { (text(it.change_cause.as_deref().unwrap_or_default())) }
                     td { @if id != state.revision { a href={ (Filter::default().link("from", id)) "#changes" } { "Changes since" } } }
+                    td { @if id != state.revision && grade == Grade::Acts {
+                        (action::button(release, &state.revision, &Order::Undo { to: Some(id.to_owned()), now: false }))
+                    } }
                 }
             } }
         } }
