@@ -169,7 +169,7 @@ spec:
                   lastScanTime:
                     description: >-
                       When the last scan ended. For an unchanged result, it is only renewed after an
-                      hour and two intervals.
+                      hour, or after two intervals if that is longer.
                     format: date-time
                     nullable: true
                     type: string

@@ -285,6 +285,7 @@ fn two_teams_share_a_page() {
     let revision =
         a_stale_page_does_not_approve_the_newer_revision(&scene, &mut browser, &address, &revision);
     a_user_logs_in_at_the_proxy_and_only_their_own_click_approves(&scene, &mut browser, &address, &revision);
+    a_release_neither_counts_nor_names_the_targets_of_another_team(&scene, &mut browser, &address);
 
     ui.stop();
     let log = ui.log();
@@ -519,4 +520,38 @@ fn a_user_logs_in_at_the_proxy_and_only_their_own_click_approves(
     wait_until("nothing needs attention", || scene.run("vic", "status -n bakery --check").0 == Some(0))
         .unwrap();
     assert_eq!(scene.json("vic", "rollout list -n bakery"), json!([]));
+}
+
+fn a_release_neither_counts_nor_names_the_targets_of_another_team(
+    scene: &Scene,
+    browser: &mut Browser,
+    address: &str,
+) {
+    let object = |kind: &str, namespace: &str, spec: Value| {
+        let metadata = json!({ "namespace": namespace, "name": "shared" });
+        json!({ "apiVersion": "solar.opendefense.cloud/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec })
+    };
+    let grant = json!({
+        "from": [{ "group": solar_api::GROUP, "kind": "ReleaseBinding", "namespace": "bakery" }],
+        "to": [{ "group": solar_api::GROUP, "kind": "Target" }],
+    });
+    let target = json!({ "namespace": "garage", "name": "garage-broken" });
+    let binding = json!({ "releaseRef": { "name": "bakery-app" }, "targetRef": target });
+    scene.create(&[object("ReferenceGrant", "garage", grant), object("ReleaseBinding", "bakery", binding)]);
+    scene.change("bakery", "fourth-value", "For two teams");
+    assert_eq!(scene.run("ann", "rollout approve bakery/bakery-app").0, Some(0));
+    let names_it = || scene.release("bakery")["status"]["conditions"].to_string().contains("garage-broken");
+    assert!(wait_until("the rollout names the Target", names_it).is_ok(), "{:#}", scene.release("bakery"));
+
+    browser.authorize(Some(&scene.token("ann")));
+    for path in [RELEASE, "/", "/targets/bakery/bakery-0"] {
+        browser.open(&format!("http://{address}{path}"));
+        browser.shows(&["the Release has Targets that you may not see"]);
+        lacks(browser, &["garage", " done "]);
+    }
+    scene.kubectl("create rolebinding -n garage guest --role=bob --group=team-of-guest");
+    scene.kubectl("create rolebinding -n bakery guest --role=vic --group=team-of-guest");
+    browser.authorize(Some(&scene.token("guest")));
+    browser.open(&format!("http://{address}{RELEASE}"));
+    browser.shows(&["garage-broken", "1 of 1 done"]);
 }

@@ -95,7 +95,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     kubectl("label target edge-1 --overwrite solar.opendefense.cloud/simulate=silent");
     browser.shows(&[
         "3 of 9 Targets need attention",
-        "rollout approve fleet/shop",
+        "rollout approve fleet/shop --revision r",
         "1 of 1 done",
         "0 of 4 done",
         "Behind",

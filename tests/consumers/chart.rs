@@ -573,6 +573,17 @@ fn the_flags_of_the_proxy_follow_the_values() {
 }
 
 #[test]
+fn the_proxy_trusts_the_ca_in_a_config_map() {
+    let Some(helm) = Helm::find() else { return };
+    let objects = template_with_ui(&helm, &["ui.proxy.caConfigMapName=login-ca"]);
+    let (pod, proxy) = (ui_pod(&objects), &ui_pod(&objects)["containers"][1]);
+    let mount = &proxy["volumeMounts"][0];
+    assert_eq!(pod["volumes"], json!([{ "name": mount["name"], "configMap": { "name": "login-ca" } }]));
+    let flag = format!("--provider-ca-file={}/ca.crt", mount["mountPath"].as_str().unwrap());
+    assert!(strings(&proxy["args"]).contains(&&*flag), "{proxy}");
+}
+
+#[test]
 fn the_page_has_the_image_security_contexts_and_scheduling_of_the_controller() {
     let Some(helm) = Helm::find() else { return };
     let more = ["tolerations[0].operator=Exists", "securityContext.runAsUser=1000", "image.tag=other"];

@@ -31,7 +31,7 @@ pub struct DiscoveryFilter {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct DiscoveryStatus {
-    /// When the last scan ended. For an unchanged result, it is only renewed after an hour and two intervals.
+    /// When the last scan ended. For an unchanged result, it is only renewed after an hour, or after two intervals if that is longer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub last_scan_time: Option<Time>,

@@ -6,6 +6,7 @@
 mod deliveries;
 mod error;
 mod health;
+mod hidden;
 mod kinds;
 mod namespaced;
 mod seen;

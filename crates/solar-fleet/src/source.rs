@@ -13,6 +13,7 @@ use kube::{Api, Client};
 use solar_core::object::ObjectName;
 use solar_explain::{Gap, Object, Query, Snapshot};
 
+use crate::hidden::hide_targets;
 use crate::kinds::Kind;
 use crate::views::Views;
 use crate::{Problem, Raw};
@@ -92,6 +93,22 @@ impl Source {
                 return answer;
             }
             fresh.read_all(wanted).await;
+            fresh.change(|it| self.limit_releases(it));
+        }
+    }
+
+    /// Gives `fresh` the Releases of this view. It lacks the bindings that tell whether they have hidden Targets.
+    fn limit_releases(&self, fresh: &mut Snapshot) {
+        if fresh.scope.is_none() {
+            return;
+        }
+        let (own, names) = (self.snapshot(), fresh.cache.releases.names().cloned().collect::<Vec<_>>());
+        for name in &names {
+            if own.cache.releases.get(name).is_some() {
+                fresh.cache.mirror(&own.cache, "Release", name);
+            } else {
+                hide_targets(&mut fresh.cache, name);
+            }
         }
     }
 
@@ -99,7 +116,8 @@ impl Source {
     pub async fn refresh_others(&self) {
         let queries = {
             let snapshot = self.snapshot();
-            let asked = snapshot.take_wanted().into_iter().chain(snapshot.answers.keys().cloned());
+            let wanted = snapshot.take_wanted().into_iter().chain(self.views().take_wanted());
+            let asked = wanted.chain(snapshot.answers.keys().cloned());
             let is_other = |it: &Query| it.namespace.is_some() && it.namespace != snapshot.namespace;
             asked.filter(|query| snapshot.namespace.is_some() && is_other(query)).collect()
         };

@@ -1,14 +1,15 @@
 //! Views of a source for readers who may see only a part. All share the objects and the watches of their source.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, MutexGuard, PoisonError, Weak};
 
 use jiff::Timestamp;
 use solar_core::object::ObjectName;
-use solar_explain::{Object, Scope, Snapshot};
+use solar_explain::{Object, Query, Scope, Snapshot};
 
 use crate::Source;
 use crate::health::{expiring_tokens, is_about_token};
+use crate::hidden::{has_hidden_targets, hide_targets};
 
 /// The views of a source, and what is needed to find the scope of a reader.
 #[derive(Default)]
@@ -34,6 +35,33 @@ impl Views {
         for view in views.filter_map(|(_, view)| view.upgrade()) {
             view.change(|to| mirror(from, to, object));
         }
+        if object.kind == "ReleaseBinding"
+            && let Some(binding) = from.cache.release_bindings.get(&object.name)
+        {
+            self.target_bound(from, &binding.release, &binding.target);
+        }
+    }
+
+    /// A binding can arrive after the status of the Release that counts it.
+    fn target_bound(&self, from: &Snapshot, release: &ObjectName, target: &ObjectName) {
+        let views =
+            self.by_scope.iter().filter(|(scope, _)| !scope.allows("Target", Some(&target.namespace)));
+        for view in views.filter_map(|(_, view)| view.upgrade()) {
+            let both =
+                |to: &Snapshot| to.cache.releases.get(release).cloned().zip(from.cache.releases.get(release));
+            if both(&view.snapshot()).is_some_and(|(shown, whole)| Arc::ptr_eq(&shown, whole)) {
+                view.change(|to| hide_targets(&mut to.cache, release));
+            }
+        }
+    }
+
+    /// Returns the queries that the views want, and forgets them.
+    pub fn take_wanted(&self) -> BTreeSet<Query> {
+        self.by_scope
+            .values()
+            .filter_map(Weak::upgrade)
+            .flat_map(|view| view.snapshot().take_wanted())
+            .collect()
     }
 
     /// Passes on all of `from` besides the objects. With a time, that includes the notices.
@@ -90,6 +118,8 @@ fn mirror(from: &Snapshot, to: &mut Snapshot, object: &Object) {
     mirror_entry(&from.deleted, &mut to.deleted, object);
     if *kind == "Target" {
         mirror_entry(&from.states, &mut to.states, name);
+    } else if *kind == "Release" && has_hidden_targets(&from.cache, to, name) {
+        hide_targets(&mut to.cache, name);
     }
 }
 

@@ -64,6 +64,8 @@ ui:
     clientID: ""
     # Secret with the keys client-secret and cookie-secret. Required with the proxy
     secretName: ""
+    # ConfigMap with the key ca.crt, if the certificate of the issuer is from a private CA
+    caConfigMapName: ""
     # More flags of oauth2-proxy, such as [--cookie-expire=8h]. They override those of the chart, or add to them if they are lists
     extraArgs: []
     # Resources of the container of the proxy

@@ -112,6 +112,7 @@ pub(super) async fn handle(
     };
     let subject = match Subject::read(&reader.client, name.clone()).await {
         Ok(subject) => subject,
+        Err(why) if reader.grade != Grade::Acts => return refused(StatusCode::FORBIDDEN, &why),
         Err(why) => return refused(StatusCode::CONFLICT, &why),
     };
     let standing = subject.standing();

@@ -165,6 +165,9 @@ spec:
             - --skip-provider-button=true
             # Each open page sends a request per second.
             - --request-logging=false
+            {{- if $proxy.caConfigMapName }}
+            - --provider-ca-file=/etc/issuer/ca.crt
+            {{- end }}
             {{- with $proxy.extraArgs }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -187,6 +190,16 @@ spec:
             {{- dig "resources" $proxyResources $proxy | toYaml | nindent 12 }}
           securityContext:
             {{- include "solar-controller.containerSecurityContext" . | nindent 12 }}
+          {{- with $proxy.caConfigMapName }}
+          volumeMounts:
+            - name: issuer
+              mountPath: /etc/issuer
+              readOnly: true
+      volumes:
+        - name: issuer
+          configMap:
+            name: {{ . | quote }}
+          {{- end }}
         {{- end }}
 {{- if .Values.networkPolicy.enabled }}
 ---
