@@ -396,11 +396,11 @@ async fn an_upgrade_also_upgrades_the_definitions_and_uninstalling_keeps_them() 
     helm.run(&[&upgrade[..], &[path(&chart), "--kubeconfig", path(&kubeconfig)], &set(&many)[..]].concat());
     assert_eq!(short_names().await, json!(["tgt"]));
 
-    // etcd accepts 1.5 MiB, and Kubernetes 1 MiB for a Secret.
+    // etcd accepts 1.5 MiB, and Kubernetes 1 MiB for a Secret. A quarter of that leaves room for the values of users.
     let secrets = get(&client, "/api/v1/namespaces/solar-system/secrets").await.unwrap();
     let sizes = secrets["items"].as_array().unwrap().iter().map(|secret| secret["data"].to_string().len());
     let largest = sizes.max().unwrap();
-    assert!((1_000..200_000).contains(&largest), "the Secret of the release has {largest} bytes");
+    assert!((1_000..256 * 1_024).contains(&largest), "the Secret of the release has {largest} bytes");
 
     let uninstall = || {
         helm.run(&["uninstall", RELEASE[0], "-n", "solar-system", "--kubeconfig", path(&kubeconfig)]);
