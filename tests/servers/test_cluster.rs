@@ -77,7 +77,7 @@ impl AuditedApiServer {
     /// The API server that all tests share, unless they stop it.
     fn shared() -> Option<Arc<Self>> {
         static SHARED: OnceLock<Option<Arc<AuditedApiServer>>> = OnceLock::new();
-        SHARED.get_or_init(|| Self::start(Cluster::builder())).clone()
+        test_bed::shared(&SHARED, || Self::start(Cluster::builder())).cloned()
     }
 }
 

@@ -109,7 +109,7 @@ impl Cluster {
     /// program is missing.
     pub fn shared() -> Option<&'static Self> {
         static SHARED: OnceLock<Option<Cluster>> = OnceLock::new();
-        SHARED.get_or_init(|| Self::builder().with_controllers().start()).as_ref()
+        crate::shared(&SHARED, || Self::builder().with_controllers().start())
     }
 
     fn new(builder: Builder) -> Option<Self> {

@@ -33,4 +33,4 @@ pub use kubelet::{Behaviour, Kubelet};
 pub use pki::{Authority, Identity, Signer};
 pub use process::{DEADLINE, Guarded, Process, free_port, wait_until};
 pub use registry::{EXAMPLE_USERS, Generation, Registry, RegistryBuilder};
-pub use tools::{PROGRAMS, crds_of_flux, tool};
+pub use tools::{PROGRAMS, crds_of_flux, optional_tool, shared, tool};

@@ -46,14 +46,29 @@ fn find(part: &str) -> Option<PathBuf> {
     folders().iter().chain(&installed).map(|folder| folder.join(part)).find(|file| file.exists())
 }
 
-/// Returns the path of one of [`PROGRAMS`]. If it is missing, or with `TEST_BED=off`, prints a message and returns
-/// `None`.
+/// Returns the path of one of [`PROGRAMS`]. If it is missing, or with `TEST_BED=off`, returns `None`, and prints the
+/// line by which `make test` counts the test as skipped.
 ///
 /// # Panics
 /// With `CI=true`, if a program other than helm-controller is missing.
 pub fn tool(name: &str) -> Option<PathBuf> {
     assert!(PROGRAMS.contains(&name) || name == OPTIONAL, "{name} is not in PROGRAMS");
     find_or_skip(name)
+}
+
+/// As [`tool`], for a test that also runs without the program.
+pub fn optional_tool(name: &str) -> Option<PathBuf> {
+    find(name)
+}
+
+/// Returns the servers that the tests of a program share. The first test starts them. If they lack a program, every test
+/// counts as skipped.
+pub fn shared<T>(servers: &OnceLock<Option<T>>, start: impl FnOnce() -> Option<T>) -> Option<&T> {
+    let servers = servers.get_or_init(start).as_ref();
+    if servers.is_none() {
+        eprintln!("skipped: a program for the shared servers is missing");
+    }
+    servers
 }
 
 /// Returns the files with the CustomResourceDefinitions of Flux's source-controller and helm-controller.
