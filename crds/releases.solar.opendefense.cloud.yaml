@@ -186,6 +186,11 @@ spec:
                     - CreateReplace
                     nullable: true
                     type: string
+                  disableWait:
+                    description: >-
+                      Whether Helm skips the wait for the workload's objects, for a chart whose
+                      objects never all become ready.
+                    type: boolean
                   driftDetection:
                     description: How Flux treats changes that others make to the workload's objects.
                     nullable: true
@@ -259,6 +264,43 @@ spec:
                         nullable: true
                         type: string
                     type: object
+                  healthCheckExprs:
+                    description: How Helm's wait judges custom resources. It needs Flux 2.8 or newer.
+                    items:
+                      description: CEL expressions that judge the objects of one kind.
+                      properties:
+                        apiVersion:
+                          description: Group and version of the objects.
+                          maxLength: 320
+                          minLength: 1
+                          type: string
+                        current:
+                          description: True if an object is ready.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        failed:
+                          description: True if it has failed.
+                          maxLength: 4096
+                          nullable: true
+                          type: string
+                        inProgress:
+                          description: True if it is on its way.
+                          maxLength: 4096
+                          nullable: true
+                          type: string
+                        kind:
+                          description: Their kind.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                      required:
+                      - apiVersion
+                      - current
+                      - kind
+                      type: object
+                    maxItems: 64
+                    type: array
                   namespaceLabels:
                     additionalProperties:
                       type: string
@@ -364,6 +406,13 @@ spec:
                     pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                     type: string
                 type: object
+              maxUninstalls:
+                description: |-
+                  How many Targets may uninstall the workload within an hour, such as `2` or `10%`. If more would, they wait for
+                  `solar-controller confirm-removal`. The default is `--max-uninstalls`, or no limit.
+                nullable: true
+                pattern: ^(100|[1-9]?[0-9])%$
+                x-kubernetes-int-or-string: true
               overrides:
                 description: Values for some Targets, merged over `values` in order.
                 items:
@@ -449,6 +498,13 @@ spec:
                       - stage
                       type: object
                     type: array
+                  firstInstall:
+                    description: How the first revision of a Release reaches its Targets.
+                    enum:
+                    - AtOnce
+                    - Staged
+                    nullable: true
+                    type: string
                   gate:
                     default: Installed
                     description: "When a Target is done: once the change is `Installed`, or, for fleets without reports, `Rendered`."
@@ -794,9 +850,9 @@ spec:
                 type: object
               conditions:
                 default: []
-                description: >-
-                  The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`,
-                  `SettingsValid`, `TargetsBound`, `RolledOut` and `Installed`.
+                description: |-
+                  The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `SettingsValid`, `TargetsBound`, `RolledOut`,
+                  `Deliverable` and `Installed`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -979,9 +1035,9 @@ spec:
                     nullable: true
                     type: string
                   stable:
-                    description: >-
-                      The last revision that has passed all stages. New Targets get it until their
-                      batch starts.
+                    description: |-
+                      The last revision that has passed all stages. New Targets get it until their batch starts. Empty during a staged
+                      first installation.
                     type: string
                   stage:
                     description: The stage that runs, or has run last.

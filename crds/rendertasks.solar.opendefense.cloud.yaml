@@ -76,10 +76,22 @@ spec:
                   input:
                     description: The rendered releases.
                     properties:
+                      held:
+                        description: >-
+                          The unique names of the Releases that are bound, but are held without an entry
+                          in `releases`.
+                        items:
+                          type: string
+                        type: array
                       releases:
                         additionalProperties:
                           description: A rendered release chart with its address and digest.
                           properties:
+                            borrowedLabels:
+                              description: The keys in `namespaceLabels` that only other Releases set.
+                              items:
+                                type: string
+                              type: array
                             dependsOn:
                               description: The unique names of its dependencies.
                               items:
@@ -94,6 +106,12 @@ spec:
                                 type: string
                               description: "The unbound Releases that depended on it, and may still run: the names of their HelmReleases by unique name."
                               type: object
+                            heldValues:
+                              description: |-
+                                The values from the Target as JSON text, if the entry is held and the userdata has changed since. They take the
+                                place of `targetValues`.
+                              nullable: true
+                              type: string
                             helm:
                               description: Present for Helm charts.
                               nullable: true
@@ -134,9 +152,12 @@ spec:
                               nullable: true
                               type: string
                             identityAssumed:
+                              description: Accepted for compatibility; has no effect. The cluster compares every identity.
+                              type: boolean
+                            inherited:
                               description: >-
-                                Whether the cluster may run the workload with another identity. In that case it
-                                refuses the chart.
+                                Whether the entry comes from a chart that this Target object did not push, and
+                                its Release has not been bound since.
                               type: boolean
                             insecure:
                               default: false
@@ -145,6 +166,11 @@ spec:
                             keep:
                               description: Whether the workload stays when the Release is unbound.
                               type: boolean
+                            maxUninstalls:
+                              description: "`spec.maxUninstalls` of the Release."
+                              maxLength: 32
+                              nullable: true
+                              type: string
                             namespaceLabels:
                               additionalProperties:
                                 type: string
@@ -264,6 +290,48 @@ spec:
                         description: Rendered release charts by unique name.
                         maxProperties: 5000
                         type: object
+                      removed:
+                        description: >-
+                          The workloads that were removed on purpose, the oldest first. The cluster
+                          refuses to lose any other workload.
+                        items:
+                          description: A workload that was removed on purpose.
+                          properties:
+                            afterVersion:
+                              description: >-
+                                The last bootstrap version before the removal. The record does not cover a
+                                workload that a later version contains.
+                              format: int64
+                              type: integer
+                            identity:
+                              description: Its identity, as in its last entry.
+                              maxLength: 1024
+                              type: string
+                            keep:
+                              description: Whether the workload stayed as a plain Helm release.
+                              type: boolean
+                            name:
+                              description: Its unique name.
+                              maxLength: 63
+                              type: string
+                            release:
+                              description: "`NAMESPACE/NAME` of its Release, if that is known."
+                              maxLength: 320
+                              nullable: true
+                              type: string
+                            time:
+                              description: >-
+                                When it was uninstalled without a confirmation. It counts against
+                                `maxUninstalls` for an hour from then.
+                              format: date-time
+                              nullable: true
+                              type: string
+                          required:
+                          - afterVersion
+                          - identity
+                          - name
+                          type: object
+                        type: array
                       userdata:
                         default: {}
                         description: The Target's userdata.
@@ -524,6 +592,11 @@ spec:
                             - CreateReplace
                             nullable: true
                             type: string
+                          disableWait:
+                            description: >-
+                              Whether Helm skips the wait for the workload's objects, for a chart whose
+                              objects never all become ready.
+                            type: boolean
                           driftDetection:
                             description: How Flux treats changes that others make to the workload's objects.
                             nullable: true
@@ -597,6 +670,43 @@ spec:
                                 nullable: true
                                 type: string
                             type: object
+                          healthCheckExprs:
+                            description: How Helm's wait judges custom resources. It needs Flux 2.8 or newer.
+                            items:
+                              description: CEL expressions that judge the objects of one kind.
+                              properties:
+                                apiVersion:
+                                  description: Group and version of the objects.
+                                  maxLength: 320
+                                  minLength: 1
+                                  type: string
+                                current:
+                                  description: True if an object is ready.
+                                  maxLength: 4096
+                                  minLength: 1
+                                  type: string
+                                failed:
+                                  description: True if it has failed.
+                                  maxLength: 4096
+                                  nullable: true
+                                  type: string
+                                inProgress:
+                                  description: True if it is on its way.
+                                  maxLength: 4096
+                                  nullable: true
+                                  type: string
+                                kind:
+                                  description: Their kind.
+                                  maxLength: 63
+                                  minLength: 1
+                                  type: string
+                              required:
+                              - apiVersion
+                              - current
+                              - kind
+                              type: object
+                            maxItems: 64
+                            type: array
                           namespaceLabels:
                             additionalProperties:
                               type: string

@@ -79,6 +79,7 @@ spec:
     name: podinfo-6.7.0
   uniqueName: web
   targetNamespace: web
+  maxUninstalls: 2
   helm:
     releaseName: web
     storageNamespace: web
@@ -98,6 +99,7 @@ spec:
     name: podinfo-6.8.0
   uniqueName: web
   targetNamespace: web
+  maxUninstalls: 2
   helm:
     releaseName: web
     storageNamespace: web
@@ -117,6 +119,7 @@ spec:
     name: podinfo-6.7.1
   uniqueName: probe
   targetNamespace: monitoring
+  maxUninstalls: 2
   helm:
     releaseName: probe
     storageNamespace: monitoring

@@ -17,7 +17,9 @@ spec:
   valuesFromTarget:
     - from: name
       to: ui.message
+  maxUninstalls: 1
   rollout:
+    firstInstall: Staged
     stages:
       - name: canary
         targetSelector:

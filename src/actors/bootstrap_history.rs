@@ -124,12 +124,18 @@ async fn read(
 ) -> Result<Option<(Manifest, Installation)>, OciError> {
     let chart = pull(app, endpoint, repository, &layout::bootstrap_tag(version)).await?;
     let Some((manifest, tgz)) = chart else { return Ok(None) };
-    let Some(chart) = solar_render::read_bootstrap(&tgz) else { return Ok(None) };
+    let Some((chart, record)) = solar_render::read_bootstrap(&tgz).zip(solar_render::read_record(&tgz))
+    else {
+        return Ok(None);
+    };
     let mut releases = Vec::new();
     for (name, release) in &chart.releases {
         let (_, charts) = host::split_repository(&release.repository);
         let is_own = layout::is_for_targets_in(&target.namespace, &charts);
         let mut release = InstalledRelease::of(name, release);
+        if let Some(values) = record.target_values.get(name) {
+            release.note_values(values, None);
+        }
         if let Some(tag) = release.incomplete.clone().filter(|_| is_own)
             && let Some((_, tgz)) = pull(app, endpoint, &charts, &tag).await?
             && let Some(content) = solar_render::read_release(&tgz)
@@ -140,7 +146,8 @@ async fn read(
         }
         releases.push(release);
     }
-    Ok(Some((manifest, Installation { version, chart: chart.name.into(), releases })))
+    let removed = record.removed.iter().map(Into::into).collect();
+    Ok(Some((manifest, Installation { version, chart: chart.name.into(), releases, removed })))
 }
 
 /// Returns the manifest and the packaged chart at a tag, or `None` if there is none that this account may read.

@@ -9,6 +9,7 @@ use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
 use solar_core::labels;
 use solar_core::object::is_domain_name;
+use solar_core::share::Share;
 
 use super::function_runner::FunctionRunnerArgs;
 use crate::actors::app::Options;
@@ -80,6 +81,10 @@ pub struct ControllerArgs {
     /// from it without a Secret, because a renamed or restored binding is back within moments; 2m by default, 0s in `dev`
     #[arg(long, value_parser = duration, value_name = "DURATION")]
     pub removal_delay: Option<Duration>,
+    /// How many Targets may uninstall the workload of one Release within an hour, such as 2 or 10%, unless the Release has
+    /// spec.maxUninstalls. Further ones wait for `confirm-removal`; no limit by default
+    #[arg(long, value_name = "COUNT")]
+    pub max_uninstalls: Option<Share>,
     /// How long to keep a RenderArtifact whose RenderBindings have not been seen yet; 12 times as long if it has no digest,
     /// as during a restore
     #[arg(long, default_value = "5m", value_parser = duration, value_name = "DURATION")]
@@ -308,6 +313,7 @@ impl ControllerArgs {
         options.target.stale_grace = self.stale_grace.unwrap_or(options.target.stale_grace);
         options.target.keep_bootstraps = self.keep_bootstraps.unwrap_or(options.target.keep_bootstraps);
         options.target.removal_delay = self.removal_delay.unwrap_or(options.target.removal_delay);
+        options.target.max_uninstalls = self.max_uninstalls;
         options.target.watched = self.namespaces();
         options.artifact.unbound_grace = self.unbound_grace;
         let unless_off = |interval: Duration| (!interval.is_zero()).then_some(interval);

@@ -7,7 +7,7 @@ use clap::Command;
 /// Each heading with its commands. A command that this build lacks is left out.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("For everyone", &["status", "trace", "ui", "docs", "completions"]),
-    ("For those who release applications", &["plan", "rollout", "render", "package"]),
+    ("For those who release applications", &["plan", "rollout", "confirm-removal", "render", "package"]),
     (
         "For those who run target clusters",
         &["connect", "bootstrap", "agent-account", "agent", "report", "export", "import"],
@@ -63,7 +63,7 @@ mod tests {
     #[test]
     fn the_help_has_the_groups_and_the_options() {
         let help = grouped(Cli::command()).render_help().to_string();
-        for part in ["Usage: solar-controller", "\nFor everyone:\n  status         Show how", "--version"] {
+        for part in ["Usage: solar-controller", "\nFor everyone:\n  status           Show how", "--version"] {
             assert!(help.contains(part), "{part}: {help}");
         }
         assert!(!help.contains("Commands:") && !help.contains("\n  reference"), "{help}");

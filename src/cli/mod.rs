@@ -3,6 +3,7 @@
 pub mod agent;
 pub mod bootstrap;
 pub mod completions;
+pub mod confirm_removal;
 pub mod connect;
 pub mod connect_cluster;
 pub mod crds;
@@ -46,6 +47,7 @@ use self::agent::AgentArgs;
 use self::agent::account::AccountArgs;
 use self::bootstrap::BootstrapArgs;
 use self::completions::CompletionsArgs;
+use self::confirm_removal::ConfirmRemovalArgs;
 use self::connect_cluster::ConnectClusterArgs;
 use self::crds::CrdsArgs;
 use self::debug::DebugArgs;
@@ -107,6 +109,8 @@ pub enum Command {
     /// Follow and steer the staged rollout of a Release
     #[command(subcommand)]
     Rollout(RolloutCommand),
+    /// Let Targets uninstall a workload that they keep for safety, although its Release is no longer bound
+    ConfirmRemoval(ConfirmRemovalArgs),
     /// Connect a cluster that has Flux: create its Target, install the agent, and wait for its report
     Connect(Box<ConnectClusterArgs>),
     /// Print the Flux objects that install the Releases of a Target on its cluster
@@ -191,6 +195,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Ui(args) => return checked(args.check(), || ui::run(&args)),
         Command::Plan(args) => return plan::run(&args),
         Command::Rollout(command) => return rollout::run(&command),
+        Command::ConfirmRemoval(args) => return checked(args.check(), || confirm_removal::run(&args)),
         Command::Connect(args) => {
             return checked(args.target.reference().map(drop), || connect_cluster::run(&args));
         }

@@ -136,6 +136,8 @@ fn count_targets(app: &App) {
     let approvals = states.filter(|it| it.reason == rolled_out::AWAITING_APPROVAL);
     let waited = approvals.map(|it| app.clock.wall().duration_since(it.last_transition_time.0)).max();
     gauge!("solar_rollouts_longest_approval_seconds").set(waited.unwrap_or_default().as_secs_f64());
+    gauge!("solar_targets_awaiting_confirmation")
+        .set(number(cache.targets.count(&IndexKey::AwaitsConfirmation)));
     let delay = cache.installations().longest_delay(app.clock.wall());
     gauge!("solar_targets_longest_installation_seconds").set(delay.as_secs_f64());
     for (reason, wait) in cache.readiness().longest_waits(app.clock.wall()) {

@@ -39,6 +39,7 @@ pub const PAGES: &[Page] = &[
     page!("first-cluster"),
     page!("applications"),
     page!("workloads"),
+    page!("mistakes"),
     page!("discovery"),
     page!("reports"),
     page!("signing"),

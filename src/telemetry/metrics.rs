@@ -201,6 +201,11 @@ pub const FAMILIES: &[Family] = &[
         "The longest time for which a rollout has been AwaitingApproval, or 0. Processes on standby report it, too.",
     ),
     gauge(
+        "solar_targets_awaiting_confirmation",
+        &[],
+        "Targets that keep an unbound workload until `confirm-removal` is run. Processes on standby report it, too.",
+    ),
+    gauge(
         "solar_targets_installed",
         &["installed", "reason"],
         "Targets with a report, by status and reason of their Installed condition. Processes on standby report it, too.",

@@ -128,9 +128,9 @@ fn without_a_record_the_guard_refuses_another_identity_and_its_command_resolves_
     story.controller.start();
     assert_eq!(story.follow("edge"), ["refused app=app/release-blue/app/guard-apps/app"]);
 
-    let command = story.refusal().unwrap();
-    assert!(command.starts_with("annotate target edge -n guard --overwrite "), "{command}");
-    story.kubectl(&command.split(' ').collect::<Vec<_>>());
+    let message = story.refusal().unwrap();
+    assert!(message.contains("kubectl annotate target edge -n guard --overwrite "), "{message}");
+    story.obey("kubectl");
     assert_eq!(story.follow("edge"), NOTHING);
     story.edit("Release", "green", json!({ "values": { "message": "two" } }));
     assert_eq!(story.follow("edge"), [UPGRADED]);
@@ -154,6 +154,75 @@ fn the_guard_refuses_a_rollback_to_the_time_before_a_workload_was_moved() {
     });
     assert_eq!(story.install(&charts[0]), ["refused app=app/release-blue/app/moved-second/app"]);
     assert_eq!(story.install(&charts[1]), NOTHING);
+}
+
+#[test]
+fn the_guard_refuses_a_chart_that_lacks_a_workload_until_its_removal_is_confirmed() {
+    let Some(mut story) = Story::new("absent") else { return };
+    for name in ["db", "web"] {
+        story.create_release(name, json!({ "uniqueName": name, "values": { "name": name } }));
+        story.bind("edge", name);
+    }
+    story.controller.start();
+    story.connect("edge", &story.next_chart("edge"));
+
+    story.delete("Target", "edge");
+    story.until_none("RenderArtifact");
+    story.until_none("RenderTask");
+    story.delete("ReleaseBinding", "edge-db");
+    story.controller.stop();
+    story.create_target("edge", &[]);
+    story.controller.start();
+    assert_eq!(story.follow("edge"), ["refused"]);
+
+    story.obey("solar-controller");
+    assert_eq!(story.follow("edge"), ["uninstalled bootstrap-db-app: removed"]);
+}
+
+#[test]
+fn the_guard_refuses_a_lower_version_unless_the_cluster_is_pinned() {
+    let Some((mut story, first)) = running("lower") else { return };
+    story.is_pinned = false;
+    story.create_release("db", json!({ "uniqueName": "db" }));
+    story.bind("edge", "db");
+    let second = story.next_chart("edge");
+    assert_eq!(story.install(&second), ["installed bootstrap-db-app"]);
+    assert_eq!(story.install(&first), ["refused"]);
+
+    story.obey("kubectl");
+    story.skip(&second);
+    assert_eq!(story.follow("edge"), NOTHING);
+    story.is_pinned = true;
+    assert_eq!(story.install(&first), ["uninstalled bootstrap-db-app: removed"]);
+}
+
+#[test]
+fn a_held_release_keeps_its_workload_while_another_is_upgraded() {
+    let Some((mut story, _)) = running("held") else { return };
+    story.edit("Target", "edge", json!({ "userdata": { "size": "large" } }));
+    let from_target = json!([{ "from": "userdata.size", "to": "size" }]);
+    story.create_release(
+        "db",
+        json!({ "uniqueName": "db", "values": { "name": "db" }, "valuesFromTarget": from_target }),
+    );
+    story.bind("edge", "db");
+    story.until("db is in the chart", || {
+        story
+            .items("/apis/solar.opendefense.cloud/v1alpha1/namespaces/held/rendertasks")
+            .iter()
+            .any(|task| task["spec"]["bootstrap"]["input"]["releases"]["db"].is_object())
+    });
+    assert_eq!(story.follow("edge"), ["installed bootstrap-db-app"]);
+
+    story.edit("Target", "edge", json!({ "userdata": { "size": null } }));
+    story.until_condition("Release", "db", "Deliverable", "Held");
+    story.until_condition("Target", "edge", "BootstrapReady", "Ready");
+    assert_eq!(story.resume("edge"), NOTHING);
+    let chart = story.get("Target", "edge")["status"]["chartURL"].take();
+    story.edit("Release", "blue", json!({ "values": { "message": "two" } }));
+    story.until("there is a new chart", || story.get("Target", "edge")["status"]["chartURL"] != chart);
+    assert_eq!(story.resume("edge"), [UPGRADED]);
+    assert_eq!(story.values("db")["size"], "large");
 }
 
 #[test]
@@ -211,6 +280,11 @@ fn upgrading_from_template_2_keeps_every_object_and_makes_no_helm_revision_of_a_
 #[test]
 fn upgrading_from_template_3_keeps_every_object_and_makes_no_helm_revision_of_a_workload() {
     upgrade_from("template-3");
+}
+
+#[test]
+fn upgrading_from_template_4_keeps_every_object_and_makes_no_helm_revision_of_a_workload() {
+    upgrade_from("template-4");
 }
 
 /// Each wait has a deadline below Flux's timeout of five minutes. With `--nocapture`, it prints the figures for

@@ -162,3 +162,24 @@ fn an_upgrade_of_the_controller_during_a_rollout_restarts_no_pod_and_the_approva
     assert_eq!(story.rollout("approve"), (Some(0), "Revision r2c0bba45d may enter stage late.\n".to_owned()));
     assert_eq!(story.follow("late"), ["upgraded bootstrap-app-app"]);
 }
+
+#[test]
+fn an_upgrade_of_the_controller_during_a_rollout_and_a_removal_changes_no_workload() {
+    let Some(mut story) = Story::modelled_empty("open-removal") else { return };
+    story.push_fixtures("open-removal");
+    story.create_fixtures();
+    let chart = |version| format!("oci://{HOST}/open-removal/bootstrap-late:v0.0.{version}");
+    let installed = ["app", "cache", "db"].map(|name| format!("installed bootstrap-{name}-app"));
+    assert_eq!(story.connect("late", &chart(1)), installed);
+    assert_eq!(story.install(&chart(2)), NOTHING);
+
+    story.controller.start();
+    assert_eq!(story.follow("late"), NOTHING);
+    assert_eq!(story.report("late"), ["app is Installed", "cache is Installed", "db is handed over"]);
+    assert_eq!(story.follow("late"), NOTHING);
+    assert_eq!(story.report("late"), ["app is Installed", "cache is Installed"]);
+    assert_eq!(story.rollout("approve"), (Some(0), "Revision r1417b4adb may enter stage late.\n".to_owned()));
+    assert_eq!(story.follow("late"), ["upgraded bootstrap-app-app"]);
+    story.delete("ReleaseBinding", "late-cache");
+    assert_eq!(story.follow("late"), ["uninstalled bootstrap-cache-app: removed"]);
+}

@@ -11,7 +11,7 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use flux_model::{Charts, Event, Reference, Workload};
+use flux_model::{Charts, Event, Reference, Refusal, Workload};
 use http::Method;
 use oci_registry::{Endpoint, HttpOptions, RegistryClient};
 use serde_json::{Value, json};
@@ -63,12 +63,12 @@ impl Servers {
     fn shared() -> Option<&'static Self> {
         static SHARED: OnceLock<Option<Servers>> = OnceLock::new();
         // Each HelmRelease of an earlier template occupies a worker while it waits for its workload.
-        SHARED.get_or_init(|| Self::start(&["--concurrent=32", "--requeue-dependency=2s"])).as_ref()
+        test_bed::shared(&SHARED, || Self::start(&["--concurrent=32", "--requeue-dependency=2s"]))
     }
 
     fn with_default_workers() -> Option<&'static Self> {
         static SHARED: OnceLock<Option<Servers>> = OnceLock::new();
-        SHARED.get_or_init(|| Self::start(&[])).as_ref()
+        test_bed::shared(&SHARED, || Self::start(&[]))
     }
 
     /// `flags` are those of helm-controller.
@@ -89,7 +89,7 @@ impl Servers {
         {
             push_workload(&helm, &registry, name, version);
         }
-        let Some(helm_controller) = test_bed::tool("helm-controller") else {
+        let Some(helm_controller) = test_bed::optional_tool("helm-controller") else {
             return Some(Self { cluster, registry, kubectl, helm, flux: None });
         };
 
@@ -206,6 +206,8 @@ pub struct Story {
     client: kube::Client,
     /// The controller for this namespace. A story starts it when its objects are in place.
     pub controller: Process,
+    /// Whether the OCIRepository names each chart by its digest, and not by the range of versions.
+    pub is_pinned: bool,
     model: flux_model::Cluster,
     left_behind: Vec<Workload>,
     /// The digest of the bootstrap chart that the cluster was given last.
@@ -271,6 +273,7 @@ impl Story {
             remote,
             client,
             controller: with_registry(controller, &servers.registry),
+            is_pinned: true,
             model: flux_model::Cluster::in_namespace(namespace),
             left_behind: Vec::new(),
             followed: String::new(),
@@ -517,11 +520,7 @@ impl Story {
             assert!(is_same && !now.is_empty(), "{workload:?} has lost its Pods with {chart}");
         }
 
-        let refused = events.iter().find_map(|event| match event {
-            Event::Refused { identities } => Some(identities.clone()),
-            _ => None,
-        });
-        assert_eq!(self.refusal().map(|command| stated_identities(&command)), refused);
+        assert_eq!(self.refusal().map(|message| understood(&message)), self.model.refusal().map(essence));
         events.iter().map(Event::to_string).collect()
     }
 
@@ -630,6 +629,24 @@ impl Story {
         String::from_utf8(printed.stdout).unwrap()
     }
 
+    /// Runs a command from the message of a refusal. It must succeed.
+    pub fn obey(&self, program: &str) {
+        let message = self.refusal().unwrap();
+        let line = message.rsplit_once(&format!("{program} ")).unwrap().1.split('`').next().unwrap();
+        let arguments = shlex::split(line).unwrap();
+        if program == "kubectl" {
+            return self.kubectl(&arguments.iter().map(String::as_str).collect::<Vec<_>>());
+        }
+        let mut command = crate::program::program();
+        let ran = command
+            .args(arguments)
+            .arg("--kubeconfig")
+            .arg(self.servers.cluster.kubeconfig(ADMIN))
+            .output()
+            .unwrap();
+        assert!(ran.status.success(), "{ran:?}");
+    }
+
     /// Runs `rollout ACTION` for the Release `web`, and returns its exit code and output.
     pub fn rollout(&self, action: &str) -> (Option<i32>, String) {
         let mut command = crate::program::program();
@@ -678,8 +695,14 @@ impl Story {
     fn hand_over(&mut self, chart: &str) -> Vec<Event> {
         let (url, tag) = chart.rsplit_once(':').unwrap();
         let (digest, tgz) = self.remote.chart(url, tag).unwrap_or_else(|| panic!("{chart} does not exist"));
-        let source = json!({ "suspend": false, "url": url, "ref": { "semver": null, "digest": digest } });
-        self.edit("OCIRepository", "bootstrap", source);
+        let reference = if self.is_pinned {
+            json!({ "semver": null, "semverFilter": null, "digest": digest })
+        } else {
+            // To Flux, the registry then has no other tag.
+            json!({ "semver": ">=0.0.1", "semverFilter": format!("^{tag}$"), "digest": null })
+        };
+        self.edit("OCIRepository", "bootstrap", json!({ "suspend": false, "url": url, "ref": reference }));
+        self.model.pin(self.is_pinned);
         (self.seen, self.followed) = (digest.clone(), digest);
         let events = self.model.install(&tgz, &self.remote);
         self.left_behind.extend(events.iter().filter_map(|event| match event {
@@ -716,7 +739,7 @@ impl Story {
         })
     }
 
-    /// Returns the arguments of the kubectl command that the guard of the current chart has printed.
+    /// Returns the message with which the guard has refused the current chart.
     pub fn refusal(&self) -> Option<String> {
         let status = self.get("HelmRelease", "bootstrap")["status"].take();
         if status["lastAttemptedRevisionDigest"] != *self.followed {
@@ -725,7 +748,8 @@ impl Story {
         let version = status["lastAttemptedRevision"].as_str()?;
         let messages = status["conditions"].as_array()?.iter().filter_map(|it| it["message"].as_str());
         let mut current = messages.filter(|message| message.contains(version));
-        current.find_map(|message| Some(message.split_once("kubectl ")?.1.lines().next()?.to_owned()))
+        current
+            .find_map(|message| Some(message.split_once("Nothing was changed")?.1.lines().next()?.to_owned()))
     }
 
     fn config_maps(&self) -> Vec<Value> {
@@ -788,9 +812,28 @@ fn sorted(workloads: impl Iterator<Item = Running>) -> Vec<Running> {
 }
 
 /// Returns the identities in the command of the guard, by unique name.
-fn stated_identities(command: &str) -> BTreeMap<String, String> {
-    let pairs = command
-        .split(' ')
-        .filter_map(|word| word.strip_prefix("identity.solar.opendefense.cloud/")?.split_once('='));
-    pairs.map(|(name, identity)| (name.to_owned(), identity.to_owned())).collect()
+/// Returns the kind of a refusal, and what its message names.
+fn understood(message: &str) -> (&'static str, BTreeSet<String>) {
+    let words: Vec<&str> = message.split([' ', '`']).collect();
+    let after = |key: &str| words.windows(2).filter(|it| it[0] == key).map(|it| it[1].to_owned()).collect();
+    if message.contains("under other names") {
+        let stated = words.iter().filter_map(|word| word.strip_prefix("identity.solar.opendefense.cloud/"));
+        ("other names", stated.map(str::to_owned).collect())
+    } else if let Some((_, rest)) = message.split_once("the cluster runs version ") {
+        ("lower version", rest.split('.').take(1).map(str::to_owned).collect())
+    } else {
+        ("no record", after("--identity"))
+    }
+}
+
+/// As [`understood`], for a refusal of the model.
+fn essence(refusal: &Refusal) -> (&'static str, BTreeSet<String>) {
+    match refusal {
+        Refusal::OtherNames(running) => {
+            ("other names", running.iter().map(|(name, it)| format!("{name}={it}")).collect())
+        }
+        Refusal::LowerVersion(running) => ("lower version", [running.to_string()].into()),
+        Refusal::NoRecord(missing) => ("no record", missing.values().cloned().collect()),
+        _ => panic!("{refusal:?}"),
+    }
 }

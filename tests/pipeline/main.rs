@@ -24,6 +24,7 @@ mod jobs;
 mod labels;
 mod large_targets;
 mod limits;
+mod mistakes;
 mod namespace_deletion;
 mod ordinary_days;
 mod orphans;

@@ -6,6 +6,7 @@ use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use oci_embedded::{Access, RegistryOperation};
 use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
+use solar_controller::cli::dev::cluster::StoredCharts;
 
 use crate::registry_problems::known_tags;
 use crate::restore::{KINDS, backed_up};
@@ -81,7 +82,7 @@ async fn create(sim: &Simulation, objects: Vec<Value>, pause: Duration) {
 }
 
 #[test]
-fn changes_during_a_weekend_without_a_controller_lead_to_one_new_version() {
+fn changes_during_a_weekend_without_a_controller_lead_to_one_new_version_and_one_for_the_removal() {
     on_paused_time(|| async {
         let mut sim = ready().await;
         let friday = sim.tags();
@@ -98,7 +99,7 @@ fn changes_during_a_weekend_without_a_controller_lead_to_one_new_version() {
         sim.running = start_at(&sim.server, &sim.store, defaults(), "monday", monday);
         pass(MINUTE * 10).await;
         assert_installs(&sim, &["api", "queue", "web"]);
-        assert_eq!(version(&sim, "one"), 2);
+        assert_eq!(version(&sim, "one"), 3);
         assert!(is_ready(&sim, "three") && sim.tags().is_superset(&friday), "{}", sim.describe());
         assert!(tags_of(&sim, "fleet/bootstrap-two").is_empty());
         assert_eq!(sim.server.count("Release"), 3);
@@ -158,8 +159,13 @@ fn a_slow_restore_in_any_order_uninstalls_nothing() {
             create(&sim, manifests(&old, &kinds), MINUTE).await;
             pass(MINUTE * 6).await;
             assert_installs(&sim, &RELEASES);
-            // The only new chart, if there is one, is the complete one.
-            assert!(tags_of(&sim, BOOTSTRAP).len() <= 2, "{kinds:?}: {:?}", sim.tags());
+            let charts = StoredCharts(vec![&sim.store]);
+            for ((repository, tag), digest) in
+                sim.store.all_tags().iter().filter(|((it, _), _)| it == BOOTSTRAP)
+            {
+                let chart = solar_render::read_bootstrap(&charts.chart(repository, digest).unwrap()).unwrap();
+                assert_eq!(chart.releases.keys().collect::<Vec<_>>(), RELEASES, "{kinds:?}: {tag}");
+            }
             sim.shut_down().await;
         });
     }

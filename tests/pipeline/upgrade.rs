@@ -252,12 +252,12 @@ fn a_target_namespace_that_changed_while_no_controller_ran_is_held_back_until_it
     for_each_fleet(Some(json!({ "targetNamespace": "moved" })), |mut fleet| async move {
         assert_eq!(fleet.settle().await, NOTHING);
         fleet.assert_held_back("spec.targetNamespace");
-        assert_eq!(fleet.clusters.versions(), [1, 1]);
+        assert_eq!(fleet.clusters.versions(), [2, 2]);
 
         let running = format!("{}-apps", fleet.clusters.namespace);
         fleet.edit("web", json!({ "targetNamespace": running })).await;
         assert_eq!(fleet.settle().await, NOTHING);
-        fleet.assert_ready([2, 2]);
+        fleet.assert_ready([3, 3]);
     });
 }
 

@@ -170,6 +170,8 @@ fn a_takeover_by_priority_its_rollback_and_its_end_upgrade_in_place() {
     story(|mut edge| async move {
         edge.take_over().await;
         let [(_, first), (_, second)] = &edge.versions()[..] else { panic!("{:?}", edge.versions()) };
+        assert_eq!(edge.install(first), ["refused"]);
+        edge.cluster.pin(true);
         assert_eq!([edge.install(first), edge.install(second)], [UPGRADED, UPGRADED]);
         edge.restart();
         edge.edit("next", json!({ "values": { "more": 1 } })).await;
@@ -269,6 +271,7 @@ fn another_namespace_is_held_back_until_the_release_was_unbound() {
         assert_eq!(edge.follow().await, ["installed bootstrap-web-web"]);
         assert_eq!(edge.cluster.workloads().next().unwrap().namespace, "moved");
         let (_, first) = edge.versions().remove(0);
+        edge.cluster.pin(true);
         assert_eq!(edge.install(&first), ["refused web=web/release-web/web/moved/web"], "a rollback");
     });
 }
@@ -349,6 +352,10 @@ fn without_any_record_the_cluster_refuses_other_names_until_they_are_stated() {
         edge.delete_target().await;
         edge.restart();
         edge.create_target(&[]);
+        assert_eq!(edge.follow().await, ["refused"], "its version is lower");
+        edge.sim
+            .patch("targets", "fleet", "one/status", json!({ "status": { "bootstrapVersion": 3 } }))
+            .await;
         assert_eq!(edge.follow().await, ["refused web=web/release-web/web/web/web"]);
         let stated = json!({ "identity.solar.opendefense.cloud/web": "web/release-web/web/web/web" });
         edge.sim.patch("targets", "fleet", "one", json!({ "metadata": { "annotations": stated } })).await;
@@ -387,7 +394,7 @@ fn a_renamed_target_continues_the_workloads_whether_the_former_one_exists_or_not
 }
 
 #[test]
-fn the_cluster_refuses_other_names_for_a_release_that_is_bound_to_a_renamed_target_later() {
+fn a_renamed_target_keeps_the_workload_of_a_release_that_is_bound_to_it_later() {
     story(|mut edge| async move {
         edge.take_over().await;
         edge.target = "two";
@@ -397,7 +404,8 @@ fn the_cluster_refuses_other_names_for_a_release_that_is_bound_to_a_renamed_targ
         edge.sim.until("the Target is ready", |sim| is_ready(sim, "two")).await;
         edge.seen.extend(edge.versions().into_iter().map(|(_, digest)| digest));
         edge.bind("next");
-        assert_eq!(edge.follow().await, ["refused web=web/release-web/web/web/web"]);
+        assert_eq!(edge.follow().await, ["installed bootstrap-db-web"]);
+        assert_eq!(edge.cluster.workloads().count(), 2);
     });
 }
 
@@ -523,7 +531,7 @@ fn pull_settings_of_a_registry_reach_both_charts_and_touch_no_workload() {
 fn an_outdated_crd_is_reported_instead_of_dropping_the_identities() {
     story(|mut edge| async move {
         let crd = solar_api::crds().into_iter().find(|crd| crd.spec.names.kind == "RenderTask").unwrap();
-        let outdated = serde_json::to_string(&crd).unwrap().replace("\"identityAssumed\"", "\"other\"");
+        let outdated = serde_json::to_string(&crd).unwrap().replace("\"identity\"", "\"other\"");
         edge.sim.server.apply_crd(serde_json::from_str::<Value>(&outdated).unwrap()).unwrap();
         edge.edit("web", json!({ "values": { "more": 1 } })).await;
         assert_eq!(edge.follow().await, NOTHING);

@@ -105,12 +105,13 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
 }
 
 /// The modules of `solar_api::conditions`, with an object that has the condition.
-const CONDITIONS: [(&str, &str, &str); 21] = [
+const CONDITIONS: [(&str, &str, &str); 22] = [
     ("accepted", "ReleaseBinding", "Accepted"),
     ("available", "ComponentVersion", "Available"),
     ("bootstrap_ready", "Target", "BootstrapReady"),
     ("chart_available", "ComponentVersion", "ChartAvailable"),
     ("component_version_resolved", "Release", "ComponentVersionResolved"),
+    ("deliverable", "Release", "Deliverable"),
     ("discovered", "Component", "Discovered"),
     ("installed", "Target", "Installed"),
     ("oci_cleanup", "RenderArtifact", "OCICleanup"),

@@ -2,11 +2,13 @@
 //! API server and the registries fail, and the controller is killed at any point and restarted. The invariants are
 //! checked after every step. When the faults stop, everything must converge.
 //!
-//! Each seed tells two stories: `fleet` in [`story`], and [`rollouts`]. `make sim SEED=n` replays a seed, and `STORY`
+//! Each seed tells three stories: `fleet` in [`story`], [`rollouts`] and [`teams`]. `make sim SEED=n` replays a seed, and `STORY`
 //! selects one of them.
 
 mod backup;
 mod clusters;
+#[path = "../support/components.rs"]
+mod components;
 mod deletions;
 mod descriptors;
 mod fleet;
@@ -27,7 +29,9 @@ mod signing;
 mod story;
 #[path = "../support/mod.rs"]
 mod support;
+mod teams;
 mod trace;
+mod weather;
 
 use std::num::NonZeroUsize;
 use std::process::Command;
@@ -45,6 +49,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
 const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41, 2148];
+/// The same for the story of teams.
+const TEAM_SEEDS: &[u64] = &[0, 1, 2, 3];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 
@@ -56,6 +62,7 @@ fn number(variable: &str) -> Option<u64> {
 enum Story {
     Fleet,
     Rollouts,
+    Teams,
 }
 
 impl Story {
@@ -63,15 +70,16 @@ impl Story {
         match self {
             Self::Fleet => "fleet",
             Self::Rollouts => "rollouts",
+            Self::Teams => "teams",
         }
     }
 
-    /// Returns the story in `STORY`, or both.
+    /// Returns the story in `STORY`, or all.
     fn selected() -> Vec<Self> {
         let wanted = std::env::var("STORY").unwrap_or_default();
-        let mut stories = vec![Self::Fleet, Self::Rollouts];
+        let mut stories = vec![Self::Fleet, Self::Rollouts, Self::Teams];
         stories.retain(|story| wanted.is_empty() || story.name() == wanted);
-        assert!(!stories.is_empty(), "there is no story {wanted}: set STORY to fleet or rollouts");
+        assert!(!stories.is_empty(), "there is no story {wanted}: set STORY to fleet, rollouts or teams");
         stories
     }
 
@@ -80,6 +88,7 @@ impl Story {
         match self {
             Self::Fleet => story::run(seed, keep).map(|report| format!("{:?}", report.summary)),
             Self::Rollouts => rollouts::run(seed),
+            Self::Teams => teams::run(seed),
         }
     }
 }
@@ -93,6 +102,12 @@ fn known_seeds_converge() {
 #[test]
 fn known_seeds_keep_the_promises_of_rollouts() {
     let failed = all(&[Story::Rollouts], ROLLOUT_SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_keep_the_mistakes_of_teams_small() {
+    let failed = all(&[Story::Teams], TEAM_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 

@@ -11,12 +11,17 @@ use sha2::{Digest as _, Sha256};
 
 use crate::Reference;
 
+/// The name of the top HelmRelease.
+pub(crate) const BOOTSTRAP: &str = "bootstrap";
+
 /// The name of a chart, and its values.yaml.
 #[derive(Debug)]
 pub(crate) struct Chart<V> {
     pub(crate) name: String,
     /// The number in the version of a bootstrap chart.
     pub(crate) version: Option<u64>,
+    /// The last word of the description, which names the Target of a bootstrap chart.
+    pub(crate) target: String,
     pub(crate) values: V,
 }
 
@@ -25,6 +30,8 @@ struct Metadata {
     name: String,
     #[serde(default)]
     version: String,
+    #[serde(default)]
+    description: String,
 }
 
 /// The values.yaml of a bootstrap chart.
@@ -33,6 +40,9 @@ pub(crate) struct BootstrapValues {
     pub(crate) releases: BTreeMap<String, Entry>,
     #[serde(default, rename = "userdataJSON")]
     pub(crate) userdata: String,
+    /// Null before template 5.
+    #[serde(default, rename = "recordJSON", deserialize_with = "json_text")]
+    pub(crate) record: Value,
 }
 
 /// A release in a bootstrap chart. Templates 1 and 2 only have its source.
@@ -109,9 +119,10 @@ impl<V: DeserializeOwned> Chart<V> {
             };
             entry.read_to_string(text).ok()?;
         }
-        let Metadata { name, version } = serde_saphyr::from_str(&metadata).ok()?;
+        let Metadata { name, version, description } = serde_saphyr::from_str(&metadata).ok()?;
         let version = version.strip_prefix("v0.0.").and_then(|number| number.parse().ok());
-        Some(Self { name, version, values: serde_saphyr::from_str(&values).ok()? })
+        let target = description.rsplit(' ').next().unwrap_or_default().to_owned();
+        Some(Self { name, version, target, values: serde_saphyr::from_str(&values).ok()? })
     }
 }
 
@@ -148,4 +159,9 @@ pub(crate) fn object_name(release: &str, part: &str) -> String {
     }
     let hash = Sha256::digest(&full).iter().take(5).fold(0_u64, |hash, byte| (hash << 8) | u64::from(*byte));
     format!("{}-{hash:010x}", full[..full.floor_char_boundary(42)].trim_matches(['-', '.']))
+}
+
+/// Returns the name of the middle HelmRelease for an entry of a bootstrap chart.
+pub(crate) fn middle_name(unique_name: &str, entry: &Entry) -> String {
+    object_name(BOOTSTRAP, entry.name.as_deref().unwrap_or(unique_name))
 }

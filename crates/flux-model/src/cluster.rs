@@ -5,12 +5,10 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use crate::chart::{BootstrapValues, Chart, Entry, ReleaseValues, object_name};
+use crate::chart::{BOOTSTRAP, BootstrapValues, Chart, Entry, ReleaseValues, middle_name, object_name};
 use crate::event::{Cause, Event, HelmName, Workload};
+use crate::guard::{self, Refusal};
 use crate::{Charts, Reference};
-
-/// The name of the top HelmRelease.
-const BOOTSTRAP: &str = "bootstrap";
 
 /// A cluster with the objects that `solar-controller bootstrap` prints.
 #[derive(Clone, Debug)]
@@ -25,6 +23,9 @@ pub struct Cluster {
     installations: u64,
     /// Why the charts of workloads could not be fetched in the last call, by unique name.
     unfetched: BTreeMap<String, String>,
+    /// Whether a person has chosen the version of the bootstrap chart.
+    is_pinned: bool,
+    refusal: Option<Refusal>,
     /// The events of the current call.
     events: Vec<Event>,
 }
@@ -54,6 +55,8 @@ struct Bootstrap {
     tgz: Vec<u8>,
     chart: String,
     version: Option<u64>,
+    /// Its Target, from template 5 on.
+    target: Option<String>,
     /// The unique name for each of its HelmReleases.
     middles: BTreeMap<String, String>,
 }
@@ -150,6 +153,8 @@ impl Cluster {
             plain: BTreeMap::new(),
             installations: 0,
             unfetched: BTreeMap::new(),
+            is_pinned: false,
+            refusal: None,
             events: Vec::new(),
         }
     }
@@ -169,6 +174,17 @@ impl Cluster {
     pub fn install_plain(&mut self, name: HelmName, workload: Workload) {
         self.installations += 1;
         self.plain.insert(name, Workload { uid: self.installations, revision: 1, ..workload });
+    }
+
+    /// Pins the OCIRepository of the bootstrap chart to a tag, or lets it follow the highest version again. Only a pinned
+    /// cluster goes back to a lower version.
+    pub fn pin(&mut self, is_pinned: bool) {
+        self.is_pinned = is_pinned;
+    }
+
+    /// Returns why the guard has refused the chart of the last [`Self::install`].
+    pub fn refusal(&self) -> Option<&Refusal> {
+        self.refusal.as_ref()
     }
 
     /// Returns the version of the installed bootstrap chart.
@@ -213,6 +229,7 @@ impl Cluster {
     /// what has failed or waits. Where the real Flux has a race, the model takes the order that deletes more.
     pub fn install(&mut self, bootstrap: &[u8], charts: &impl Charts) -> Vec<Event> {
         self.unfetched.clear();
+        self.refusal = None;
         let is_installed = self.bootstrap.as_ref().is_some_and(|installed| installed.tgz == bootstrap);
         let obsolete = if is_installed { Vec::new() } else { self.upgrade_bootstrap(bootstrap) };
         let middles = self.bootstrap.iter().flat_map(|installed| installed.middles.keys());
@@ -228,23 +245,28 @@ impl Cluster {
 
     /// Writes the middle HelmReleases of a chart. Returns those that only the previous chart has.
     fn upgrade_bootstrap(&mut self, tgz: &[u8]) -> Vec<(String, Cause)> {
-        let Some(Chart { name: chart, version, values }) = Chart::<BootstrapValues>::read(tgz) else {
+        let Some(chart) = Chart::<BootstrapValues>::read(tgz) else {
             self.fail(BOOTSTRAP, "");
             return Vec::new();
         };
         // This happens before the templates run, so the guard cannot prevent it.
-        if let Some(renamed) = self.bootstrap.take_if(|installed| installed.chart != chart) {
+        if let Some(renamed) = self.bootstrap.take_if(|installed| installed.chart != chart.name) {
             for name in renamed.middles.keys() {
                 self.delete(name, BOOTSTRAP, Cause::IdentityChanged);
             }
         }
-        let identities =
-            self.guard(&values, self.bootstrap.as_ref().is_some_and(|installed| installed.version > version));
-        if !identities.is_empty() {
+        self.refusal = guard::check(&chart, &self.as_the_guard_sees_it(), self.is_pinned);
+        if let Some(refusal) = &self.refusal {
+            let identities = match refusal {
+                Refusal::OtherNames(identities) => identities.clone(),
+                Refusal::LowerVersion(_) | Refusal::NoRecord(_) => BTreeMap::new(),
+            };
             self.events.push(Event::Refused { identities });
             return Vec::new();
         }
 
+        let Chart { name: chart, version, target, values } = chart;
+        let target = (!values.record.is_null()).then_some(target);
         let userdata: Arc<str> = values.userdata.into();
         let names: BTreeMap<String, String> =
             values.releases.iter().map(|(it, entry)| (it.clone(), middle_name(it, entry))).collect();
@@ -263,33 +285,25 @@ impl Cluster {
             (name, if names.contains_key(&unique_name) { Cause::IdentityChanged } else { Cause::Removed })
         });
         let obsolete = obsolete.collect();
-        self.bootstrap = Some(Bootstrap { tgz: tgz.to_vec(), chart, version, middles });
+        self.bootstrap = Some(Bootstrap { tgz: tgz.to_vec(), chart, version, target, middles });
         obsolete
     }
 
-    /// Returns the running identities that differ from assumed ones, or from any in a rollback, as `guard.yaml` does.
-    fn guard(&self, values: &BootstrapValues, is_rollback: bool) -> BTreeMap<String, String> {
-        let middles = || {
-            self.objects.iter().filter_map(|(name, object)| match &object.spec {
-                Spec::Middle(middle) => Some((name, middle, &object.installed)),
-                Spec::Inner(_) => None,
-            })
-        };
-        let differs = |(unique_name, entry): (&String, &Entry)| {
-            let assumed = entry.identity.as_deref().filter(|_| entry.assumed || is_rollback)?;
-            let wanted = middle_name(unique_name, entry);
-            let (_, middle, installed) = middles()
-                .find(|(name, ..)| **name == wanted)
-                .or_else(|| middles().rfind(|(_, middle, _)| middle.unique_name == *unique_name))?;
-            let running = middle.entry.identity.clone().unwrap_or_else(|| {
-                let mut parts = assumed.split('/').skip(1);
-                let chart = parts.next().unwrap_or_default();
-                let chart = installed.as_ref().map_or(chart, Installed::chart_name);
-                [&middle.unique_name, chart].into_iter().chain(parts.take(3)).collect::<Vec<_>>().join("/")
-            });
-            (running != assumed).then(|| (unique_name.clone(), running))
-        };
-        values.releases.iter().filter_map(differs).collect()
+    fn as_the_guard_sees_it(&self) -> guard::Installed<'_> {
+        let middles = self.objects.iter().filter_map(|(name, object)| match &object.spec {
+            Spec::Middle(middle) => Some(guard::Running {
+                name,
+                unique_name: &middle.unique_name,
+                identity: middle.entry.identity.as_deref(),
+                chart: object.installed.as_ref().map(Installed::chart_name),
+            }),
+            Spec::Inner(_) => None,
+        });
+        guard::Installed {
+            version: self.version(),
+            target: self.bootstrap.as_ref().and_then(|installed| installed.target.as_deref()),
+            middles: middles.collect(),
+        }
     }
 
     /// Reconciles a middle HelmRelease, after those of its dependencies that are still `pending`.
@@ -479,10 +493,6 @@ impl Cluster {
     fn fail(&mut self, name: &str, url: &str) {
         self.events.push(Event::Failed { helm_release: name.to_owned(), url: url.to_owned() });
     }
-}
-
-fn middle_name(unique_name: &str, entry: &Entry) -> String {
-    object_name(BOOTSTRAP, entry.name.as_deref().unwrap_or(unique_name))
 }
 
 /// Returns the inner HelmRelease in the release chart of `middle`, and whether Helm has to install or upgrade that chart.

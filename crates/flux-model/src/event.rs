@@ -66,7 +66,8 @@ pub enum Event {
     Uninstalled(Workload, Cause),
     /// The objects of the workload that was just uninstalled stay for good, because Helm looked in the new namespace.
     LeftBehind(Workload),
-    /// The guard of the bootstrap chart has failed, so nothing has changed.
+    /// The guard of the bootstrap chart has failed, so nothing has changed. [`Cluster::refusal`](crate::Cluster::refusal)
+    /// says why.
     Refused {
         /// The identities that its message tells the user to state, by unique name.
         identities: BTreeMap<String, String>,

@@ -10,7 +10,7 @@
 //! - It upgrades an existing Helm release in place, and keeps the Helm release of a suspended HelmRelease that is deleted.
 //! - A workload is only installed or upgraded while its dependencies are current and ready, as from Flux 2.7 on.
 //!
-//! The model does not run Helm. It reads Chart.yaml and values.yaml, and knows what the templates of versions 1 to 4 make
+//! The model does not run Helm. It reads Chart.yaml and values.yaml, and knows what the templates of versions 1 to 5 make
 //! of them. It shares no code with the renderer, so that it can find the renderer's mistakes. It has no I/O and no clock,
 //! and therefore no drift correction. Values always arrive as written, although templates 1 and 2 lost some. It knows no
 //! objects, so it leaves out hooks, tests, ownership and `valuesFrom`.
@@ -20,6 +20,7 @@
 mod chart;
 mod cluster;
 mod event;
+mod guard;
 mod mirror;
 
 use bytes::Bytes;
@@ -27,6 +28,7 @@ use serde::Deserialize;
 
 pub use cluster::{Cluster, Release};
 pub use event::{Cause, Event, HelmName, Workload};
+pub use guard::Refusal;
 pub use mirror::Mirror;
 
 /// The `ref` of an OCIRepository. The digest takes precedence.

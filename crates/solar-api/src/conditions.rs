@@ -37,6 +37,7 @@ pub const REQUIRED: &[&str] = &[
     available::TYPE,
     bootstrap_ready::TYPE,
     component_version_resolved::TYPE,
+    deliverable::TYPE,
     package_revision::RENDERED,
     registry_resolved::TYPE,
     release_resolved::TYPE,
@@ -183,7 +184,7 @@ pub mod ready {
     ];
 }
 
-/// `Removing` of a Target. It is only present while the bootstrap chart contains an unbound Release.
+/// `Removing` of a Target. It is only present while the removal of a workload waits for the cluster or for a person.
 pub mod removing {
     /// The condition's type.
     pub const TYPE: &str = "Removing";
@@ -193,6 +194,28 @@ pub mod removing {
     pub const AWAITING_REPORT: &str = "AwaitingReport";
     /// The cluster sends no reports, so a person must confirm that the workload stays.
     pub const AWAITING_CONFIRMATION: &str = "AwaitingConfirmation";
+    /// More Targets would uninstall the workload than `maxUninstalls` allows.
+    pub const TOO_MANY_UNINSTALLS: &str = "TooManyUninstalls";
+    /// The workload comes from a chart that this Target object did not push, and has no ReleaseBinding.
+    pub const UNBINDING_NOT_SEEN: &str = "UnbindingNotSeen";
+    /// A ReleaseBinding that cannot be followed may be meant for the workload.
+    pub const MAYBE_BOUND: &str = "MaybeBound";
+    /// An annotation that should confirm a removal cannot be read.
+    pub const INVALID_CONFIRMATION: &str = "InvalidConfirmation";
+}
+
+/// `Deliverable` of a Release. It is only present while it is False.
+pub mod deliverable {
+    /// The condition's type.
+    pub const TYPE: &str = "Deliverable";
+    /// A Target holds the Release because of a mistake or a failure.
+    pub const HELD: &str = "Held";
+    /// A Target keeps the workload until a person confirms its removal.
+    pub const REMOVAL_UNCONFIRMED: &str = "RemovalUnconfirmed";
+    /// A Target holds the Release until a delay or another wait is over.
+    pub const WAITING: &str = "Waiting";
+    /// The Release is bound, but no Target accepts it.
+    pub const NOT_ACCEPTED: &str = "NotAccepted";
 }
 
 /// `Installed` of a Target with a report, and of the Releases of such Targets.
@@ -409,7 +432,7 @@ pub mod values_valid {
     pub const INVALID: &str = "InvalidValues";
 }
 
-/// `SettingsValid` of a Release with `helm`, `valuesFrom`, `dependsOn` or `deletionPolicy`.
+/// `SettingsValid` of a Release with `helm`, `valuesFrom`, `dependsOn`, `deletionPolicy` or a wrong `maxUninstalls`.
 pub mod settings_valid {
     /// The condition's type.
     pub const TYPE: &str = "SettingsValid";

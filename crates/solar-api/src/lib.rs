@@ -63,22 +63,22 @@ pub use render_artifact::{ChartSignatures, RenderArtifact, RenderArtifactSpec, R
 pub use render_binding::{RenderBinding, RenderBindingSpec};
 pub use render_task::{
     BootstrapConfig, BootstrapInput, BootstrapRelease, ChartConfig, PullOptions, ReleaseConfig, ReleaseInput,
-    Removal, RemovalStep, RenderTask, RenderTaskSpec, RenderTaskStatus, RenderTaskType,
+    Removal, RemovalRecord, RemovalStep, RenderTask, RenderTaskSpec, RenderTaskStatus, RenderTaskType,
     ResolvedResourceAccess,
 };
-pub use rollout::{Approval, Gate, Rollout, Stage, StageApproval, TargetSkip, Window};
+pub use rollout::{Approval, FirstInstall, Gate, Rollout, Stage, StageApproval, TargetSkip, Window};
 pub use rollout_status::{
     RevisionCount, RolloutPhase, RolloutStatus, StagePhase, StageRecord, StageStatus, Withdrawal,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
-pub use target::{Target, TargetSpec, TargetStatus};
+pub use target::{HeldRelease, Target, TargetSpec, TargetStatus};
 pub use target_report::{
     ChartState, Health, HealthState, ReportedChart, TargetReport, TargetReportSpec, TargetReportStatus,
 };
 pub use values::{Override, TargetValues, ValueFromTarget};
 pub use workload::{
-    CrdPolicy, DeletionPolicy, Dependency, DriftDetection, DriftMode, HelmPatch, HelmSettings, IgnoreRule,
-    ObjectSelector, ValuesKind, ValuesReference, WorkloadSettings,
+    CrdPolicy, DeletionPolicy, Dependency, DriftDetection, DriftMode, HealthCheck, HelmPatch, HelmSettings,
+    IgnoreRule, ObjectSelector, ValuesKind, ValuesReference, WorkloadSettings,
 };
 pub use yaml::{crd_files, package_crd_files};
 

@@ -33,6 +33,10 @@ pub const RENDER_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/render-requ
 pub const IDENTITY_ANNOTATION_PREFIX: &str = "identity.solar.opendefense.cloud/";
 /// On a Target: a bootstrap version that its cluster has installed. It replaces the report that a removal waits for.
 pub const CONFIRM_REMOVAL_ANNOTATION: &str = "solar.opendefense.cloud/confirm-removal";
+/// On a Target, followed by a hash: `confirm-removal` has released a workload. The controller removes it afterwards.
+pub const REMOVAL_ANNOTATION_PREFIX: &str = "removal.solar.opendefense.cloud/";
+/// On the RenderTask of a bootstrap chart: the uid of the Target that has created it. A restore changes the owner only.
+pub const CREATED_BY_ANNOTATION: &str = "solar.opendefense.cloud/created-by";
 /// A new value on a ComponentVersion requests a check at once.
 pub const AVAILABILITY_RECHECK_ANNOTATION: &str = "solar.opendefense.cloud/availability-recheck";
 /// The span that caused the latest change of a RenderTask or another object, in the W3C format `traceparent`.

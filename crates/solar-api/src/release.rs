@@ -1,6 +1,7 @@
 //! [`Release`].
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
@@ -102,6 +103,11 @@ pub struct ReleaseSpec {
     /// What happens to the workload when the Release is unbound: `Uninstall`, the default, or `Keep`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub deletion_policy: Option<DeletionPolicy>,
+    /// How many Targets may uninstall the workload within an hour, such as `2` or `10%`. If more would, they wait for
+    /// `solar-controller confirm-removal`. The default is `--max-uninstalls`, or no limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_share")]
+    pub max_uninstalls: Option<IntOrString>,
     /// Settings of the workload's Helm release.
     #[serde(default, skip_serializing_if = "HelmSettings::is_empty")]
     pub helm: HelmSettings,
@@ -143,7 +149,8 @@ pub struct ReleaseStatus {
     /// Generation of the spec that the conditions describe.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_generation: Option<i64>,
-    /// The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `SettingsValid`, `TargetsBound`, `RolledOut` and `Installed`.
+    /// The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `SettingsValid`, `TargetsBound`, `RolledOut`,
+    /// `Deliverable` and `Installed`.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,

@@ -1,8 +1,10 @@
 //! [`RenderTask`].
 
+#![allow(clippy::struct_excessive_bools, reason = "the flags of an entry are independent fields of the API")]
+
 use std::collections::BTreeMap;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -258,6 +260,37 @@ pub struct BootstrapInput {
     #[serde(default)]
     #[schemars(schema_with = "schema::any_object")]
     pub userdata: JsonObject,
+    /// The workloads that were removed on purpose, the oldest first. The cluster refuses to lose any other workload.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed: Vec<RemovalRecord>,
+    /// The unique names of the Releases that are bound, but are held without an entry in `releases`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held: Vec<String>,
+}
+
+/// A workload that was removed on purpose.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct RemovalRecord {
+    /// Its unique name.
+    #[schemars(length(max = 63))]
+    pub name: String,
+    /// `NAMESPACE/NAME` of its Release, if that is known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 320))]
+    pub release: Option<String>,
+    /// Its identity, as in its last entry.
+    #[schemars(length(max = 1024))]
+    pub identity: String,
+    /// The last bootstrap version before the removal. The record does not cover a workload that a later version contains.
+    pub after_version: i64,
+    /// When it was uninstalled without a confirmation. It counts against `maxUninstalls` for an hour from then.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub time: Option<Time>,
+    /// Whether the workload stayed as a plain Helm release.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep: bool,
 }
 
 /// A rendered release chart with its address and digest.
@@ -292,7 +325,7 @@ pub struct BootstrapRelease {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 1024))]
     pub identity: Option<String>,
-    /// Whether the cluster may run the workload with another identity. In that case it refuses the chart.
+    /// Accepted for compatibility; has no effect. The cluster compares every identity.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub identity_assumed: bool,
     /// `NAMESPACE/NAME` of its ReleaseRevision, if the Release has a rollout.
@@ -301,6 +334,10 @@ pub struct BootstrapRelease {
     /// What the Release takes from the Target.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target_values: Option<TargetValues>,
+    /// The values from the Target as JSON text, if the entry is held and the userdata has changed since. They take the
+    /// place of `targetValues`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub held_values: Option<String>,
     /// The unique names of its dependencies.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub depends_on: Vec<String>,
@@ -313,6 +350,16 @@ pub struct BootstrapRelease {
     /// Whether the workload stays when the Release is unbound.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
+    /// `spec.maxUninstalls` of the Release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 32))]
+    pub max_uninstalls: Option<String>,
+    /// Whether the entry comes from a chart that this Target object did not push, and its Release has not been bound since.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub inherited: bool,
+    /// The keys in `namespaceLabels` that only other Releases set.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub borrowed_labels: Vec<String>,
     /// Present if the Release is unbound, and cannot be dropped yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub removal: Option<Removal>,

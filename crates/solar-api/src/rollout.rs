@@ -33,6 +33,19 @@ pub struct Rollout {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
     pub undo_after: Option<String>,
+    /// How the first revision reaches the Targets: `AtOnce`, the default, or `Staged`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_install: Option<FirstInstall>,
+}
+
+/// How the first revision of a Release reaches its Targets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[non_exhaustive]
+pub enum FirstInstall {
+    /// All Targets get it at once.
+    AtOnce,
+    /// It passes the stages like any other revision.
+    Staged,
 }
 
 /// When a Target is done.

@@ -27,7 +27,8 @@ pub struct RolloutStatus {
     pub phase: RolloutPhase,
     /// The revision that is rolled out.
     pub revision: String,
-    /// The last revision that has passed all stages. New Targets get it until their batch starts.
+    /// The last revision that has passed all stages. New Targets get it until their batch starts. Empty during a staged
+    /// first installation.
     pub stable: String,
     /// The stable revision before that.
     #[serde(default, skip_serializing_if = "Option::is_none")]

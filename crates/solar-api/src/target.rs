@@ -112,4 +112,22 @@ pub struct TargetStatus {
     /// What the Target waits for, or why it fails, if the reason of the condition does not say it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<StatusCause>,
+    /// The Releases whose workloads stay as they are, while the others get their changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub held: Vec<HeldRelease>,
+}
+
+/// A Release that a Target holds.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct HeldRelease {
+    /// `NAMESPACE/NAME` of the Release.
+    pub release: String,
+    /// Why it is held, in one word. Later versions may add reasons.
+    pub reason: String,
+    /// The cause, and what to do. Only the first 20 Releases have one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub message: Option<String>,
+    /// The identity of the workload, if it waits to be removed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<String>,
 }

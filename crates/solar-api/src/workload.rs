@@ -135,6 +135,36 @@ pub struct HelmSettings {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
     pub patches: Vec<HelmPatch>,
+    /// Whether Helm skips the wait for the workload's objects, for a chart whose objects never all become ready.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub disable_wait: bool,
+    /// How Helm's wait judges custom resources. It needs Flux 2.8 or newer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64))]
+    pub health_check_exprs: Vec<HealthCheck>,
+}
+
+/// CEL expressions that judge the objects of one kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HealthCheck {
+    /// Group and version of the objects.
+    #[schemars(length(min = 1, max = 320))]
+    pub api_version: String,
+    /// Their kind.
+    #[schemars(length(min = 1, max = 63))]
+    pub kind: String,
+    /// True if an object is ready.
+    #[schemars(length(min = 1, max = 4096))]
+    pub current: String,
+    /// True if it is on its way.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 4096))]
+    pub in_progress: Option<String>,
+    /// True if it has failed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 4096))]
+    pub failed: Option<String>,
 }
 
 impl HelmSettings {

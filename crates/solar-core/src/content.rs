@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use solar_api as api;
 
 use crate::hash::{ContentHash, PayloadHash};
@@ -17,7 +17,7 @@ use crate::pull_access::PullAccess;
 ///
 /// Increase it whenever the bytes change. It is part of the tags of release charts, so every chart is then rendered
 /// again.
-pub const TEMPLATE_VERSION: u32 = 4;
+pub const TEMPLATE_VERSION: u32 = 5;
 
 /// The input of a release chart, without the chart's version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,9 +123,13 @@ fn by_host(by_address: Secrets) -> Secrets {
 }
 
 /// Returns the content hash of the bootstrap chart with the name `chart`. `releases` are the rendered releases by unique name.
+///
+/// The times of the records are left out, so that a decision can be repeated. So is the list of held Releases: a new
+/// Release that cannot be delivered must not give a whole fleet new charts.
 pub fn bootstrap_input(
     chart: &str,
     releases: &BTreeMap<String, api::BootstrapRelease>,
+    removed: &[api::RemovalRecord],
     userdata: PayloadHash,
 ) -> PayloadHash {
     let mut lines = Lines::default();
@@ -133,6 +137,9 @@ pub fn bootstrap_input(
     lines.text("chart", &quoted(chart));
     for (name, release) in releases {
         lines.text("release", &format!("{} {}", quoted(name), PayloadHash::of(release).to_hex()));
+    }
+    for api::RemovalRecord { name, release, identity, after_version, keep, time: _ } in removed {
+        lines.text("removed", &json!([name, release, identity, after_version, keep]).to_string());
     }
     lines.text("userdata", &userdata.to_hex());
     lines.hash()
@@ -145,8 +152,8 @@ pub fn of_task(spec: &api::RenderTaskSpec) -> PayloadHash {
     match (spec.type_, &spec.release, &spec.bootstrap) {
         (api::RenderTaskType::Release, Some(config), _) => of_release(config),
         (api::RenderTaskType::Bootstrap, _, Some(config)) => {
-            let api::BootstrapConfig { chart, input: api::BootstrapInput { releases, userdata } } = config;
-            bootstrap_input(&chart.name, releases, PayloadHash::of_object(Some(userdata)))
+            let api::BootstrapInput { releases, removed, userdata, held: _ } = &config.input;
+            bootstrap_input(&config.chart.name, releases, removed, PayloadHash::of_object(Some(userdata)))
         }
         (api::RenderTaskType::Release, None, _) | (api::RenderTaskType::Bootstrap, _, None) => {
             Lines::default().hash()

@@ -88,6 +88,7 @@ pub mod rollout;
 pub mod schedule;
 pub mod selector;
 pub mod settings;
+pub mod share;
 pub mod summary;
 pub mod table;
 pub mod target;

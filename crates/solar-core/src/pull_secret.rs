@@ -40,8 +40,19 @@ impl PullSecrets {
     /// Returns the pull secret of the longest hostname that contains the repository at `address`, or `None` if no
     /// RegistryBinding serves it.
     pub fn of(&self, address: &str) -> Option<&Option<PullAccess>> {
+        self.serving(address).map(|(_, access)| access)
+    }
+
+    fn serving(&self, address: &str) -> Option<(&str, &Option<PullAccess>)> {
         let parents = address.rmatch_indices('/').map(|(at, _)| &address[..at]);
-        std::iter::once(address).chain(parents).find_map(|hostname| self.by_host.get(hostname))
+        let found = std::iter::once(address).chain(parents).find_map(|it| self.by_host.get_key_value(it));
+        found.map(|(hostname, access)| (&**hostname, access))
+    }
+
+    /// Returns a conflict about the hostname that serves the repository at `address`.
+    pub fn conflict_for(&self, address: &str) -> Option<&Conflict> {
+        let (hostname, _) = self.serving(address)?;
+        self.conflicts.iter().find(|conflict| *conflict.host == *hostname)
     }
 
     /// Returns an ineffective RegistryBinding that would give `pull` to the repository at `address`.
@@ -89,6 +100,12 @@ pub struct MissingRegistry {
     pub binding: ObjectName,
     /// The missing Registry.
     pub registry: ObjectName,
+}
+
+impl fmt::Display for MissingRegistry {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Registry {} of RegistryBinding {} does not exist", self.registry, self.binding)
+    }
 }
 
 /// Collects the pull secrets for `target` from the RegistryBindings of its namespace and of namespaces with a

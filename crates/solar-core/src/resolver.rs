@@ -161,11 +161,7 @@ fn accept<'a>(
     }
     // The name stays taken even if anti-affinity excludes its release: a lower priority must not profit from that.
     winners.insert(candidate.unique_name, *candidate);
-    for other in others {
-        excludes(candidate.release, other.release)?;
-        excludes(other.release, candidate.release)?;
-    }
-    Ok(())
+    others.iter().find_map(|other| conflict(candidate.release, other.release)).map_or(Ok(()), Err)
 }
 
 fn check(candidate: &Candidate<'_>) -> Result<(), FilterReason> {
@@ -178,6 +174,11 @@ fn check(candidate: &Candidate<'_>) -> Result<(), FilterReason> {
         return Ok(());
     };
     selector::validate(selector).map_err(|source| FilterReason::Selector { release: release(), source })
+}
+
+/// Returns why two Releases must not run on one Target.
+pub fn conflict(one: &CachedRelease, other: &CachedRelease) -> Option<FilterReason> {
+    excludes(one, other).and_then(|()| excludes(other, one)).err()
 }
 
 fn excludes(holder: &CachedRelease, other: &CachedRelease) -> Result<(), FilterReason> {

@@ -68,6 +68,11 @@ fn check_helm(helm: &HelmSettings, target_namespace: &str) -> Result<(), String>
             "timeout {timeout:?} is not a duration above 0 and up to 24h, such as 20m or 1h30m"
         ));
     }
+    if helm.disable_wait && !helm.health_check_exprs.is_empty() {
+        return Err(
+            "healthCheckExprs has no effect with spec.helm.disableWait: remove one of them".to_owned()
+        );
+    }
     helm.service_account_name.iter().try_for_each(|name| object_name("serviceAccountName", name))?;
     for (key, value) in &helm.namespace_labels {
         if target_namespace.is_empty() {

@@ -7,8 +7,8 @@
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api::conditions::{
-    FAILED, HARMLESS, REQUIRED, STALLED, accepted, available, chart_available, deletion_blocked, discovered,
-    oci_cleanup, ready, release_resolved, render_task, summary,
+    FAILED, HARMLESS, REQUIRED, STALLED, accepted, available, chart_available, deletion_blocked, deliverable,
+    discovered, oci_cleanup, ready, release_resolved, render_task, summary,
 };
 
 use crate::condition::{self, Status, Wanted};
@@ -28,7 +28,9 @@ pub struct Summary {
 impl Summary {
     /// Sets `Ready`, `Reconciling` and `Stalled` to what the other conditions say.
     pub fn apply(self, conditions: &mut Vec<Condition>, generation: i64, now: Timestamp) {
-        let mut problem = conditions.iter().find(|it| is_problem(conditions, it)).cloned();
+        // What Targets make of a Release often follows from another of its conditions.
+        let problems = conditions.iter().filter(|it| is_problem(conditions, it));
+        let mut problem = problems.min_by_key(|it| it.type_ == deliverable::TYPE).cloned();
         if !self.has_own_ready {
             problem = problem.or_else(|| awaited_verdict(conditions, generation, now));
             let is_unknown = |it: &Condition| it.status == Status::Unknown.as_str();

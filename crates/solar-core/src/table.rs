@@ -14,6 +14,7 @@ use crate::hash::PayloadHash;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName};
 use crate::summary;
+use crate::target::HoldReason;
 
 /// An object with metadata. [`cache`](crate::cache) implements it for each kind.
 pub trait HasMeta: Send + Sync + 'static {
@@ -85,6 +86,12 @@ pub enum IndexKey {
     PackageSource(ObjectName),
     /// RenderTasks of bootstrap charts that install this ReleaseRevision.
     Revision(ObjectName),
+    /// Targets that hold this Release for this reason.
+    Holds(Box<(HoldReason, ObjectName)>),
+    /// Targets on which a removal waits for `confirm-removal`.
+    AwaitsConfirmation,
+    /// RenderTasks of bootstrap charts with a recent record that this Release was uninstalled without a confirmation.
+    Uninstalled(ObjectName),
     /// Releases with `spec.rollout`.
     Staged,
     /// Objects whose conditions report a problem. Every kind has this key.
@@ -97,6 +104,11 @@ impl IndexKey {
     /// [`Self::Repository`].
     pub fn repository(namespace: &Arc<str>, repository: &str) -> Self {
         Self::Repository(Box::new((namespace.clone(), repository.into())))
+    }
+
+    /// [`Self::Holds`].
+    pub fn holds(reason: HoldReason, release: &ObjectName) -> Self {
+        Self::Holds(Box::new((reason, release.clone())))
     }
 
     /// [`Self::Tag`]. The host is not part of it, because one registry can have two hostnames.

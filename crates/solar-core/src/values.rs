@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::Value;
-use solar_api::{JsonObject, ReleaseSpec, TargetValues, ValueFromTarget};
+use solar_api::{BootstrapRelease, JsonObject, ReleaseSpec, TargetValues, ValueFromTarget};
 
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
@@ -256,6 +256,22 @@ pub fn from_target(wanted: &TargetValues, userdata: &JsonObject) -> Result<JsonO
         ));
     }
     Ok(values)
+}
+
+/// Returns the values that an entry of a bootstrap chart takes from a Target with this userdata, if it takes any.
+///
+/// # Errors
+/// As [`from_target`].
+pub fn of_entry(entry: &BootstrapRelease, userdata: &JsonObject) -> Result<Option<JsonObject>, String> {
+    match &entry.held_values {
+        Some(text) => serde_json::from_str(text).map_err(|_| "heldValues is not a JSON object".to_owned()),
+        None => entry.target_values.as_ref().map(|wanted| from_target(wanted, userdata)).transpose(),
+    }
+}
+
+/// Returns whether one of the rules takes a part of the userdata.
+pub fn reads_userdata(wanted: &TargetValues) -> bool {
+    wanted.rules.iter().any(|rule| matches!(Source::parse(&rule.from), Ok(Source::Userdata(_))))
 }
 
 fn writes_lists(rules: &[ValueFromTarget]) -> bool {

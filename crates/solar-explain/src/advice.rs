@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 use solar_api::conditions::{
-    accepted, available, bootstrap_ready, component_version_resolved, discovered, installed, oci_cleanup,
-    ready, registry_resolved, release_resolved, releases_rendered, releases_resolved, removing, render_task,
-    report_problem, rolled_out, target_resolved, values_valid,
+    accepted, available, bootstrap_ready, component_version_resolved, deliverable, discovered, installed,
+    oci_cleanup, ready, registry_resolved, release_resolved, releases_rendered, releases_resolved, removing,
+    render_task, report_problem, rolled_out, target_resolved, values_valid,
 };
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::object::ObjectName;
@@ -164,6 +164,17 @@ pub fn of(explanation: &Explanation) -> Advice {
         (_, removing::AWAITING_CONFIRMATION) => {
             ("Check the cluster, and confirm the removal as the message says.", describe(kind, name), page)
         }
+        (
+            _,
+            removing::TOO_MANY_UNINSTALLS
+            | removing::UNBINDING_NOT_SEEN
+            | removing::MAYBE_BOUND
+            | deliverable::REMOVAL_UNCONFIRMED,
+        ) => (
+            "Bind the Release again. If the workload should go, run `solar-controller confirm-removal` for the Release.",
+            describe(kind, name),
+            "troubleshoot#a-removal-waits-for-a-confirmation",
+        ),
         _ if type_ == rolled_out::TYPE => return rollout(name, reason),
         _ if type_ == render_task::JOB_FAILED => (
             "Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.",
@@ -217,6 +228,7 @@ fn page(kind: &str, type_: &str) -> &'static str {
         (_, target_resolved::TYPE) => "bindings#targetresolved-of-both-kinds",
         (_, release_resolved::TYPE) => "bindings#releaseresolved-of-a-releasebinding",
         (_, accepted::TYPE) => "bindings#accepted-of-a-releasebinding",
+        (_, deliverable::TYPE) => "release#deliverable",
         (_, values_valid::TYPE) => "release#valuesvalid",
         (_, component_version_resolved::TYPE) | ("Release", _) => "release#conditions",
         (_, available::TYPE) | ("ComponentVersion", _) => "componentversion#conditions",

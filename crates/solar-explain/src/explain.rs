@@ -230,7 +230,12 @@ impl<'a> Facts<'a> {
         let removal = condition::find(&conditions, removing::TYPE);
         let removal =
             removal.map(|it| reported(object, "removes a Release", plain(Phase::of(object.kind, it)), it));
-        let Some(ready) = unready(&conditions) else { return self.cluster(object, &conditions).or(removal) };
+        let Some(ready) = unready(&conditions) else {
+            // The cluster is only behind because the workload stays.
+            let cluster = self.cluster(object, &conditions);
+            let is_stopped = removal.as_ref().is_some_and(Explanation::is_broken);
+            return cluster.filter(|cluster| cluster.is_broken() || !is_stopped).or(removal);
+        };
         if ready.reason == releases_rendered::NO_RELEASE_BINDINGS && removal.is_some() {
             return removal;
         }

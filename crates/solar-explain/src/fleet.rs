@@ -222,6 +222,12 @@ pub struct Summary {
     /// The changes that wait for a person, or for a window.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub waiting: Vec<SampledCause>,
+    /// The Releases that Targets hold.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub held: Vec<crate::releases::Held>,
+    /// The selectors and stages that match no Target, one sentence each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unmatched: Vec<String>,
     /// What to do, by the subjects of `causes` and `waiting`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub advice: BTreeMap<String, Advice>,

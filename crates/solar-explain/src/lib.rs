@@ -13,6 +13,7 @@ mod explain;
 mod finding;
 pub mod fleet;
 mod references;
+pub mod releases;
 mod scope;
 mod severity;
 mod snapshot;

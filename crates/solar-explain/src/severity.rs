@@ -13,9 +13,11 @@ impl Phase {
     #[allow(clippy::unnested_or_patterns, reason = "each line is a row of the table")]
     pub fn of(kind: &str, condition: &Condition) -> Self {
         match (&*condition.type_, &*condition.status, &*condition.reason) {
-            (deletion_blocked::TYPE | render_task::JOB_FAILED, "True", _) => Self::Failed,
             (removing::TYPE, "True", removing::AWAITING_CONFIRMATION) => Self::Idle,
-            (render_task::JOB_SCHEDULED | removing::TYPE, "True", _) => Self::Updating,
+            (removing::TYPE, "True", removing::AWAITING_DEPENDENTS | removing::AWAITING_REPORT)
+            | (render_task::JOB_SCHEDULED, "True", _) => Self::Updating,
+            // The controller takes any other waiting removal for a mistake.
+            (removing::TYPE | deletion_blocked::TYPE | render_task::JOB_FAILED, "True", _) => Self::Failed,
             // Nothing waits for these, or the Target installs another Release instead.
             (_, "True", _)
             | (available::TYPE, _, available::NO_DIGEST | available::REGISTRY_NOT_CONFIGURED)

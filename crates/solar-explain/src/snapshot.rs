@@ -6,11 +6,12 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use jiff::Timestamp;
 use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
-use solar_api::conditions::removing;
+use solar_api::conditions::{deliverable, removing};
 use solar_core::cache::Cache;
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
+use solar_core::target::HoldReason;
 use solar_core::target_report::Health;
 
 use crate::advice::Advice;
@@ -203,8 +204,31 @@ impl Snapshot {
         objects.extend(
             unconfirmed.map(|(name, _)| name).filter(is_removing).map(|name| Object::new("Target", name)),
         );
+        // One Target stands for all that keep the same workloads.
+        let mut seen = BTreeSet::new();
+        let awaiting =
+            self.cache.targets.by(&IndexKey::AwaitsConfirmation).filter(|target| seen.insert(&target.holds));
+        let examples: BTreeSet<_> = awaiting.map(|target| Object::new("Target", &target.meta.name)).collect();
+        objects.retain(|it| it.kind != "Target" || !self.awaits_confirmation(&it.name));
+        objects.extend(examples);
         let explained = objects.iter().filter_map(|object| self.explain(object));
-        explained.filter(|it| it.is_broken() || it.phase() == Phase::Idle).collect()
+        // A Target that holds a Release knows more about the cause.
+        let is_repeated = |it: &Explanation| {
+            let is_held = it.condition.as_ref().is_some_and(|condition| {
+                condition.type_ == deliverable::TYPE && condition.reason != deliverable::NOT_ACCEPTED
+            });
+            let release = &it.path[it.path.len() - 1].object.name;
+            is_held
+                && HoldReason::ALL
+                    .iter()
+                    .any(|it| self.cache.targets.count(&IndexKey::holds(*it, release)) > 0)
+        };
+        explained.filter(|it| (it.is_broken() || it.phase() == Phase::Idle) && !is_repeated(it)).collect()
+    }
+
+    fn awaits_confirmation(&self, target: &ObjectName) -> bool {
+        let holds = self.cache.targets.get(target).map_or(&[][..], |target| &target.holds);
+        holds.iter().any(|(_, reason)| reason.awaits_confirmation())
     }
 
     /// Returns whether the report of `target` has a release without its health.

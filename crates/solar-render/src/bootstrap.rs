@@ -1,6 +1,7 @@
 //! The bootstrap chart of a Target: an OCIRepository and a HelmRelease for each of its releases.
 
-use solar_api::{BootstrapConfig, BootstrapRelease, JsonObject};
+use serde_json::json;
+use solar_api::{BootstrapConfig, BootstrapInput, BootstrapRelease, JsonObject};
 use solar_core::fit::fit;
 use solar_core::identity::Identity;
 
@@ -22,8 +23,17 @@ const TEMPLATES: [(&str, &str); 5] = [
 ];
 
 /// The fields of an entry that the chart contains as JSON text. The templates read some, and later charts copy all.
-const SETTINGS: [&str; 6] =
-    ["dependsOn", "formerDependents", "namespaceLabels", "keep", "removal", "targetValues"];
+const SETTINGS: [&str; 9] = [
+    "borrowedLabels",
+    "dependsOn",
+    "formerDependents",
+    "inherited",
+    "keep",
+    "maxUninstalls",
+    "namespaceLabels",
+    "removal",
+    "targetValues",
+];
 
 /// Renders the chart that installs the release charts of a Target.
 pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, RenderError> {
@@ -57,9 +67,28 @@ pub fn render_bootstrap(config: &BootstrapConfig) -> Result<RenderedChart, Rende
     }
     file.comment("Userdata of the Target as JSON text, handed on as it stands.");
     file.text("userdataJSON", &userdata);
+    file.comment(
+        "The workloads that were removed on purpose, and the Releases that are held without an entry.",
+    );
+    file.text("recordJSON", &record(&config.input)?);
     // Each HelmRelease gets the userdata.
     let repeated = Repeated { text: &userdata, times: releases.len() };
     chart::build("spec.bootstrap.chart", &config.chart, &TEMPLATES, file.finish(), repeated)
+}
+
+/// Returns what the guard reads besides the entries, as JSON text.
+fn record(input: &BootstrapInput) -> Result<String, RenderError> {
+    for (at, record) in input.removed.iter().enumerate() {
+        if Identity::parse(&record.identity).is_none() {
+            let identity = &record.identity;
+            return Err(RenderError(format!(
+                "spec.bootstrap.input.removed[{at}].identity {identity:?} is not an identity"
+            )));
+        }
+    }
+    let fields = [("held", json!(input.held)), ("removed", json!(input.removed))];
+    let fields = fields.into_iter().map(|(key, list)| (key.to_owned(), list));
+    values_json::to_json(&fields.collect(), "spec.bootstrap.input")
 }
 
 /// A release that has passed the checks.
@@ -88,10 +117,8 @@ impl<'a> Entry<'a> {
         let address = (release.repository.as_str(), release.insecure);
         let source =
             Source::new(field, address, release.pull_secret_name.as_deref(), release.pull_options.as_ref())?;
-        let values = release.target_values.as_ref().map(|wanted| {
-            let values = solar_core::values::from_target(wanted, userdata).map_err(RenderError)?;
-            values_json::to_json(&values, "values")
-        });
+        let values = solar_core::values::of_entry(release, userdata).map_err(RenderError)?;
+        let values = values.map(|values| values_json::to_json(&values, "values"));
         Ok(Self {
             unique_name,
             release,
@@ -108,7 +135,6 @@ impl<'a> Entry<'a> {
         if let Some(identity) = self.identity {
             file.text("name", identity.name);
             file.text("identity", &identity.to_string());
-            file.flag("assumed", self.release.identity_assumed);
         }
         file.text_if_any("settingsJSON", &self.settings);
         for (key, text) in [("revision", &self.release.revision), ("targetValuesJSON", &self.values)] {

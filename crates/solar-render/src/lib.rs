@@ -50,7 +50,10 @@ pub use bootstrap::render_bootstrap;
 pub use chart::RenderedChart;
 pub use error::RenderError;
 pub use package::{ChartFiles, unpack};
-pub use read::{BootstrapContent, ReleaseContent, accepts_mirror, read_bootstrap, read_release};
+pub use read::{
+    BootstrapContent, BootstrapRecord, ReleaseContent, accepts_mirror, read_bootstrap, read_record,
+    read_release,
+};
 pub use release::render_release;
 pub use resources::{render_package, render_resources};
 pub use signing::{Envelope, InvalidKeys, TRUST_POLICY, TargetKeys};

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use solar_api::{BootstrapRelease, JsonObject, PullOptions};
+use solar_api::{BootstrapRelease, JsonObject, PullOptions, RemovalRecord};
 
 use crate::package::{self, CHART_YAML};
 
@@ -15,6 +15,15 @@ pub struct BootstrapContent {
     pub name: String,
     /// The releases by their unique names.
     pub releases: BTreeMap<String, BootstrapRelease>,
+}
+
+/// What the next bootstrap chart copies from one, besides its entries.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct BootstrapRecord {
+    /// The workloads that were removed on purpose. Templates before version 5 have none.
+    pub removed: Vec<RemovalRecord>,
+    /// The values that releases have taken from the Target, by unique name.
+    pub target_values: BTreeMap<String, JsonObject>,
 }
 
 /// Where a release chart installs its workload.
@@ -82,6 +91,32 @@ pub fn read_bootstrap(tgz: &[u8]) -> Option<BootstrapContent> {
         Some((name, release))
     });
     Some(BootstrapContent { name, releases: releases.collect::<Option<_>>()? })
+}
+
+/// Reads the record in a bootstrap chart. Returns `None` for anything else.
+pub fn read_record(tgz: &[u8]) -> Option<BootstrapRecord> {
+    #[derive(Deserialize)]
+    struct Values {
+        releases: BTreeMap<String, Release>,
+        #[serde(rename = "recordJSON")]
+        record: Option<String>,
+    }
+    #[derive(Deserialize)]
+    struct Release {
+        #[serde(rename = "targetValuesJSON")]
+        target_values: Option<String>,
+    }
+    #[derive(Deserialize)]
+    struct Record {
+        #[serde(default)]
+        removed: Vec<RemovalRecord>,
+    }
+    let (_, values) = read::<Values>(tgz)?;
+    let Record { removed } = serde_json::from_str(values.record.as_deref().unwrap_or("{}")).ok()?;
+    let taken =
+        values.releases.into_iter().filter_map(|(name, release)| Some((name, release.target_values?)));
+    let taken = taken.map(|(name, text)| Some((name, serde_json::from_str(&text).ok()?)));
+    Some(BootstrapRecord { removed, target_values: taken.collect::<Option<_>>()? })
 }
 
 /// Reads a release chart. Returns `None` for anything else.

@@ -112,7 +112,6 @@ fn what_a_chart_installs_can_be_read_from_its_package() {
     assert_eq!((content.name.as_str(), content.releases.len()), ("bootstrap-edge-1", 5_000));
     assert_eq!(content.releases["podinfo"], config.input.releases["podinfo"]);
     assert_eq!(content.releases["on"].identity, release.identity);
-    assert!(content.releases["on"].identity_assumed);
 
     // The entry of an unbound Release is copied from the last chart, so nothing of it may be lost.
     let whole = serde_json::json!({
@@ -121,6 +120,7 @@ fn what_a_chart_installs_can_be_read_from_its_package() {
         "identity": "db/release-db/db/apps/db/db/apps", "revision": "apps/db-r123456789",
         "targetValues": { "release": "apps/db", "rules": [{ "from": "name", "to": "a" }], "metadata": { "name": "x" } },
         "dependsOn": ["on"], "namespaceLabels": { "a": "b" }, "keep": true,
+        "borrowedLabels": ["a"], "heldValues": "{\"a\":\"x\"}", "maxUninstalls": "10%", "inherited": true,
         "removal": { "step": "Dependents", "afterVersion": 3 }, "formerDependents": { "shop": "bootstrap-shop-app" },
     });
     let mut config = common::bootstrap();

@@ -84,7 +84,7 @@ impl Reconciler for ReleaseKind {
             let held = protect::<ComponentVersion>(&app, &version, COMPONENT_VERSION_REF_FINALIZER).await;
             or_keep(held, &mut failed)?;
         }
-        or_keep(shorthand::keep_profile(&app, &release, &resolved).await, &mut failed)?;
+        or_keep(shorthand::keep_profile(&app, &release).await, &mut failed)?;
         let (is_counted, count_again) = count_targets(ctx, &release);
         let mut memory = std::mem::take(&mut ctx.memory().core);
         let (decision, decide_again) =

@@ -6,15 +6,18 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use object_actors::{Context, ReconcileReason};
 use serde_json::json;
-use solar_api::conditions::rolled_out::{INVALID, PROGRESSING, REVISION_NOT_STORED, TYPE};
+use solar_api::conditions::rolled_out::{
+    BUDGET_EXCEEDED, INVALID, PROGRESSING, REVISION_NOT_STORED, TYPE, WITHDRAWN,
+};
 use solar_api::names::ROLLOUT_ANNOTATION;
 use solar_api::{
     ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RenderTask, RolloutPhase, RolloutStatus,
 };
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::condition::{self, Wanted};
+use solar_core::profile;
 use solar_core::release::{CachedRelease, Resolved};
-use solar_core::rollout::{self, CachedRollout, Decision, Failures, Handout, Running};
+use solar_core::rollout::{self, CachedRollout, Decision, Failures, Handout, Running, Stages};
 use solar_core::target::TARGET;
 
 use super::{ReleaseKind, ReleaseMemory};
@@ -98,6 +101,7 @@ pub(super) async fn decide(
     let mut decision = decision;
     if let Some(state) = &decision.state
         && state.phase == RolloutPhase::Staged
+        && !state.stable.is_empty()
         && !is_stored(app, release, &state.stable)
     {
         let lost = format!(
@@ -145,18 +149,24 @@ async fn advance(
     if let Some(fault) = release.content.fault() {
         return Err(Halt::Waits(INVALID, fault));
     }
-    if let Resolved::NoVersion(why) = resolved {
-        return Err(Halt::Waits(PROGRESSING, why.message.clone()));
-    }
     let version = app.cache.read().component_versions.get(&release.content.component_version).cloned();
     let Some(version) = version.filter(|_| matches!(resolved, Resolved::Found { .. })) else {
-        return Err(Halt::Waits(
-            PROGRESSING,
-            format!(
+        let why = match resolved {
+            Resolved::NoVersion(why) => why.message.clone(),
+            _ => format!(
                 "Waits for ComponentVersion {}: create or grant it, or correct spec.componentVersionRef",
                 release.content.component_version
             ),
-        ));
+        };
+        // The open revision goes no further, but it still stalls and is withdrawn if it fails.
+        let open = state.filter(|it| it.phase == RolloutPhase::Staged && roster.is_for(&it.revision));
+        let decision = open.map(|state| {
+            roster.set_phase(state.phase);
+            roster.update(&app.cache.read(), release);
+            rollout::advance(stages, state, roster, failures, app.clock.wall())
+        });
+        let has_failed = |it: &Decision| [BUDGET_EXCEEDED, WITHDRAWN].contains(&it.condition.reason);
+        return decision.filter(has_failed).ok_or(Halt::Waits(PROGRESSING, why));
     };
     let wanted = release.content.id(&version);
     if !is_stored(app, release, &wanted) {
@@ -166,7 +176,7 @@ async fn advance(
     let state = if let Some(state) = state {
         state
     } else {
-        let stable = first_stable(app, release, &version, &wanted).await?;
+        let stable = first_stable(app, release, (&version, &wanted), stages).await?;
         let mut state = RolloutStatus {
             phase: RolloutPhase::AtOnce,
             revision: stable.clone(),
@@ -184,6 +194,12 @@ async fn advance(
     }
     let now = app.clock.wall();
     let state = rollout::begin(state, &wanted, stages, now);
+    let is_unstarted = state.stable.is_empty() && state.stage.is_none();
+    if let Some(profile) =
+        is_unstarted.then(|| profile::unfinished(&app.cache.read(), &release.meta.name).cloned()).flatten()
+    {
+        return Err(Halt::Waits(PROGRESSING, format!("Waits for Profile {profile} to bind its Targets")));
+    }
     roster.set_phase(state.phase);
     roster.update(&app.cache.read(), release);
     // The ComponentVersion may have changed meanwhile, which wakes this actor.
@@ -258,16 +274,19 @@ async fn store(
     Ok(())
 }
 
-/// Returns the revision that the Targets run, and stores it if necessary.
+/// Returns the revision that the Targets run, and stores it if necessary. It is empty for a staged first installation.
 async fn first_stable(
     app: &App,
     release: &CachedRelease,
-    version: &CachedComponentVersion,
-    wanted: &str,
+    (version, wanted): (&CachedComponentVersion, &str),
+    stages: &Stages,
 ) -> Result<String, Halt> {
     let running = rollout::running(&app.cache.read(), release, wanted);
     let samples = match running {
         Running::Revision(id) => return Ok(id),
+        Running::Charts(samples) if samples.is_empty() && stages.stages_first_install => {
+            return Ok(String::new());
+        }
         Running::Charts(samples) => samples,
     };
     let _reservation = reserve(app, release).await?;

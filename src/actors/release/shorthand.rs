@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use solar_api::{Component, ComponentVersion, Profile, Release, RenderBinding};
 use solar_core::object::{Meta, ObjectName};
-use solar_core::release::{CachedRelease, Resolved, shorthand, versions};
+use solar_core::release::{CachedRelease, shorthand, versions};
 use solar_core::table::IndexKey;
 use solar_core::target::TARGET;
 
@@ -21,17 +21,11 @@ const CHECK_COPIES: Duration = Duration::from_mins(10);
 /// For the uid of each unused version, the charts that the Release had when it became unused. A restart lists them again.
 pub(super) type Unused = BTreeMap<Box<str>, BTreeSet<ObjectName>>;
 
-/// Creates, corrects or deletes the Profile. A Release without a version binds no Target, because it would stop their charts.
-pub(super) async fn keep_profile(
-    app: &App,
-    release: &CachedRelease,
-    resolved: &Resolved,
-) -> Result<(), ReconcileError> {
+/// Creates, corrects or deletes the Profile. A Release without a version claims its Targets, too, so that they keep its workload.
+pub(super) async fn keep_profile(app: &App, release: &CachedRelease) -> Result<(), ReconcileError> {
     let stored = shorthand::stored_profile(&app.cache.read(), &release.meta.name).cloned();
     match (shorthand::profile(release).filter(|_| !release.meta.terminating), stored) {
-        (Some(wanted), None) if matches!(resolved, Resolved::Found { .. }) => {
-            create(app, release, wanted).await
-        }
+        (Some(wanted), None) => create(app, release, wanted).await,
         (_, Some(stored)) if stored.meta.terminating => Ok(()),
         (Some(wanted), Some(stored)) if wanted.spec.target_selector != stored.selector => {
             replace::<Profile>(app, &stored.meta, [("/spec", json!(wanted.spec))]).await

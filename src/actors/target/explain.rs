@@ -46,6 +46,7 @@ fn target_step(step: &TargetStep, stored: &[Condition]) -> String {
         }
         TargetStep::AdoptTask { name, .. } => format!("Restore the owner reference of RenderTask {name}."),
         TargetStep::DeleteTask { name, .. } => format!("Delete RenderTask {name}."),
+        TargetStep::ForgetConfirmations(keys) => format!("Remove the annotations {}.", keys.join(", ")),
         TargetStep::RemoveFinalizer => "Remove the finalizer.".to_owned(),
         TargetStep::Emit(event) => format!("Record the event {}: {}", event.reason, event.note),
     }

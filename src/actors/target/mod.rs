@@ -2,6 +2,7 @@
 
 mod artifacts;
 mod explain;
+mod questions;
 mod tasks;
 
 use std::collections::BTreeMap;
@@ -58,7 +59,7 @@ impl Reconciler for TargetKind {
         }
         let Some(target) = current(ctx) else { return Ok(Action::await_change()) };
         store_lookup_result(ctx, &target);
-        let mut plan = plan(ctx, &target);
+        let mut plan = answered_plan(ctx, &target).await?;
         let published = publish_certificates(&ctx.app, &target, &mut plan).await;
         let told = tell_bindings(ctx, &target, &plan.acceptances)?;
         tell_releases(ctx, plan.deliveries)?;
@@ -126,6 +127,19 @@ fn store_lookup_result(ctx: &mut Context<TargetKind>, target: &CachedTarget) {
     };
     let (now, jitter, finding) = (ctx.app.now(), ctx.rng.f64(), ctx.found.take());
     ctx.memory().core.looked_up(finding, fingerprint, now, jitter);
+}
+
+/// Returns a plan without a question. There are two kinds of questions, so a third one means that the input has changed.
+async fn answered_plan(
+    ctx: &Context<TargetKind>,
+    target: &CachedTarget,
+) -> Result<TargetPlan, ReconcileError> {
+    for _ in 0..3 {
+        let plan = plan(ctx, target);
+        let Some(question) = &plan.question else { return Ok(plan) };
+        questions::answer(ctx, target, question).await?;
+    }
+    Err(ReconcileError::Outdated(target.meta.name.clone()))
 }
 
 fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> TargetPlan {
@@ -298,6 +312,14 @@ async fn perform(
             return request_render(ctx, name, uid, request).await;
         }
         TargetStep::DeleteTask { name, uid } => return delete_task(ctx, name, uid).await,
+        TargetStep::ForgetConfirmations(keys) => {
+            let expect =
+                Expect { uid: &target.meta.uid, resource_version: Some(&target.meta.resource_version) };
+            let annotations: BTreeMap<_, _> = keys.iter().map(|key| (key, serde_json::Value::Null)).collect();
+            let change = serde_json::json!({ "metadata": { "annotations": annotations } });
+            let changed = ctx.app.api.merge::<Target>(&target.meta.name, expect, change).await?;
+            return Ok(Done::Changed(keep(ctx, &changed)));
+        }
         TargetStep::RemoveFinalizer => remove_own_finalizer(ctx, target).await?,
         TargetStep::Emit(event) => {
             ctx.app.events.emit(Regarding::new("Target", &target.meta), event.clone());

@@ -6,10 +6,9 @@ use std::sync::Arc;
 use kube::api::ObjectMeta;
 use object_actors::Context;
 use serde_json::json;
-use solar_api::names::{RENDER_REQUEST_ANNOTATION, TRACE_PARENT_ANNOTATION};
+use solar_api::names::{CREATED_BY_ANNOTATION, RENDER_REQUEST_ANNOTATION, TRACE_PARENT_ANNOTATION};
 use solar_api::{
-    ComponentVersion, JsonObject, RegistryBinding, Release, ReleaseBinding, ReleaseRevision, RenderTask,
-    RenderTaskSpec, Target,
+    ComponentVersion, RegistryBinding, Release, ReleaseRevision, RenderTask, RenderTaskSpec, Target,
 };
 use solar_core::labels;
 use solar_core::object::ObjectName;
@@ -17,7 +16,7 @@ use solar_core::target::{
     self, CachedTarget, NewBootstrapTask, NewReleaseTask, OutdatedInput, RecentAction, StillBound,
 };
 
-use super::{Done, TargetKind, begin};
+use super::{Done, TargetKind, begin, questions};
 use crate::actors::app::App;
 use crate::actors::error::ReconcileError;
 use crate::actors::references::{adopt, controlled_by};
@@ -117,18 +116,12 @@ pub(super) async fn create_bootstrap_task(
     }
     let made = async {
         let app = &ctx.app;
-        if new_task.releases.is_empty() || new_task.uninstalls {
-            confirm_unbound(app, &ctx.key.object, new_task).await?;
+        if new_task.releases.is_empty() || !new_task.dropped.is_empty() {
+            confirm_unbound(ctx, target, new_task).await?;
         }
         let _reservation = reserve(ctx, &new_task.name, target.memory).await?;
-        ctx.memory().core.expect(new_task.installation.clone());
-        let userdata = if target.has_userdata() {
-            let revision = target.meta.revision();
-            let whole = app.payloads.get::<Target>(&app.api, &ctx.key.object, &revision).await?;
-            whole.spec.userdata.clone().unwrap_or_default()
-        } else {
-            JsonObject::new()
-        };
+        let userdata = questions::userdata(app, target).await?;
+        ctx.memory().core.expect(new_task.installation.clone().with_userdata(&userdata));
         let spec = target::bootstrap_task(target, new_task, userdata, is_plain_http(app, &new_task.registry));
         create_task(ctx, target, &new_task.name, spec).await
     }
@@ -136,20 +129,28 @@ pub(super) async fn create_bootstrap_task(
     note_created(ctx, &new_task.name, made)
 }
 
-/// Fails if API reads show a ReleaseBinding that forbids a bootstrap chart without its release. Reads all namespaces, because
-/// `--watch-namespace` may leave out some that bind Releases.
+/// Fails if an API read shows a ReleaseBinding that the plan has not considered.
 async fn confirm_unbound(
-    app: &App,
-    target: &ObjectName,
+    ctx: &Context<TargetKind>,
+    target: &CachedTarget,
     new_task: &NewBootstrapTask,
 ) -> Result<(), ReconcileError> {
-    let bindings = app.api.list_by::<ReleaseBinding>(None, "spec.targetRef.name", &target.name).await?;
-    let watched = app.options.target.watched.as_deref();
+    let (app, name) = (&ctx.app, &target.meta.name);
+    let (found, watched) = (questions::bindings(app, target).await?, app.options.target.watched.as_deref());
     let is_empty = new_task.releases.is_empty();
-    match target::still_bound(&app.cache.read(), target, &bindings, watched, is_empty) {
+    let still_bound =
+        target::still_bound(&app.cache.read(), name, &found, watched, (&new_task.dropped, is_empty));
+    match still_bound {
         None => Ok(()),
         Some(StillBound::Unknown(binding)) => Err(ReconcileError::Outdated(binding)),
-        Some(why) => Err(invalid_task(target.sibling(new_task.name.clone()), why.to_string())),
+        // The next plan holds that one workload.
+        Some(StillBound::NotWatched(binding)) if !is_empty => {
+            ctx.memory()
+                .core
+                .read_unwatched(Ok(target::unwatched_bindings(name, &found, watched)), app.now());
+            Err(ReconcileError::Outdated(binding))
+        }
+        Some(why) => Err(invalid_task(name.sibling(new_task.name.clone()), why.to_string())),
     }
 }
 
@@ -192,7 +193,7 @@ async fn create_task(
             namespace: Some(ctx.key.object.namespace.to_string()),
             owner_references: Some(vec![controlled_by::<Target>(&target.meta.name, &target.meta.uid)]),
             labels: labels::inherited(&ctx.app.options.inherit_labels, &target.labels),
-            annotations: Some(task_annotations(target)).filter(|annotations| !annotations.is_empty()),
+            annotations: Some(task_annotations(target, &spec)).filter(|annotations| !annotations.is_empty()),
             ..ObjectMeta::default()
         },
         spec,
@@ -209,12 +210,13 @@ async fn create_task(
     }
 }
 
-fn task_annotations(target: &CachedTarget) -> BTreeMap<String, String> {
+fn task_annotations(target: &CachedTarget, spec: &RenderTaskSpec) -> BTreeMap<String, String> {
     // The first attempt already is the requested one.
     let request =
         target.render_request.as_ref().map(|request| (RENDER_REQUEST_ANNOTATION, request.to_string()));
     let trace = traces::current_parent().map(|parent| (TRACE_PARENT_ANNOTATION, parent.to_string()));
-    request.into_iter().chain(trace).map(|(name, value)| (name.to_owned(), value)).collect()
+    let creator = spec.bootstrap.as_ref().map(|_| (CREATED_BY_ANNOTATION, target.meta.uid.to_string()));
+    request.into_iter().chain(trace).chain(creator).map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 pub(super) async fn request_render(

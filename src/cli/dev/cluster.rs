@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use flux_model::{Charts, Event, Reference, Release, Workload};
+use flux_model::{Charts, Event, Reference, Refusal, Release, Workload};
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use oci_embedded::RegistryStore;
@@ -157,10 +157,7 @@ impl SimulatedCluster {
     /// Returns its report, without a time and before any crash. If the cluster `is_failing`, all its workloads fail.
     pub fn report(&self, is_failing: bool) -> TargetReportSpec {
         let (state, message) = match (&self.installed, &self.refused) {
-            (_, Some(_)) => (
-                ChartState::Failed,
-                Some("simulated: Flux would uninstall workloads that run under other names"),
-            ),
+            (_, Some(_)) => (ChartState::Failed, self.model.refusal().map(refusal)),
             (Some(_), None) => (ChartState::Installed, None),
             (None, None) => (ChartState::Installing, None),
         };
@@ -169,7 +166,7 @@ impl SimulatedCluster {
             state,
             digest: self.installed.clone(),
             attempted_digest: self.refused.clone(),
-            message: message.map(Into::into),
+            message: message.as_deref().map(simulated),
             ..ReportedChart::default()
         };
         let reported = |release: Release<'_>| match self.model.fetch_failure(release.unique_name) {
@@ -224,6 +221,25 @@ pub fn entry(release: Release<'_>, is_failing: bool) -> ReportedChart {
         health: (state == ChartState::Installed)
             .then(|| Health { state: HealthState::Healthy, ..Health::default() }),
         ..ReportedChart::default()
+    }
+}
+
+/// Returns the message of the guard, in short.
+fn refusal(refusal: &Refusal) -> String {
+    match refusal {
+        Refusal::LowerVersion(running) => {
+            format!("the cluster runs the later version {running}: raise status.bootstrapVersion")
+        }
+        Refusal::NoRecord(missing) => {
+            let identities: Vec<_> =
+                missing.values().map(|identity| format!("--identity {identity}")).collect();
+            format!(
+                "the chart lacks workloads, and has no record of their removal: bind them, or run `solar-controller \
+                 confirm-removal --target NAMESPACE/TARGET {}`",
+                identities.join(" ")
+            )
+        }
+        _ => "Flux would uninstall workloads that run under other names".to_owned(),
     }
 }
 

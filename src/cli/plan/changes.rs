@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use serde::Serialize;
 use serde_json::Value;
+use solar_api::FirstInstall;
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout, Stages};
 use solar_core::target::CachedTarget;
@@ -20,9 +21,9 @@ pub(super) enum Action {
     Uninstall,
     /// The workload stays as a plain Helm release.
     Keep,
-    /// The Target keeps its last chart.
+    /// The Target holds a Release, or keeps its whole last chart.
     Blocked,
-    /// The Target gets a new chart again, with the changes that were held back.
+    /// The changes that were held back reach the Target.
     Unblocked,
     Install,
     Upgrade,
@@ -47,6 +48,9 @@ pub(super) struct Change {
     /// Why the Target is or was blocked. A removal with a cause waits until the Target is unblocked.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// Whether a removal exceeds `maxUninstalls`, and waits for `confirm-removal`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub needs_confirmation: bool,
     pub diff: Vec<Difference>,
 }
 
@@ -63,8 +67,14 @@ impl Change {
             stage: None,
             bypasses_stages: false,
             cause: cause.cloned(),
+            needs_confirmation: false,
             diff: Vec::new(),
         }
+    }
+
+    /// Returns the beginning or the end of a hold.
+    fn of_hold(action: Action, release: &ObjectName, cause: &String) -> Self {
+        Self { release: release.to_string(), ..Self::new(action, None, Some(cause)) }
     }
 }
 
@@ -77,7 +87,26 @@ pub(super) fn between(before: &Outcome, after: &Outcome) -> Groups {
             groups.entry(change).or_default().push(name.to_string());
         }
     }
-    groups
+    with_limits(groups, before, after)
+}
+
+/// Marks the removals that exceed `maxUninstalls`.
+fn with_limits(groups: Groups, before: &Outcome, after: &Outcome) -> Groups {
+    let mut losing: BTreeMap<String, usize> = BTreeMap::new();
+    for (change, targets) in groups.iter().filter(|(change, _)| change.action == Action::Uninstall) {
+        *losing.entry(change.release.clone()).or_default() += targets.len();
+    }
+    let exceeds = |release: &str| {
+        let name = rollout::target_name(release, "");
+        let had_it = before.targets.values().filter(|target| target.bound.contains(&name)).count();
+        let limit = after.targets.values().find_map(|target| target.limits.get(&name));
+        limit.is_some_and(|limit| losing[release] > limit.of(had_it))
+    };
+    let marked = groups.into_iter().map(|(change, targets)| {
+        let needs_confirmation = change.action == Action::Uninstall && exceeds(&change.release);
+        (Change { needs_confirmation, ..change }, targets)
+    });
+    marked.collect()
 }
 
 struct Comparison<'a> {
@@ -93,13 +122,14 @@ impl Comparison<'_> {
     fn of_target(&mut self, old: Option<&TargetOutcome>, new: &TargetOutcome) -> Vec<Change> {
         let (wanted, earlier) =
             (old.map_or(&[][..], |it| &it.wanted), old.and_then(|it| it.obstacle.as_ref()));
-        let running = old.and_then(|it| it.delivered.as_deref()).unwrap_or(wanted);
+        let running = old.map_or_else(Vec::new, TargetOutcome::running);
         // Targets that are not edited stay in one group, although each has values of its own.
         let is_edited = old.is_some_and(|old| {
             (old.target.userdata, &old.target.labels) != (new.target.userdata, &new.target.labels)
         });
         let Some(cause) = &new.obstacle else {
-            let mut changes = self.of_workloads(running, new, is_edited);
+            let mut changes = self.of_workloads(&running, new, is_edited);
+            changes.extend(self.of_holds(old, new, is_edited));
             changes.extend(earlier.map(|_| Change::new(Action::Unblocked, None, earlier)));
             return changes;
         };
@@ -111,21 +141,39 @@ impl Comparison<'_> {
                 && !new.wanted.iter().any(|other| other.unique_name == it.unique_name)
         };
         let mut changes: Vec<_> =
-            running.iter().filter(is_unbound).map(|it| self.removal(it, Some(cause))).collect();
+            running.iter().copied().filter(is_unbound).map(|it| self.removal(it, Some(cause))).collect();
         if earlier != Some(cause)
             || !changes.is_empty()
-            || !self.of_workloads(wanted, new, is_edited).is_empty()
+            || !self.of_workloads(&wanted.iter().collect::<Vec<_>>(), new, is_edited).is_empty()
         {
             changes.push(Change::new(Action::Blocked, None, Some(cause)));
         }
         changes
     }
 
-    fn of_workloads(&mut self, old: &[Workload], new: &TargetOutcome, is_edited: bool) -> Vec<Change> {
-        let mut left: Vec<&Workload> = old.iter().collect();
+    /// Returns the holds that end or begin, and those that keep a new change from the Target.
+    fn of_holds(&mut self, old: Option<&TargetOutcome>, new: &TargetOutcome, is_edited: bool) -> Vec<Change> {
+        let ended = old.iter().flat_map(|it| &it.held).filter(|(release, _)| !new.held.contains_key(release));
+        let mut changes: Vec<_> =
+            ended.map(|(release, cause)| Change::of_hold(Action::Unblocked, release, cause)).collect();
+        for (release, cause) in &new.held {
+            let [before, after] =
+                [old, Some(new)].map(|it| it?.wanted.iter().find(|it| it.release == *release));
+            let is_changed = after.is_some_and(|after| !self.diff(before, after, is_edited).is_empty());
+            if is_changed || old.and_then(|it| it.held.get(release)) != Some(cause) {
+                changes.push(Change::of_hold(Action::Blocked, release, cause));
+            }
+        }
+        changes
+    }
+
+    fn of_workloads(&mut self, old: &[&Workload], new: &TargetOutcome, is_edited: bool) -> Vec<Change> {
+        let is_free =
+            |release: &ObjectName| !new.held.contains_key(release) && !new.staying.contains(release);
+        let mut left: Vec<&Workload> = old.iter().copied().filter(|it| is_free(&it.release)).collect();
         let stays = |old: &Workload| new.wanted.iter().any(|it| it.release == old.release);
         let mut changes = Vec::new();
-        for workload in &new.wanted {
+        for workload in new.wanted.iter().filter(|it| !new.held.contains_key(&it.release)) {
             let same = left.iter().position(|it| it.release == workload.release);
             let replaced = || left.iter().position(|it| it.unique_name == workload.unique_name && !stays(it));
             let earlier = same.or_else(replaced).map(|at| left.remove(at));
@@ -155,8 +203,19 @@ impl Comparison<'_> {
             true
         } else {
             let stable = release.status.as_ref().and_then(|status| Some(&status.rollout.as_ref()?.stable));
-            old.is_some_and(|old| old.release == *name && old.revision != new.revision)
-                && stable != Some(&new.revision)
+            let is_first = stable.map_or_else(
+                || {
+                    release
+                        .spec
+                        .rollout
+                        .as_ref()
+                        .is_some_and(|it| it.first_install == Some(FirstInstall::Staged))
+                },
+                String::is_empty,
+            );
+            is_first
+                || old.is_some_and(|old| old.release == *name && old.revision != new.revision)
+                    && stable != Some(&new.revision)
         };
         let has_stages = [self.before, self.after]
             .iter()

@@ -11,7 +11,7 @@ use crate::terminal::{Color, Terminal, counted, grouped};
 /// The most Targets that the text names for a change.
 const MAX_NAMED: usize = 5;
 
-/// Numbers of workloads, and of blocked Targets.
+/// Numbers of workloads. A Target that is blocked as a whole counts as one.
 #[derive(Serialize)]
 struct Summary {
     targets: usize,
@@ -63,24 +63,28 @@ pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
         let when = match (&change.stage, change.stage_number) {
             (Some(name), Some(number)) => format!(", in stage {number}, {name}"),
             _ if change.bypasses_stages => ", at once: this bypasses the stages".to_owned(),
+            _ if change.needs_confirmation => {
+                ", beyond maxUninstalls: this waits for `confirm-removal`".to_owned()
+            }
             _ if change.cause.is_some() => ", with the next chart".to_owned(),
             _ => String::new(),
         };
+        let cause = change.cause.as_deref().unwrap_or_default();
         lines.push(match change.action {
+            Action::Blocked if !release.is_empty() => {
+                paint(Color::Bad, format!("Hold Release {release} on {on}: {cause}"))
+            }
+            Action::Unblocked if !release.is_empty() => {
+                paint(Color::Waiting, format!("Release {release} is no longer held on {on}. Before: {cause}"))
+            }
             Action::Uninstall => paint(Color::Bad, format!("!!! UNINSTALL {what} from {on}{when}")),
             Action::Keep => {
                 paint(Color::Waiting, format!("Keep {what} as a plain Helm release on {on}{when}"))
             }
-            Action::Blocked => paint(
-                Color::Bad,
-                format!("No new chart for {on}: {}", change.cause.as_deref().unwrap_or_default()),
-            ),
+            Action::Blocked => paint(Color::Bad, format!("No new chart for {on}: {cause}")),
             Action::Unblocked => paint(
                 Color::Waiting,
-                format!(
-                    "Changes that were held back, including uninstalls, reach {on}. Before: {}",
-                    change.cause.as_deref().unwrap_or_default()
-                ),
+                format!("Changes that were held back, including uninstalls, reach {on}. Before: {cause}"),
             ),
             Action::Install => paint(Color::Good, format!("Install {what} on {on}{when}")),
             Action::Upgrade => paint(Color::Waiting, format!("Upgrade {what} on {on}{when}")),

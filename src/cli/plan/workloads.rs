@@ -31,8 +31,6 @@ pub(super) struct Workload {
     pub own: Settings,
     /// Where those come from, such as `<userdata.domain>`.
     pub sources: Settings,
-    /// Why the Target cannot give them.
-    pub fault: Option<String>,
 }
 
 /// Makes workloads. Thousands of Targets share a few release charts, so each is described once.
@@ -75,7 +73,12 @@ impl Workloads {
             let name = known.cloned().or_else(|| layout::parse_release_repository(&path))?;
             let key = (name.clone(), PayloadHash::of(&entry.digest));
             let shared = self.0.entry(key).or_insert_with(|| Workload::of_chart(&name, config));
-            Some(shared.on_target(unique_name, entry.target_values.as_ref(), &input.userdata))
+            let mut workload = shared.on_target(unique_name, entry.target_values.as_ref(), &input.userdata);
+            if entry.held_values.is_some() {
+                workload.own.clear();
+                flatten("values.", &values::of_entry(entry, &input.userdata).ok()??, &mut workload.own);
+            }
+            Some(workload)
         };
         entries.map(workload).collect()
     }
@@ -101,7 +104,6 @@ impl Workload {
             shared: Rc::new(shared),
             own: Settings::new(),
             sources: Settings::new(),
-            fault: None,
         }
     }
 
@@ -129,12 +131,9 @@ impl Workload {
     }
 
     fn on_target(&self, unique_name: &str, taken: Option<&TargetValues>, userdata: &JsonObject) -> Self {
-        let (mut own, mut sources, mut fault) = (Settings::new(), Settings::new(), None);
+        let (mut own, mut sources) = (Settings::new(), Settings::new());
         if let Some(taken) = taken {
-            match values::from_target(taken, userdata) {
-                Ok(values) => flatten("values.", &values, &mut own),
-                Err(why) => fault = Some(why),
-            }
+            flatten("values.", &values::from_target(taken, userdata).unwrap_or_default(), &mut own);
             for rule in &taken.rules {
                 let alone = TargetValues { rules: vec![rule.clone()], ..taken.clone() };
                 if !values::from_target(&alone, userdata).is_ok_and(|values| values.is_empty()) {
@@ -151,7 +150,6 @@ impl Workload {
             shared,
             own,
             sources,
-            fault,
         }
     }
 }

@@ -17,8 +17,9 @@ use solar_core::profile::{self, BindingStep, CachedProfile, Refusals};
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::rollout::{self, Stages};
+use solar_core::share::Share;
 use solar_core::table::IndexKey;
-use solar_core::target::{self, CachedTarget, TargetOptions};
+use solar_core::target::{self, CachedTarget, Preview, TargetOptions};
 use solar_core::triggers::Triggers as _;
 use solar_explain::Snapshot;
 use solar_fleet::{Raw, Source};
@@ -58,12 +59,30 @@ pub(super) struct TargetOutcome {
     pub revisions: Vec<Arc<ObjectName>>,
     /// The workloads of the Releases that it accepts.
     pub wanted: Vec<Workload>,
-    /// Why it keeps its last chart instead.
+    /// Why it holds a Release.
+    pub held: BTreeMap<ObjectName, String>,
+    /// The Releases whose workloads stay as they are because of that.
+    pub staying: BTreeSet<ObjectName>,
+    /// `maxUninstalls` of the Releases that it no longer accepts.
+    pub limits: BTreeMap<ObjectName, Share>,
+    /// Why it keeps its whole last chart.
     pub obstacle: Option<String>,
     /// Whether another Target replaces it.
     pub is_replaced: bool,
-    /// The workloads in that chart, if there is an obstacle and they are known.
+    /// The workloads in that chart, if there is an obstacle or a hold, and they are known.
     pub delivered: Option<Vec<Workload>>,
+}
+
+impl TargetOutcome {
+    /// Returns the workloads that the Target has, or gets without further changes.
+    pub(super) fn running(&self) -> Vec<&Workload> {
+        let Some(delivered) = &self.delivered else { return self.wanted.iter().collect() };
+        if self.obstacle.is_some() {
+            return delivered.iter().collect();
+        }
+        let wanted = self.wanted.iter().filter(|it| !self.held.contains_key(&it.release));
+        wanted.chain(delivered.iter().filter(|it| self.staying.contains(&it.release))).collect()
+    }
 }
 
 impl Objects {
@@ -168,27 +187,38 @@ impl World {
             for step in profile::decide(cache, &name, None) {
                 bind(cache, &name, step, now);
             }
-            let preview = target::preview(cache, &target, &options, now);
             let own = (&*target, objects.userdata.get(&name).unwrap_or(&none));
-            let wanted: Vec<_> = (preview.releases.iter())
+            let Preview { releases, held, staying, limits, obstacle, is_replaced } =
+                target::preview(cache, own, &options, now);
+            let wanted: Vec<_> = (releases.iter())
                 .map(|it| workloads.wanted(it, &objects.releases[&it.release.meta.name].spec, own))
                 .collect();
-            let obstacle = preview.obstacle.or_else(|| wanted.iter().find_map(|it| it.fault.clone()));
             let bound: BTreeSet<_> = cache
                 .release_bindings
                 .by(&IndexKey::Target(name.clone()))
                 .map(|it| it.release.clone())
                 .collect();
+            let is_behind = obstacle.is_some() || !held.is_empty();
             let delivered =
-                obstacle.as_ref().and_then(|_| workloads.delivered(&target, &bound, &objects.charts));
-            let is_replaced = preview.is_replaced;
+                is_behind.then(|| workloads.delivered(&target, &bound, &objects.charts)).flatten();
             let revisions = bound
                 .iter()
                 .filter_map(|it| rollout::installed(cache, it, &name)?.revision.clone())
                 .collect();
             targets.insert(
                 name,
-                TargetOutcome { target, bound, revisions, wanted, obstacle, is_replaced, delivered },
+                TargetOutcome {
+                    target,
+                    bound,
+                    revisions,
+                    wanted,
+                    held,
+                    staying,
+                    limits,
+                    obstacle,
+                    is_replaced,
+                    delivered,
+                },
             );
         }
         Outcome { targets, releases: objects.releases.clone() }
@@ -270,7 +300,8 @@ impl Outcome {
                 format!(
                     "Release {name} is rolling out revision {}, and this plan assumes that all Targets have it. Until \
                      their batch, they keep their revision, and new ones get {}",
-                    state.revision, state.stable
+                    state.revision,
+                    if state.stable.is_empty() { "nothing" } else { &state.stable }
                 )
             })
         };

@@ -52,7 +52,7 @@ pub(in crate::cli) fn compared<'a>(
 ) -> Option<[&'a str; 2]> {
     let to = to.unwrap_or(&state.revision);
     let before = if to == state.stable { state.previous.as_deref() } else { Some(&*state.stable) };
-    Some([from.or(before)?, to])
+    Some([from.or(before.filter(|id| !id.is_empty()))?, to])
 }
 
 /// A revision in the history.

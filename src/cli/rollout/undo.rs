@@ -64,6 +64,14 @@ fn targets(count: i32) -> String {
 impl Subject<'_> {
     pub(super) async fn undo(&self, to: Option<&str>, now: bool) -> Result<Edit, String> {
         let (state, name) = (self.state()?, &self.name);
+        if state.stable.is_empty() && to.is_none() && !now {
+            let undone = &state.revision;
+            let effect = format!(
+                "Revision {undone} is withdrawn, and reaches no further Target. No revision has been stable, so the Targets \
+                 that have it keep it: unbind them to uninstall it."
+            );
+            return Ok(Edit::new([self.request(Action::Undo, undone, None)], effect));
+        }
         let is_complete = self.condition().is_some_and(|it| it.status == "True");
         let id = destination(state, is_complete, to, now)
             .map_err(|why| format!("Release {name} stays as it is: {why}"))?;

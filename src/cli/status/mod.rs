@@ -11,7 +11,7 @@ use clap::Args;
 use jiff::Timestamp;
 use kube::Client;
 use solar_explain::fleet::{self, Phase, SampledCause, Summary};
-use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, escape};
+use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, escape, releases};
 use solar_fleet::Source;
 
 use crate::adapters::clock::Clock;
@@ -161,6 +161,8 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     }
     current.chain(&snapshot.obstacles()).for_each(|explanation| summary.add(explanation));
     let gap = |kind| Some((kind, snapshot.listing(kind)?.as_ref().err()?.describe(kind)));
+    (summary.held, summary.unmatched) =
+        (releases::held(&snapshot.cache), releases::unmatched(&snapshot.cache));
     Summary { unchecked: OBSTACLES.into_iter().filter_map(gap).collect(), ..summary }
 }
 

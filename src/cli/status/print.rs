@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::escape;
 use solar_explain::fleet::{Group, NOT_RECONCILED, Namespace, Phase, SampledCause, Summary};
+use solar_explain::releases::Held;
 
 use crate::cli::{as_typed, program_name};
 use crate::terminal::{Cell, Color, Terminal, age, counted, grouped, table};
@@ -22,6 +23,15 @@ pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_
         _ => targets(summary, terminal, now, shows_all),
     };
     // Writing to a String does not fail.
+    for (at, Held { release, reason, targets }) in summary.held.iter().enumerate() {
+        let (gap, word) = (if at == 0 { "\n" } else { "" }, terminal.paint(Color::Waiting, "Held:"));
+        let _ = writeln!(
+            text,
+            "{gap}{word} Release {} on {} ({reason})",
+            escape::line(release),
+            counted(*targets, "Target")
+        );
+    }
     for (word, color, causes) in
         [("Cause:", Color::Bad, &summary.causes), ("Waiting:", Color::Waiting, &summary.waiting)]
     {
@@ -43,6 +53,9 @@ pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_
     if let Some(why) = summary.unchecked.values().next() {
         let kinds: Vec<_> = summary.unchecked.keys().copied().collect();
         let _ = writeln!(text, "\nNot checked: {} ({})", kinds.join(", "), escape::line(why));
+    }
+    for sentence in &summary.unmatched {
+        let _ = writeln!(text, "\n{} {}", terminal.paint(Color::Waiting, "Warning:"), escape::line(sentence));
     }
     if let Some(warning) = &summary.warning {
         let _ = writeln!(text, "\n{} {}", terminal.paint(Color::Bad, "Warning:"), escape::line(warning));

@@ -67,8 +67,8 @@ pub(super) fn button(release: &ObjectName, revision: &str, order: &Order) -> Mar
 fn offered(state: &RolloutStatus, is_paused: bool) -> Vec<Order> {
     let is_withdrawn = rollout::withdrawal(state, &state.revision).is_some();
     let is_running = state.phase == RolloutPhase::Staged && !is_withdrawn && !is_paused;
-    let can_return =
-        state.revision != state.stable || state.phase == RolloutPhase::Complete && state.previous.is_some();
+    let can_return = state.revision != state.stable && !(state.stable.is_empty() && is_withdrawn)
+        || state.phase == RolloutPhase::Complete && state.previous.is_some();
     let orders = [
         (state.awaits_approval.is_some(), Order::Approve { stage: state.awaits_approval.clone() }),
         (is_running, Order::Pause),

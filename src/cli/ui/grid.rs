@@ -98,7 +98,11 @@ impl<'s> Grid<'s> {
         let wanted = column.and_then(|column| column.content.as_deref());
         let (phase, word) = describe(delivery, wanted, chart.and_then(problem));
         let message = match &delivery.state {
-            State::Refused(why) | State::Blocked(why) => Some(&**why),
+            State::Refused(why)
+            | State::Blocked(why)
+            | State::Stopped(why)
+            | State::Waiting(why)
+            | State::Obstructed(why) => Some(&**why),
             State::Failed(why) if chart.and_then(problem).is_none() => Some(&**why),
             _ => chart.and_then(|chart| chart.message.as_deref()),
         };
@@ -130,7 +134,10 @@ fn describe(
         (State::Refused(_), _) => (Phase::Idle, "Not accepted"),
         (State::Suspended, _) => (Phase::Idle, "Suspended"),
         (State::Failed(_), Some(problem)) => (Phase::Failed, problem),
-        (State::Failed(_) | State::Blocked(_), _) => (Phase::Failed, "Blocked"),
+        (State::Failed(_) | State::Blocked(_) | State::Stopped(_) | State::Obstructed(_), _) => {
+            (Phase::Failed, "Blocked")
+        }
+        (State::Waiting(_), _) => (Phase::Updating, "Waiting"),
         (State::Installed, _) if !delivery.has_health => (Phase::Ready, "Installed; health is not reported"),
         (State::Installed, _) => (Phase::Ready, INSTALLED),
         (State::Unhealthy(_), _) => (Phase::Updating, UNHEALTHY),

@@ -124,10 +124,7 @@ fn a_typo_uninstalls_nothing_and_its_correction_is_compared_with_what_runs() {
             .await
             .unwrap()
             .0;
-        assert!(
-            text.starts_with("!!! UNINSTALL web (Release fleet/web) from 1 Target, with the next chart"),
-            "{text}"
-        );
+        assert!(text.contains("Hold Release fleet/web on 1 Target") && !text.contains("UNINSTALL"), "{text}");
     });
 }
 
@@ -149,7 +146,7 @@ fn a_renamed_target_uninstalls_nothing_when_its_bindings_move() {
         );
         let text = show(&sim, moved.to_string(), "text").await.unwrap().0;
         assert!(
-            text.contains("with the next chart") && text.contains("berlin, which does not exist"),
+            text.starts_with("Hold Release fleet/web") && text.contains("berlin, which does not exist"),
             "{text}"
         );
 

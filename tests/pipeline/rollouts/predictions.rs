@@ -120,11 +120,15 @@ fn is_kept(sim: &Simulation, entry: &Value) -> bool {
         || sim.server.get_object("Release", "fleet", name).unwrap()["spec"]["deletionPolicy"] == "Keep"
 }
 
-fn is_blocked(sim: &Simulation, name: &str) -> bool {
+/// Returns the Releases that a Target holds, or an empty name if it is blocked as a whole.
+fn blocked(sim: &Simulation, name: &str) -> BTreeSet<String> {
     let target = sim.server.get_object("Target", "fleet", name).unwrap();
-    let reason = sim.condition("Target", "fleet", name, "Ready").unwrap().1;
-    target["metadata"]["annotations"][SUSPEND_ANNOTATION] == "true"
-        || !["Ready", "NoReleaseBindings"].contains(&&*reason)
+    if target["metadata"]["annotations"][SUSPEND_ANNOTATION] == "true" {
+        return [String::new()].into();
+    }
+    let held =
+        target["status"]["held"].as_array().into_iter().flatten().filter(|it| it["reason"] != "NotAccepted");
+    held.map(|it| it["release"].as_str().unwrap().to_owned()).collect()
 }
 
 async fn start() -> Simulation {
@@ -149,7 +153,7 @@ async fn check(seed: u64) -> BTreeSet<String> {
         let text = run(&sim, manifest.to_string(), &["-o", "json"]).await.unwrap().text;
         let plan: Value = serde_json::from_str(&text).unwrap();
         let before =
-            TARGETS.map(|target| (workloads(&sim, target), entries(&sim, target), is_blocked(&sim, target)));
+            TARGETS.map(|target| (workloads(&sim, target), entries(&sim, target), blocked(&sim, target)));
         apply(&sim, &manifest).await;
         for (target, (old, entries, was_blocked)) in TARGETS.into_iter().zip(before) {
             let ready = sim.condition("Target", "fleet", target, "Ready");
@@ -163,11 +167,12 @@ async fn check(seed: u64) -> BTreeSet<String> {
             let is_due = |it: &&Value| it["workload"].is_null() || it["cause"].is_null();
             let changes = plan["changes"].as_array().unwrap().iter().filter(is_own).filter(is_due);
             let word = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-            let mut said: BTreeSet<_> =
-                changes.map(|it| (word(&it["action"]), word(&it["workload"]))).collect();
+            let mut said: BTreeSet<_> = changes
+                .map(|it| (word(&it["action"]), word(it.get("workload").unwrap_or(&it["release"]))))
+                .collect();
             seen.extend(said.iter().map(|(action, _)| action.clone()));
 
-            let (new, is_blocked) = (workloads(&sim, target), is_blocked(&sim, target));
+            let (new, is_blocked) = (workloads(&sim, target), blocked(&sim, target));
             let mut done = BTreeSet::new();
             for name in old.keys().chain(new.keys()) {
                 let action = match (old.get(name), new.get(name)) {
@@ -179,13 +184,18 @@ async fn check(seed: u64) -> BTreeSet<String> {
                 };
                 done.insert((action.to_owned(), name.clone()));
             }
-            match (was_blocked, is_blocked) {
-                (false, true) => drop(done.insert(("blocked".to_owned(), String::new()))),
-                (true, false) => drop(done.insert(("unblocked".to_owned(), String::new()))),
-                // `plan` repeats the cause if the edit concerns this Target.
-                (true, true) => said.retain(|(action, _)| action != "blocked"),
-                (false, false) => {}
+            // A suspension hides the holds of single Releases.
+            let is_hidden =
+                |name: &String| !name.is_empty() && (was_blocked.contains("") || is_blocked.contains(""));
+            done.extend(is_blocked.difference(&was_blocked).map(|it| ("blocked".to_owned(), it.clone())));
+            done.extend(was_blocked.difference(&is_blocked).map(|it| ("unblocked".to_owned(), it.clone())));
+            for changes in [&mut said, &mut done] {
+                changes.retain(|(action, name)| !(action.ends_with("blocked") && is_hidden(name)));
             }
+            // `plan` repeats the cause if the edit concerns this Target.
+            said.retain(|(action, name)| {
+                action != "blocked" || !was_blocked.contains(name) || !is_blocked.contains(name)
+            });
             assert_eq!(said, done, "{context}");
         }
         let again = run(&sim, manifest.to_string(), &[]).await.unwrap();

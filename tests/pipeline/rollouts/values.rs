@@ -51,7 +51,7 @@ fn a_missing_key_stops_only_its_target_and_a_wrong_path_changes_nothing() {
         edit(&sim, rules("hosts[0]")).await;
         assert_eq!((counts(&sim), reason(&sim, "Stalled")), (vec![1, 1], "InvalidValues".into()));
         edit(&sim, rules("zone")).await;
-        assert_eq!((counts(&sim), reason(&sim, "Ready")), (vec![2, 1], "Ready".into()));
+        assert_eq!((counts(&sim), reason(&sim, "Ready")), (vec![2, 1], "Held".into()));
         let said = sim.condition("Target", "fleet", "r-1", "Ready").unwrap().2;
         assert!(said.contains("labels.zone, which Release fleet/web needs for zone, is missing"), "{said}");
         label(&sim, "r-1", "zone", "b").await;

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use kube_embedded::{Fault, FaultPlan, RequestInfo, Server, TokioClock};
+use kube_embedded::{FaultPlan, Server, TokioClock};
 use oci_embedded::{Access, Behaviour, RegistryStore};
 use serde_json::{Value, json};
 use solar_api::TargetReport;
@@ -21,31 +21,10 @@ use super::site::Sites;
 use crate::scene::{install_platform, pass};
 use crate::story::{api_rates, install_crds};
 use crate::support::{self, Simulation};
+use crate::weather::Weather;
 
 /// The seconds in which the controller retries what the API server has refused, and opens its watches again.
 const RECOVERY: u64 = 45;
-
-/// What happens to the requests of the controller.
-#[derive(Default)]
-struct Weather {
-    faults: Option<FaultPlan>,
-    /// The controller dies after so many writes.
-    writes_left: Option<u32>,
-}
-
-impl Weather {
-    fn fault(&mut self, request: &RequestInfo) -> Fault {
-        if !request.actor.starts_with("controller") {
-            return Fault::None;
-        }
-        match &mut self.writes_left {
-            Some(0) => return Fault::Hang,
-            Some(left) => *left -= u32::from(request.verb.is_write()),
-            None => {}
-        }
-        self.faults.as_mut().map_or(Fault::None, |plan| plan.next_fault(request))
-    }
-}
 
 pub struct World {
     pub sim: Simulation,

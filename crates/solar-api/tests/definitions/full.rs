@@ -73,7 +73,8 @@ fn with_settings(mut spec: Value) -> Value {
         "releaseName": "web", "storageNamespace": "apps", "timeout": "20m", "test": false, "crds": "Skip",
         "takeOwnership": true, "serviceAccountName": "installer", "namespaceLabels": { "team": "web" },
         "driftDetection": { "mode": "warn", "ignore": [{ "paths": ["/spec/replicas"], "target": target }] },
-        "patches": [{ "patch": "[]", "target": target }],
+        "patches": [{ "patch": "[]", "target": target }], "disableWait": true,
+        "healthCheckExprs": [{ "apiVersion": "a/v1", "kind": "A", "current": "true", "inProgress": "false", "failed": "false" }],
     });
     spec
 }
@@ -130,6 +131,7 @@ fn rollout() -> Value {
         "approvals": [{ "revision": "r2", "stage": "canary", "time": "2026-01-02T03:04:05Z", "by": "a" }],
         "skips": [{ "revision": "r2", "target": "a/b", "time": "2026-01-02T03:04:05Z", "by": "a" }],
         "undoAfter": "5m",
+        "firstInstall": "Staged",
     })
 }
 
@@ -203,7 +205,15 @@ fn bootstrap_input() -> Value {
     release["revision"] = json!("default/web-r1");
     release["targetValues"] =
         json!({ "release": "default/web", "rules": rules(), "metadata": { "name": "t" }, "lists": any() });
-    json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any() } })
+    release["heldValues"] = json!("{}");
+    release["maxUninstalls"] = json!("10%");
+    release["borrowedLabels"] = json!(["team"]);
+    release["inherited"] = json!(true);
+    let removed = json!([{
+        "name": "db", "release": "default/db", "identity": "db/release-db", "afterVersion": 2,
+        "time": "2026-01-02T03:04:05Z", "keep": true,
+    }]);
+    json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any(), "removed": removed, "held": ["shop"] } })
 }
 
 fn cause() -> Value {
@@ -315,6 +325,7 @@ fn catalog() -> Vec<Full> {
                 "values": any(),
                 "failedJobTTL": 60,
                 "priority": -3,
+                "maxUninstalls": 2,
                 "overrides": overrides(),
                 "valuesFromTarget": rules(),
                 "rollout": rollout(),
@@ -416,6 +427,7 @@ fn rendering() -> Vec<Full> {
                 "bootstrapVersion": 3,
                 "chartURL": "oci://h/a/b:v0.0.3",
                 "certificates": { "first.crt": "PEM" },
+                "held": [{ "release": "default/db", "reason": "TooManyUninstalls", "message": "why", "identity": "db/release-db" }],
                 "observedGeneration": 1,
                 "conditions": [
                     condition("RegistryResolved", "True", "Resolved"),

@@ -58,6 +58,7 @@ impl Content {
             unique_name: _,
             anti_affinity: _,
             priority: _,
+            max_uninstalls: _,
             rollout: _,
             failed_job_ttl: _,
         } = spec;

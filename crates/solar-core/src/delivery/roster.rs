@@ -4,12 +4,10 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_api::conditions::{accepted, target_resolved};
 use solar_api::{Gate, RevisionCount, RolloutPhase, TargetCounts};
 
 use super::state::{Contact, Count, Delivery, State};
 use crate::cache::Cache;
-use crate::condition::{self, Status};
 use crate::journal::Bookmark;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
@@ -146,11 +144,18 @@ impl Roster {
             return;
         }
         let stages = release.rollout.as_ref().and_then(|rollout| rollout.stages.as_ref().ok());
+        let open = release
+            .rollout
+            .as_ref()
+            .and_then(|it| it.state.as_ref())
+            .filter(|it| it.phase == RolloutPhase::Staged);
         let basis = Basis {
             content: cache
                 .component_versions
                 .get(&release.content.component_version)
-                .map(|it| release.content.id(it)),
+                .map(|it| release.content.id(it))
+                // While the spec has no version, the failures of the open revision still count.
+                .or_else(|| Some(open?.revision.clone())),
             stages: stages
                 .map(|stages| (stages.hash.clone(), stages.list.iter().map(|stage| stage.gate).collect())),
             is_hidden,
@@ -248,7 +253,13 @@ impl Roster {
         Some(match delivery.before(gate, wanted) {
             Some(state) => Position::Open(state, delivery.since),
             None if is_stale && gate == Gate::Installed => Position::Open(State::Installing, None),
-            None if matches!(delivery.state, State::Failed(_) | State::Unhealthy(_)) => Position::DoneAnyway,
+            None if matches!(
+                delivery.state,
+                State::Failed(_) | State::Obstructed(_) | State::Unhealthy(_)
+            ) =>
+            {
+                Position::DoneAnyway
+            }
             None => {
                 let evidence = report.filter(|_| !is_stale && delivery.state == State::Installed);
                 Position::Done(evidence.and_then(|it| Some(it.observation.as_ref()?.covers())))
@@ -307,15 +318,9 @@ fn bindings<'a>(
 /// makes Targets refuse the Release must not empty their stages.
 fn is_member(cache: &Cache, release: &ObjectName, target: &CachedTarget) -> bool {
     let name = &target.meta.name;
-    let is_refused = |binding: &CachedReleaseBinding| {
-        let conditions = binding.shared_conditions.get();
-        let mut found = [accepted::TYPE, target_resolved::TYPE]
-            .into_iter()
-            .filter_map(|it| condition::find(&conditions, it));
-        found.any(|it| it.status == Status::False.as_str())
-    };
     let has_it = || rollout::installed(cache, release, name).is_some();
-    !target.meta.terminating && bindings(cache, release, name).any(|binding| !is_refused(binding) || has_it())
+    !target.meta.terminating
+        && bindings(cache, release, name).any(|binding| !binding.is_refused() || has_it())
 }
 
 /// Returns all Targets that accept `release` or still have it, by name.

@@ -39,8 +39,14 @@ pub struct Delivery {
 pub enum State {
     /// The Target does not accept the Release, for this cause.
     Refused(Arc<str>),
-    /// The Target gets no chart with this content, for this cause.
+    /// The Target holds the Release, because its content has this fault.
     Blocked(Arc<str>),
+    /// The Target gets no chart with this content, for this cause, which says nothing about the content.
+    Stopped(Arc<str>),
+    /// It waits for a dependency, a stage or another Release.
+    Waiting(Arc<str>),
+    /// The cluster cannot install the bootstrap chart, for this cause, which says nothing about the content.
+    Obstructed(Arc<str>),
     /// The Target is suspended, and has no chart with this content.
     Suspended,
     /// Its charts are on their way to the registry.
@@ -87,7 +93,11 @@ impl Delivery {
     /// Returns how far the content with the id `wanted` has come. A success or failure of other content does not count.
     pub fn towards(&self, wanted: Option<&str>) -> State {
         match &self.state {
-            State::Refused(_) | State::Blocked(_) | State::Suspended => self.state.clone(),
+            State::Refused(_)
+            | State::Blocked(_)
+            | State::Stopped(_)
+            | State::Waiting(_)
+            | State::Suspended => self.state.clone(),
             state if self.content.as_deref() == wanted => state.clone(),
             _ => State::Rendering,
         }
@@ -97,7 +107,7 @@ impl Delivery {
     pub fn count(&self, wanted: Option<&str>) -> Count {
         match self.towards(wanted) {
             State::Installed => Count::Installed,
-            State::Failed(_) => Count::Failed,
+            State::Failed(_) | State::Obstructed(_) => Count::Failed,
             _ if self.contact == Contact::Live => Count::Installing,
             _ => Count::Unknown,
         }
@@ -107,7 +117,7 @@ impl Delivery {
     pub fn before(&self, gate: Gate, wanted: &str) -> Option<State> {
         match (gate, self.towards(Some(wanted))) {
             (Gate::Rendered, _) if self.is_pushed && self.content.as_deref() == Some(wanted) => None,
-            (Gate::Rendered, State::Failed(_)) => Some(State::Rendering),
+            (Gate::Rendered, State::Failed(_) | State::Obstructed(_)) => Some(State::Rendering),
             (_, State::Installed) => None,
             (_, state) => Some(state),
         }
@@ -187,7 +197,7 @@ impl Evidence<'_> {
         UNHEALTHY_LIMIT.checked_sub(lasted).filter(|left| !left.is_zero())
     }
 
-    /// Returns `Installed`, `Unhealthy`, `Failed` or `Installing` for a release. `chart` is its entry in the report.
+    /// Returns what the report says about a release. `chart` is its entry in the report.
     fn of_release(&self, chart: Option<&Chart>, pushed: Option<Pushed>) -> State {
         match chart.map(|chart| (chart, self.of_chart(chart, pushed))) {
             Some((chart, ChartState::Installed)) if chart.is_unhealthy() => {
@@ -196,11 +206,17 @@ impl Evidence<'_> {
             }
             Some((_, ChartState::Installed)) => State::Installed,
             Some((chart, state)) if state.is_problem() => State::Failed(chart.describe_problem("It").into()),
+            Some((chart, _))
+                if let Some(dependency) = &chart.waits_for
+                    && pushed.is_some_and(|it| chart.subject() == Some(it.digest)) =>
+            {
+                State::Waiting(format!("It waits for its dependency {dependency}").into())
+            }
             // A failed poll keeps nothing from a cluster that has the last bootstrap chart.
             _ if self.has_bootstrap() && self.report.bootstrap.state == ChartState::FetchFailed => {
                 State::Installing
             }
-            _ => self.obstacle().map_or(State::Installing, |why| State::Failed(why.into())),
+            _ => self.obstacle().map_or(State::Installing, |why| State::Obstructed(why.into())),
         }
     }
 }
@@ -210,7 +226,7 @@ impl Evidence<'_> {
 pub struct Facts<'a> {
     /// Its chart, if the last pushed bootstrap chart has the current content.
     pub pushed: Option<Pushed>,
-    /// `Blocked` or `Suspended`, if the Target makes no new chart.
+    /// Why the Target makes no new chart for it, if that is so.
     pub standstill: Option<&'a State>,
     /// Whether the cluster reports.
     pub contact: Contact,
@@ -228,7 +244,7 @@ impl State {
         }
         match (evidence.map(|it| it.of_release(chart, pushed)), contact) {
             // A failure still counts after the cluster has fallen silent, because it may be the cause.
-            (Some(failed @ Self::Failed(_)), _) => failed,
+            (Some(failed @ (Self::Failed(_) | Self::Obstructed(_))), _) => failed,
             _ if pushed.is_none() => Self::Rendering,
             (_, Contact::Lost(silence)) => Self::Silent(silence),
             (Some(reported), Contact::Live) => reported,
@@ -316,12 +332,12 @@ mod tests {
     }
 
     #[test]
-    fn a_release_that_is_behind_fails_if_the_cluster_cannot_install_the_bootstrap_chart() {
+    fn a_release_that_is_behind_is_obstructed_if_the_cluster_cannot_install_the_bootstrap_chart() {
         for (bootstrap, installed, expected) in [
-            (chart(Failed, 3, 4), 1, "Failed"),
+            (chart(Failed, 3, 4), 1, "Obstructed"),
             (chart(Failed, 3, 4), 2, "Installed"),
             (chart(Failed, 3, 0), 1, "Installing"),
-            (chart(FetchFailed, 3, 0), 1, "Failed"),
+            (chart(FetchFailed, 3, 0), 1, "Obstructed"),
             (chart(FetchFailed, 3, 0), 2, "Installed"),
             (chart(FetchFailed, 4, 0), 1, "Installing"),
         ] {

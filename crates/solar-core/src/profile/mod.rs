@@ -7,4 +7,4 @@ pub(crate) mod triggers;
 
 pub use cached::{CachedProfile, PROFILE, PROFILE_BINDINGS};
 pub use decide::{BindingStep, decide, may_adopt, over, scope, selects, unbinds};
-pub use status::{Refusals, follows_targets, status};
+pub use status::{Refusals, follows_targets, status, unfinished};

@@ -153,6 +153,17 @@ pub fn follows_targets(profile: &CachedProfile) -> bool {
     ready.is_some_and(|ready| [reason::BINDING_REFUSED, reason::NO_TARGET_SELECTED].contains(&&*ready.reason))
 }
 
+/// Returns a Profile of `release` that has not bound all its Targets yet. Scans all selectable Targets.
+pub fn unfinished<'a>(cache: &'a Cache, release: &ObjectName) -> Option<&'a ObjectName> {
+    let mut profiles = cache.profiles.by(&IndexKey::Release(release.clone()));
+    let is_unfinished = |profile: &&Arc<CachedProfile>| {
+        !profile.meta.terminating
+            && (!profile.meta.has_finalizer(api::names::PROFILE_FINALIZER)
+                || unbound(cache, profile).next().is_some())
+    };
+    profiles.find(is_unfinished).map(|profile| &profile.meta.name)
+}
+
 /// Returns the Targets whose bindings to `profile` need a change. Scans all selectable Targets.
 fn unbound(cache: &Cache, profile: &CachedProfile) -> impl Iterator<Item = ObjectName> {
     let targets = scope(cache, &profile.meta.name.namespace).into_iter();

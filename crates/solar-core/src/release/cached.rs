@@ -4,11 +4,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use solar_api as api;
 
 use super::shorthand::Chart;
 use crate::actor::ActorKind;
 use crate::delivery::Content;
+use crate::fit::fit;
 use crate::hash::PayloadHash;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName, annotation};
@@ -40,6 +42,8 @@ pub struct CachedRelease {
     pub rollout: Option<Arc<CachedRollout>>,
     /// Value of the rollout annotation.
     pub cursor_copy: Option<Box<str>>,
+    /// `spec.maxUninstalls` as text.
+    pub max_uninstalls: Option<Box<str>>,
     /// Priority; the highest wins.
     pub priority: i32,
     /// Status as stored.
@@ -75,6 +79,10 @@ impl From<&api::Release> for CachedRelease {
             anti_affinity: spec.anti_affinity.clone(),
             rollout: CachedRollout::of(release).map(Arc::new),
             cursor_copy: annotation(&release.metadata, api::names::ROLLOUT_ANNOTATION),
+            max_uninstalls: spec.max_uninstalls.as_ref().map(|limit| match limit {
+                IntOrString::Int(count) => count.to_string().into(),
+                IntOrString::String(text) => fit(text, 32).into(),
+            }),
             priority: spec.priority,
             status: release.status.as_ref().map(Packed::of).unwrap_or_default(),
             meta,

@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use solar_api::conditions::{
-    component_version_resolved as reason, installed, rolled_out, settings_valid, targets_bound, values_valid,
+    component_version_resolved as reason, deliverable, installed, rolled_out, settings_valid, targets_bound,
+    values_valid,
 };
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 use solar_api::{ChartStatus, ReleaseStatus};
 
-use super::{counts, shorthand, versions};
+use super::{counts, held, shorthand, versions};
 use crate::cache::Cache;
 use crate::condition::{self, Wanted};
 use crate::delivery::Roster;
@@ -17,6 +18,7 @@ use crate::grant;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::rollout::Decision;
+use crate::share::Share;
 use crate::summary::Summary;
 
 /// The result of resolving a ComponentVersion.
@@ -92,7 +94,11 @@ pub fn status(
         None => status.conditions.retain(|condition| condition.type_ != values_valid::TYPE),
         Some(fault) => condition::set(&mut status.conditions, &validity(fault), generation, now),
     }
-    match release.content.settings.as_ref().map(|it| it.fault.as_deref()) {
+    let wrong_limit = release.max_uninstalls.as_deref().and_then(|limit| limit.parse::<Share>().err());
+    let wrong_limit =
+        wrong_limit.map(|why| format!("spec.maxUninstalls {why}, so no workload is uninstalled: correct it"));
+    let settings = release.content.settings.as_ref().map(|it| it.fault.as_deref());
+    match settings.flatten().or(wrong_limit.as_deref()).map(Some).or(settings) {
         None => status.conditions.retain(|condition| condition.type_ != settings_valid::TYPE),
         Some(fault) => condition::set(&mut status.conditions, &validity_of_settings(fault), generation, now),
     }
@@ -107,6 +113,10 @@ pub fn status(
             let own = status.conditions.iter_mut().filter(|condition| condition.type_ == rolled_out::TYPE);
             own.for_each(|condition| condition.last_transition_time.0 = now);
         }
+    }
+    match held::condition(cache, &release.meta.name) {
+        None => status.conditions.retain(|condition| condition.type_ != deliverable::TYPE),
+        Some(wanted) => condition::set(&mut status.conditions, &wanted, generation, now),
     }
     Summary::default().apply(&mut status.conditions, generation, now);
     if let Some(roster) = roster {

@@ -3,6 +3,7 @@
 mod cached;
 mod counts;
 mod decide;
+pub(crate) mod held;
 pub mod shorthand;
 pub(crate) mod triggers;
 pub mod versions;

@@ -13,7 +13,7 @@ use crate::release::{CachedRelease, RELEASE};
 use crate::release_binding::RELEASE_BINDING;
 use crate::rollout::wake_passed;
 use crate::table::IndexKey;
-use crate::target::TARGET;
+use crate::target::{HoldReason, TARGET};
 use crate::triggers::{Affected, Triggers, add, existence_changed, finalizer_changed, has_changed, protect};
 
 impl Triggers for CachedRelease {
@@ -56,6 +56,10 @@ impl Triggers for CachedRelease {
         }
         add(to, RELEASE, &name);
         old.iter().chain(&new).for_each(|it| package::wake(cache, &it.content.component_version, to));
+        // Targets that no longer have a binding read the limit and the policy from the Release.
+        for reason in HoldReason::ALL {
+            cache.targets.by(&IndexKey::holds(reason, &name)).for_each(|it| add(to, TARGET, &it.meta.name));
+        }
         let waits_for_cursor =
             old.zip(new).is_some_and(|(old, new)| new.rollout.is_some() && has_same_rank(old, new));
         for binding in cache.release_bindings.by(&IndexKey::Release(name)) {
@@ -71,6 +75,7 @@ impl Triggers for CachedRelease {
 fn has_same_rank(old: &CachedRelease, new: &CachedRelease) -> bool {
     (&old.meta.uid, &old.labels, &old.unique_name, &old.anti_affinity, old.priority)
         == (&new.meta.uid, &new.labels, &new.unique_name, &new.anti_affinity, new.priority)
+        && old.max_uninstalls == new.max_uninstalls
 }
 
 pub(crate) fn targets_of_release(cache: &Cache, release: &ObjectName, to: &mut Affected) {

@@ -93,6 +93,15 @@ impl CachedReleaseBinding {
                 && resolved.observed_generation == Some(self.meta.generation)
         })
     }
+
+    /// Returns whether the stored status says that the Target does not accept the Release, or cannot be used.
+    pub(crate) fn is_refused(&self) -> bool {
+        let conditions = self.shared_conditions.get();
+        let mut found = [accepted::TYPE, target_resolved::TYPE]
+            .into_iter()
+            .filter_map(|it| condition::find(&conditions, it));
+        found.any(|it| it.status == Status::False.as_str())
+    }
 }
 
 impl CachedObject for CachedReleaseBinding {

@@ -56,8 +56,10 @@ impl Triggers for CachedReleaseBinding {
             }
         }
         // The Release counts its Targets, if any of them reports or if it has stages.
-        if !cache.reports.is_empty() || !cache.revisions.is_empty() {
-            old.iter().chain(&new).for_each(|binding| add(to, RELEASE, &binding.release));
+        let counts = !cache.reports.is_empty() || !cache.revisions.is_empty();
+        for binding in old.iter().chain(&new).filter(|it| counts || crate::release::held::follows(cache, it))
+        {
+            add(to, RELEASE, &binding.release);
         }
         protect(to, Protected::Release, old, new, |binding| Some(binding.release.clone()));
     }

@@ -5,10 +5,11 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
+use super::entry::{self, InstalledRelease, RemovedRelease};
 use crate::actor::ActorKind;
 use crate::coordinates::Coordinates;
 use crate::hash::PayloadHash;
-use crate::identity::{self, Identity, Workload};
+use crate::identity::{self, Workload};
 use crate::interner::Interner;
 use crate::object::{ControllerRef, Meta, ObjectName, OwnerKind, SharedList, annotation};
 use crate::packed::Packed;
@@ -19,66 +20,15 @@ use crate::{content, footprint, interruption, layout, names};
 /// The actors of RenderTasks.
 pub const RENDER_TASK: ActorKind = ActorKind("RenderTask");
 
-/// A release in a bootstrap chart.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InstalledRelease {
-    /// Its unique name.
-    pub name: Arc<str>,
-    /// Its [chart path](layout).
-    pub repository: Arc<str>,
-    /// Its [`Identity`] as text.
-    pub identity: Arc<str>,
-    /// Whether the cluster may run it with another identity.
-    pub is_assumed: bool,
-    /// The tag of its chart, if the identity lacks the part that this chart contains.
-    pub incomplete: Option<Arc<str>>,
-    /// Its revision, if the Release has a rollout.
-    pub revision: Option<Arc<ObjectName>>,
-    /// Whether its Release is unbound, and its removal has begun.
-    pub is_unbound: bool,
-    /// Whether Releases that depended on it were unbound.
-    pub had_dependents: bool,
-    /// Its entry in the chart, as JSON. Most Targets share this text.
-    entry: Arc<str>,
-}
-
-impl InstalledRelease {
-    /// Returns the release with the unique name `name` in a bootstrap chart.
-    pub fn of(name: &str, release: &api::BootstrapRelease) -> Self {
-        let repository = release.repository.split_once('/').map_or("", |(_, repository)| repository);
-        let repository = &*layout::chart_path(repository);
-        let recorded = release.identity.as_deref().and_then(Identity::parse);
-        let identity = recorded.unwrap_or_else(|| Identity::of_earlier_template(name, repository, None));
-        let revision = release.revision.as_deref().and_then(|revision| revision.split_once('/'));
-        Self {
-            name: name.into(),
-            repository: repository.into(),
-            identity: identity.to_string().into(),
-            // A cluster that is behind may have other names from the time when they could still change.
-            is_assumed: release.identity_assumed || recorded.is_none(),
-            incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
-            revision: revision.map(|(namespace, name)| Arc::new(ObjectName::new(namespace, name))),
-            is_unbound: release.removal.is_some(),
-            had_dependents: !release.former_dependents.is_empty(),
-            entry: serde_json::to_string(release).unwrap_or_default().into(),
-        }
-    }
-
-    /// Returns its entry in the chart. Later charts copy it while the Release is unbound, and may be deleted.
-    pub fn entry(&self) -> api::BootstrapRelease {
-        api::BootstrapRelease {
-            identity: self.incomplete.is_none().then(|| self.identity.to_string()),
-            identity_assumed: self.is_assumed,
-            ..serde_json::from_str(&self.entry).unwrap_or_default()
-        }
-    }
-
-    /// Adds the part of the identity that the release chart contains.
-    pub fn complete(&mut self, workload: Workload<'_>) {
-        if self.incomplete.take().is_some() {
-            self.identity = format!("{}/{workload}", self.identity).into();
-        }
-    }
+/// What the task of a bootstrap chart has besides its entries.
+#[derive(Clone, Debug, PartialEq)]
+pub struct BootstrapFacts {
+    /// The records of removals, the oldest first.
+    pub removed: Arc<[RemovedRelease]>,
+    /// Whether its owner has created it. A restored task belongs to a Target object that has not.
+    pub is_original: bool,
+    /// Whether its userdata has the values that its entries take. Otherwise the chart cannot be rendered.
+    pub has_values: bool,
 }
 
 /// A RenderTask.
@@ -105,6 +55,8 @@ pub struct CachedRenderTask {
     pub workload: Option<Arc<str>>,
     /// The releases in a bootstrap chart, by unique name.
     pub installs: Box<[InstalledRelease]>,
+    /// More about a bootstrap chart.
+    pub bootstrap: Option<Box<BootstrapFacts>>,
     /// The hosts or repositories from which a release chart pulls with a Secret of the target cluster, and these Secrets.
     pub pull_secrets: SharedList<(Box<str>, PullAccess)>,
     /// The Registry whose credentials are used to push.
@@ -144,6 +96,11 @@ impl CachedRenderTask {
         self.inherited_name.as_deref().unwrap_or_else(|| layout::chart_name(&self.coordinates.repository))
     }
 
+    /// Returns the records of removals in a bootstrap chart.
+    pub fn removed(&self) -> &[RemovedRelease] {
+        self.bootstrap.as_ref().map_or(&[], |bootstrap| &bootstrap.removed)
+    }
+
     /// Returns the Secret that is used to push, if the task names no Registry.
     pub fn pushes_by_secret(&self) -> Option<&ObjectName> {
         self.push_secret.as_ref().filter(|_| self.registry.is_none())
@@ -156,14 +113,23 @@ impl From<&api::RenderTask> for CachedRenderTask {
         let spec = &task.spec;
         let namespace = &meta.name.namespace;
         let coordinates = Coordinates::new(&spec.base_url, &spec.repository, &spec.tag);
-        let releases = spec.bootstrap.iter().flat_map(|bootstrap| &bootstrap.input.releases);
-        let installs = releases.map(|(name, release)| InstalledRelease::of(name, release));
+        let controller = ControllerRef::of(&task.metadata).map(Arc::new);
+        let mut installs = Vec::new();
+        let bootstrap = spec.bootstrap.as_ref().map(|api::BootstrapConfig { input, .. }| {
+            installs.extend(input.releases.iter().map(|(name, release)| InstalledRelease::of(name, release)));
+            let creator = annotation(&task.metadata, api::names::CREATED_BY_ANNOTATION);
+            Box::new(BootstrapFacts {
+                removed: input.removed.iter().map(RemovedRelease::from).collect(),
+                is_original: controller.as_ref().is_some_and(|owner| creator.as_ref() == Some(&owner.uid)),
+                has_values: entry::take_values(&mut installs, &input.userdata),
+            })
+        });
         let name = spec.bootstrap.as_ref().map(|bootstrap| bootstrap.chart.name.as_str());
         let resources = spec.release.iter().map(|release| &release.input.resources);
         let secrets = resources.flat_map(content::secrets_of);
         let render_request = annotation(&task.metadata, api::names::RENDER_REQUEST_ANNOTATION);
         Self {
-            controller: ControllerRef::of(&task.metadata).map(Arc::new),
+            controller,
             owner_kind: spec.owner_kind.as_str().into(),
             owner: ObjectName::new(spec.owner_namespace.as_str(), spec.owner_name.as_str()),
             type_: spec.type_,
@@ -172,7 +138,8 @@ impl From<&api::RenderTask> for CachedRenderTask {
             content: content::of_task(spec),
             inherited_name: name.filter(|name| *name != layout::chart_name(&spec.repository)).map(Into::into),
             workload: spec.release.as_ref().and_then(workload),
-            installs: installs.collect(),
+            installs: installs.into(),
+            bootstrap,
             pull_secrets: Arc::new(
                 secrets.filter_map(|(host, secret)| Some((host.into(), secret?))).collect(),
             ),
@@ -214,12 +181,9 @@ impl CachedObject for CachedRenderTask {
         self.controller.iter_mut().for_each(|controller| with.controller(controller));
         with.name(&mut self.owner);
         with.coordinates(&mut self.coordinates);
-        for release in &mut self.installs {
-            with.text(&mut release.name);
-            with.text(&mut release.repository);
-            with.text(&mut release.identity);
-            with.text(&mut release.entry);
-        }
+        self.installs.iter_mut().for_each(|release| release.share(with));
+        let records = self.bootstrap.as_mut().and_then(|bootstrap| Arc::get_mut(&mut bootstrap.removed));
+        records.into_iter().flatten().for_each(|record| record.share(with));
         self.workload.iter_mut().for_each(|workload| with.text(workload));
         with.pull_secrets(&mut self.pull_secrets);
         if self.type_ == api::RenderTaskType::Release {
@@ -236,6 +200,7 @@ impl CachedObject for CachedRenderTask {
         keys.extend(
             self.installs.iter().filter_map(|it| Some(IndexKey::Revision(it.revision.as_deref()?.clone()))),
         );
+        keys.extend(entry::recently_uninstalled(self.removed()).map(IndexKey::Uninstalled));
         if self.pushes_by_secret().is_some() {
             keys.push(IndexKey::host(&self.meta.name.namespace, &self.coordinates.base_url));
         }

@@ -3,14 +3,17 @@
 mod admission;
 mod cached;
 mod decide;
+mod entry;
 mod memory;
 mod outcome;
 mod status;
 mod triggers;
 
 pub use admission::{Admissions, Origin};
-pub use cached::{CachedRenderTask, InstalledRelease, RENDER_TASK};
+pub use cached::{BootstrapFacts, CachedRenderTask, RENDER_TASK};
 pub use decide::*;
+pub(crate) use entry::take_values;
+pub use entry::{InstalledRelease, RemovedRelease};
 pub use memory::TaskMemory;
 pub use outcome::{Fault, JobOutcome, Signed};
 pub use status::{JOB_FAILED_EVENT, failure, has_failed_finally};

@@ -28,6 +28,9 @@ const AFTER_RESTORE: SignedDuration = SignedDuration::from_mins(5);
 const FOR_ANSWERS: SignedDuration = SignedDuration::from_secs(10);
 /// How often to look for the end of a removal. A Target without a binding does not tell the Release.
 const DURING_REMOVAL: SignedDuration = SignedDuration::from_secs(10);
+/// How long the Targets of a first installation must stay the same before it starts. Bindings arrive one by one, and a stage
+/// without Targets would be skipped.
+const FOR_BINDINGS: SignedDuration = SignedDuration::from_secs(10);
 /// How to end the wait for a Target.
 const SKIP: &str = "`rollout skip` goes on without a Target";
 
@@ -207,9 +210,13 @@ impl<'a> Run<'a> {
             );
         };
         let to = withdrawal.to.as_ref().unwrap_or(&self.state.stable);
+        let effect = if to.is_empty() {
+            "stays on the Targets that have it, because there is no earlier one".to_owned()
+        } else {
+            format!("its Targets return to revision {to}")
+        };
         let what = format!(
-            "is withdrawn, and its Targets return to revision {to}: change the Release, or run `rollout resume` to try it \
-             again. {cause}"
+            "is withdrawn, and {effect}: change the Release, or run `rollout resume` to try it again. {cause}"
         );
         self.waits(WITHDRAWN, &what)
     }
@@ -251,6 +258,7 @@ impl<'a> Run<'a> {
         self.state.restore_time = None;
         self.check_failures()?;
         self.unless_paused()?;
+        self.await_targets()?;
         // The last stage that has passed is watched until the next one starts.
         let current = position(self.stages, &self.state);
         let (over, open): (Vec<_>, Vec<_>) = (0..self.stages.list.len()).partition(|at| {
@@ -272,6 +280,27 @@ impl<'a> Run<'a> {
             flow = flow.and(self.batches(at));
         }
         flow
+    }
+
+    /// Keeps a first installation from passing its stages before they have their Targets.
+    fn await_targets(&mut self) -> Flow {
+        if !self.state.stable.is_empty() || self.state.stage.is_some() {
+            return Ok(());
+        }
+        let total: usize = self.members.iter().map(|members| members.all.len()).sum();
+        if total == 0 {
+            return self
+                .waits(PROGRESSING, "is the first one, and waits for a Target that accepts the Release");
+        }
+        let counted = self.state.stages.iter().map(|stage| usize::try_from(stage.total).unwrap_or_default());
+        if total > counted.sum() {
+            self.state.batch_time = Some(Time(self.now));
+        }
+        let since = self.batch_time();
+        match self.until(since, FOR_BINDINGS) {
+            Some(_) => self.waits(PROGRESSING, "is the first one, and waits a moment for further Targets"),
+            None => Ok(()),
+        }
     }
 
     /// Takes the stage at `at` as far as possible.
@@ -354,6 +383,11 @@ impl<'a> Run<'a> {
                     self.until(self.now, DURING_REMOVAL);
                     let _ = write!(what, ". {name} has lost its ReleaseBinding, and still has the Release");
                 }
+                let waiting = pending.iter().find_map(|name| match self.find(name)? {
+                    Position::Open(State::Waiting(why), _) => Some(format!(". {name}: {why}")),
+                    _ => None,
+                });
+                what.extend(waiting);
                 return self.waits(PROGRESSING, &what);
             }
             if self.queue(at).next().is_none() {

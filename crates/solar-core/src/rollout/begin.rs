@@ -146,7 +146,9 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
 pub(super) fn complete(state: &mut RolloutStatus, now: Timestamp) {
     if state.stable != state.revision {
         let replaced = std::mem::replace(&mut state.stable, state.revision.clone());
-        state.earlier.splice(0..0, state.previous.replace(replaced));
+        // Nothing was stable before a first installation.
+        let previous = Some(replaced).filter(|replaced| !replaced.is_empty());
+        state.earlier.splice(0..0, std::mem::replace(&mut state.previous, previous));
         state.earlier.truncate(MAX_EARLIER);
         state.withdrawn.iter_mut().for_each(|it| it.to = None);
     }

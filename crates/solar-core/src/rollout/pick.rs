@@ -126,7 +126,8 @@ impl CachedRollout {
             return Some(&state.revision);
         }
         let kept = has.and_then(|has| withdrawal(state, has).map_or(Some(has), |it| it.to.as_deref()));
-        Some(kept.unwrap_or(&state.stable))
+        // Without a stable revision, an undo leaves the Target as it is.
+        kept.or(Some(&*state.stable).filter(|stable| !stable.is_empty())).or(has)
     }
 
     /// Returns the revision of `release` for `target`, which `has` one already or is new.

@@ -25,6 +25,8 @@ pub struct Failures {
     of: (Option<String>, String),
     /// The name of the stage in which each has failed.
     pub(super) stages: BTreeMap<ObjectName, String>,
+    /// The Targets that have waited for something else, with the end of that wait. Their deadlines run from then.
+    pub(super) waits: BTreeMap<ObjectName, Option<Timestamp>>,
 }
 
 impl Failures {
@@ -32,7 +34,8 @@ impl Failures {
     pub(super) fn load(&mut self, state: &RolloutStatus) {
         let of = (state.release_uid.clone(), state.revision.clone());
         if self.of != of || state.phase != RolloutPhase::Staged {
-            *self = Self { of, ..Self::default() };
+            let waits = if self.of == of { std::mem::take(&mut self.waits) } else { BTreeMap::new() };
+            *self = Self { of, waits, ..Self::default() };
         }
         for record in &state.records {
             for name in &record.failed {

@@ -10,37 +10,12 @@ use solar_api as api;
 use super::window::Window;
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
+use crate::share::Share;
 use crate::{duration, selector};
 
 /// The stage of the Targets that no other stage selects. No other stage can have this name.
 pub(super) const OTHERS: &str = "(others)";
 const MAX_STAGES: usize = 20;
-
-/// A number of Targets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Share {
-    Count(usize),
-    Percent(usize),
-}
-
-impl Share {
-    fn parse(value: &IntOrString) -> Option<Self> {
-        match value {
-            IntOrString::Int(count) => usize::try_from(*count).ok().map(Self::Count),
-            IntOrString::String(text) => {
-                text.strip_suffix('%')?.parse().ok().filter(|percent| *percent <= 100).map(Self::Percent)
-            }
-        }
-    }
-
-    /// Returns the share of `total`, rounded down.
-    pub(super) fn of(self, total: usize) -> usize {
-        match self {
-            Self::Count(count) => count,
-            Self::Percent(percent) => total * percent / 100,
-        }
-    }
-}
 
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Stage {
@@ -115,6 +90,8 @@ impl Stage {
 pub struct Stages {
     /// `spec.rollout.paused`.
     pub is_paused: bool,
+    /// Whether the first revision passes the stages.
+    pub stages_first_install: bool,
     /// The approvals of all revisions.
     pub approvals: Vec<api::StageApproval>,
     /// The skips of all revisions.
@@ -156,6 +133,7 @@ impl Stages {
         let hash = format!("s{}", &PayloadHash::of(&order).to_hex()[..9]);
         Ok(Self {
             is_paused: rollout.paused,
+            stages_first_install: rollout.first_install == Some(api::FirstInstall::Staged),
             approvals: rollout.approvals.clone(),
             skips: rollout.skips.clone(),
             undo_after: duration("spec.rollout.undoAfter", rollout.undo_after.as_deref())?,

@@ -10,6 +10,7 @@ use super::members::Position;
 use super::pick::position;
 use super::stages::{OTHERS, target_name};
 use super::tally::{Tally, listed};
+use crate::object::ObjectName;
 
 impl<'a> Run<'a> {
     /// Stops the rollout beyond a budget. The soak starts again afterwards.
@@ -20,22 +21,15 @@ impl<'a> Run<'a> {
         self.waits(BUDGET_EXCEEDED, &format!("has stopped in stage {}, because {why}", self.stages.name(at)))
     }
 
-    /// Stalls if the failures of any stage exceed its budget, and withdraws the revision after `undoAfter`.
+    /// Stalls if the failures of any stage exceed its budget. Withdraws the revision after `undoAfter`, if its own failures do.
     pub(super) fn check_failures(&mut self) -> Flow {
         self.update_failures();
         let since = self.state.stall_time.take().map_or(self.now, |time| time.0);
-        for (at, stage) in self.stages.list.iter().enumerate() {
-            let tally = self.tally(at);
-            let (failed, most) = (&tally.failed, stage.max_failed.of(tally.total));
-            let is_last_hope = tally.done == 0 && tally.pending.is_empty() && self.queue(at).next().is_none();
-            let limit = match failed.len() {
-                0 => continue,
-                count if count > most => format!("maxFailed: {most}"),
-                _ if is_last_hope && !self.is_proven_before(at) => "and works on no Target".to_owned(),
-                _ => continue,
-            };
-            let fails = format!("fails on {} ({limit})", listed(failed));
-            let cause = format!("{}: {}", failed[0], self.why_failed(&failed[0]));
+        let tallies: Vec<_> = (0..self.stages.list.len()).map(|at| self.tally(at)).collect();
+        for (at, tally) in tallies.iter().enumerate() {
+            let failed: Vec<_> = tally.failed.iter().collect();
+            let is_all = tally.stopped.is_empty();
+            let Some((fails, cause)) = self.beyond_budget(at, tally, &failed, is_all) else { continue };
             self.state.stall_time = Some(Time(since));
             let mut remedy = "correct the Release, or run `rollout undo` or `rollout skip`".to_owned();
             if let Some(delay) = self.stages.undo_after.filter(|_| self.state.phase == RolloutPhase::Staged) {
@@ -52,7 +46,37 @@ impl<'a> Run<'a> {
             }
             return self.stall(at, &format!("it {fails}: {remedy}. {cause}"));
         }
+        for (at, tally) in tallies.iter().enumerate().filter(|(_, tally)| !tally.stopped.is_empty()) {
+            let all: Vec<_> = tally.stopped.iter().copied().chain(&tally.failed).collect();
+            if let Some((fails, cause)) = self.beyond_budget(at, tally, &all, true) {
+                return self
+                    .stall(at, &format!("it {fails}: remove the cause, or run `rollout skip`. {cause}"));
+            }
+        }
         Ok(())
+    }
+
+    /// Returns what to say if the stage at `at` cannot go on because of the Targets in `failed`, and the first cause. `is_all`:
+    /// no other Target has a problem.
+    fn beyond_budget(
+        &self,
+        at: usize,
+        tally: &Tally<'_>,
+        failed: &[&ObjectName],
+        is_all: bool,
+    ) -> Option<(String, String)> {
+        let (first, most) = (failed.first()?, self.stages.list[at].max_failed.of(tally.total));
+        let is_last_hope =
+            is_all && tally.done == 0 && tally.pending.is_empty() && self.queue(at).next().is_none();
+        let limit = if failed.len() > most {
+            format!("maxFailed: {most}")
+        } else if is_last_hope && !self.is_proven_before(at) {
+            "and works on no Target".to_owned()
+        } else {
+            return None;
+        };
+        let fails = format!("fails on {} ({limit})", listed(failed.iter().copied()));
+        Some((fails, format!("{first}: {}", self.why_failed(first))))
     }
 
     /// Returns whether a stage before the one at `at` has passed. Until then, no budget replaces a Target that is done.

@@ -25,6 +25,9 @@ pub(super) struct Tally<'a> {
     pub pending: BTreeSet<&'a ObjectName>,
     /// They include Targets that have left the stage since.
     pub failed: Vec<ObjectName>,
+    /// Those that cannot take the revision for a cause that says nothing about it. They count against `maxFailed`, but are
+    /// not remembered, and never withdraw the revision.
+    pub stopped: Vec<&'a ObjectName>,
     pub silent: Vec<(&'a ObjectName, &'static str)>,
 }
 
@@ -75,13 +78,28 @@ impl<'a> Run<'a> {
         for (stage, members) in stages.list.iter().zip(self.members) {
             for (name, position) in members.unfinished() {
                 let Position::Open(state, since) = position else { continue };
+                let waits = matches!(state, State::Waiting(_) | State::Stopped(_) | State::Obstructed(_));
+                if waits {
+                    self.failures.waits.insert(name.clone(), None);
+                }
+                let resumed = self
+                    .failures
+                    .waits
+                    .get_mut(name)
+                    .filter(|_| !waits)
+                    .map(|it| *it.get_or_insert(self.now));
                 let is_overdue = |run: &mut Self, (since, deadline): (Timestamp, SignedDuration)| {
-                    run.until(since.max(batch_time), deadline).is_none()
+                    run.until(since.max(batch_time).max(resumed.unwrap_or(since)), deadline).is_none()
                 };
                 let has_failed = match state {
                     State::Failed(_) => true,
                     State::Blocked(_) => self.until(batch_time, STALE_FAILURE).is_none(),
-                    _ if silence(state).is_some() => false,
+                    State::Stopped(_) => {
+                        // It counts in the tally from then on.
+                        self.until(batch_time, STALE_FAILURE);
+                        false
+                    }
+                    _ if waits || silence(state).is_some() => false,
                     _ => since.zip(stage.deadline).is_some_and(|limit| is_overdue(self, limit)),
                 };
                 if has_failed && !failures.contains_key(name) {
@@ -97,7 +115,10 @@ impl<'a> Run<'a> {
         let has_deadline = |at: usize| self.stages.list[at].deadline.is_some();
         let stage = self.members.iter().position(|members| members.all.contains_key(name));
         match self.find(name) {
-            Some(Position::Open(State::Failed(why) | State::Blocked(why), _)) => why,
+            Some(Position::Open(
+                State::Failed(why) | State::Blocked(why) | State::Stopped(why) | State::Obstructed(why),
+                _,
+            )) => why,
             Some(Position::Open(State::Rendering | State::Installing, _))
                 if stage.is_some_and(has_deadline) =>
             {
@@ -119,6 +140,8 @@ impl<'a> Run<'a> {
             counts(name) && (is_here || self.stages.named(stage) == at)
         });
         tally.failed = failed.map(|(name, _)| name.clone()).collect();
+        let began = self.state.batch_time.as_ref().map_or(self.now, |time| time.0);
+        let is_settled = self.now.duration_since(began) >= STALE_FAILURE;
         let batch = self.batch.iter().filter_map(|name| members.all.get_key_value(*name));
         for (name, position) in members.unfinished().chain(batch) {
             match position {
@@ -127,6 +150,8 @@ impl<'a> Run<'a> {
                     tally.silent.push((name, "is suspended"));
                 }
                 Position::Suspended => {}
+                Position::Open(State::Obstructed(_), _) => tally.stopped.push(name),
+                Position::Open(State::Stopped(_), _) if is_settled => tally.stopped.push(name),
                 Position::Open(state, _) if let Some(why) = silence(state) => tally.silent.push((name, why)),
                 _ => drop(tally.pending.insert(name)),
             }
@@ -138,9 +163,9 @@ impl<'a> Run<'a> {
     pub(super) fn count(&mut self) {
         let number = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
         let stages = (0..self.stages.list.len()).map(|at| {
-            let Tally { total, done, pending, failed, silent } = self.tally(at);
+            let Tally { total, done, pending, failed, stopped, silent } = self.tally(at);
             let [total, done, pending, failed, silent] =
-                [total, done, pending.len(), failed.len(), silent.len()].map(number);
+                [total, done, pending.len(), failed.len() + stopped.len(), silent.len()].map(number);
             StageStatus { name: self.stages.name(at).to_owned(), total, done, pending, failed, silent }
         });
         let stages: Vec<_> = stages.filter(|it| it.total + it.failed > 0 || it.name != OTHERS).collect();

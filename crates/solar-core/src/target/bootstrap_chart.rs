@@ -10,14 +10,13 @@ use super::begun::Begun;
 use super::chart::{self, Chart, ChartProgress, ChartState};
 use super::events;
 use super::installation::{Installation, Record};
+use super::next_chart::{NextChart, Wait};
 use super::owned::Owned;
-use super::plan::{AssignedVersion, Missing, NewBootstrapTask, TargetStep};
-use super::release_charts::{self, ReleaseChart, ReleaseCharts};
+use super::plan::{AssignedVersion, NewBootstrapTask, TargetStep};
+use super::release_charts::{self, ReleaseCharts};
 use super::releases::Releases;
-use super::removal::Removals;
 use super::version::{self, Version};
 use super::view::View;
-use super::workloads::Workloads;
 use crate::content;
 use crate::hash::PayloadHash;
 use crate::layout;
@@ -25,25 +24,15 @@ use crate::names;
 use crate::object::ObjectName;
 use crate::payload::Excess;
 use crate::registry::CachedRegistry;
-use crate::render_task::InstalledRelease;
+use crate::render_task::{InstalledRelease, RemovedRelease};
 use crate::retry;
-
-/// A removed release waits at most this many removal delays, even if others are removed meanwhile.
-const MAX_DELAYS: u32 = 5;
 
 /// The state of the bootstrap chart.
 pub(super) enum BootstrapState {
     /// Earlier stages are not complete.
     Unknown,
-    /// The next chart would uninstall releases, which may only be missing for a moment.
-    Removes {
-        /// The releases; empty if no release is left.
-        releases: Vec<Missing>,
-        /// The unique names of the releases whose workloads stay.
-        kept: Vec<String>,
-        /// When to create the chart.
-        after: Duration,
-    },
+    /// The whole Target waits, for more than its charts.
+    Waits(Wait),
     /// The version of the chart is unknown, or the content of the chart before it.
     VersionUnknown {
         /// The render registry.
@@ -70,18 +59,25 @@ pub(super) enum BootstrapState {
 pub(super) struct Bootstrap {
     pub(super) version: i64,
     pub(super) state: ChartState,
-    pub(super) releases: BTreeMap<String, api::BootstrapRelease>,
+    /// The content, if the task is to be created now.
+    content: Option<Content>,
     name: String,
     description: String,
-    /// What the cluster runs so far.
-    earlier: Option<Installation>,
     /// Why earlier versions were skipped, one sentence each.
     skipped: Vec<String>,
-    /// Whether the chart uninstalls releases.
-    uninstalls: bool,
     userdata: PayloadHash,
     /// Whether the chart is finished although newer input exists.
     pub(super) is_superseded: bool,
+}
+
+/// What the task of a bootstrap chart needs.
+struct Content {
+    releases: BTreeMap<String, api::BootstrapRelease>,
+    removed: Vec<api::RemovalRecord>,
+    held: Vec<String>,
+    dropped: Vec<ObjectName>,
+    /// What the cluster runs so far.
+    earlier: Option<Installation>,
 }
 
 impl BootstrapState {
@@ -89,7 +85,7 @@ impl BootstrapState {
         match self {
             Self::Wanted(bootstrap) => Some(bootstrap),
             Self::Unknown
-            | Self::Removes { .. }
+            | Self::Waits(_)
             | Self::VersionUnknown { .. }
             | Self::NoVersionLeft { .. }
             | Self::Oversized(_) => None,
@@ -106,7 +102,7 @@ impl BootstrapState {
                     ChartProgress::Failed { is_final: true, .. } | ChartProgress::Collision { .. }
                 )
             }
-            Self::Unknown | Self::Removes { .. } | Self::VersionUnknown { .. } => false,
+            Self::Unknown | Self::Waits(_) | Self::VersionUnknown { .. } => false,
         }
     }
 
@@ -140,18 +136,13 @@ impl BootstrapState {
                 let (registry, repository) = (registry.clone(), repository.clone());
                 vec![TargetStep::LookUpBootstrapHistory { registry, repository, up_to: *up_to }]
             }
-            Self::Wanted(bootstrap) if bootstrap.state.create => vec![bootstrap.create()],
-            Self::Unknown
-            | Self::Removes { .. }
-            | Self::NoVersionLeft { .. }
-            | Self::Oversized(_)
-            | Self::Wanted(_) => Vec::new(),
+            Self::Wanted(bootstrap) => bootstrap.create().into_iter().collect(),
+            Self::Unknown | Self::Waits(_) | Self::NoVersionLeft { .. } | Self::Oversized(_) => Vec::new(),
         }
     }
 
     pub(super) fn ask_again(&self) -> Option<Duration> {
         match self {
-            Self::Removes { after, .. } => Some(*after),
             Self::NoVersionLeft { .. } => Some(retry::AFTER_REFUSAL),
             _ => self.wanted().and_then(|bootstrap| bootstrap.state.ask_again()),
         }
@@ -187,25 +178,28 @@ impl Bootstrap {
         bind.into_iter().chain(skipped).chain(self.state.make_room()).collect()
     }
 
-    fn create(&self) -> TargetStep {
+    fn create(&self) -> Option<TargetStep> {
         let Chart { coordinates, registry, task, content } = &self.state.chart;
-        let releases = self.releases.iter().map(|(name, release)| InstalledRelease::of(name, release));
+        let Content { releases, removed, held, dropped, earlier } = self.content.as_ref()?;
         let own = Installation {
             version: self.version,
             chart: self.name.as_str().into(),
-            releases: releases.collect(),
+            releases: releases.iter().map(|(name, release)| InstalledRelease::of(name, release)).collect(),
+            removed: removed.iter().map(RemovedRelease::from).collect(),
         };
         let order = NewBootstrapTask {
             name: task.clone(),
             coordinates: coordinates.clone(),
             registry: registry.clone(),
             given: AssignedVersion { version: self.version, input: *content },
-            releases: self.releases.clone(),
-            installation: Arc::new(self.earlier.iter().cloned().fold(own, Installation::after)),
-            uninstalls: self.uninstalls,
+            releases: releases.clone(),
+            removed: removed.clone(),
+            held: held.clone(),
+            installation: earlier.iter().cloned().fold(own, Installation::after),
+            dropped: dropped.clone(),
             chart: release_charts::chart_config(&self.name, coordinates, self.description.clone()),
         };
-        TargetStep::CreateBootstrapTask(order)
+        Some(TargetStep::CreateBootstrapTask(order))
     }
 }
 
@@ -213,40 +207,35 @@ impl Bootstrap {
 #[derive(Clone, Copy)]
 pub(super) struct Parts<'a> {
     pub(super) releases: &'a Releases,
-    pub(super) workloads: &'a Workloads,
     pub(super) release_charts: &'a ReleaseCharts,
-    pub(super) removals: &'a Removals,
+    pub(super) next: &'a NextChart,
 }
 
-/// Determines the state of the bootstrap chart. It is needed once all release charts can be pulled, or after the last
-/// release was unbound.
+/// Determines the state of the bootstrap chart.
 pub(super) fn plan(
     view: &View<'_>,
     owned: &Owned,
     registry: Option<&CachedRegistry>,
     record: &Record,
     parts: Parts<'_>,
-    all_rendered: bool,
 ) -> BootstrapState {
-    let releases = parts.releases;
-    let was_emptied = releases.was_emptied(view);
-    let Some(registry) = registry.filter(|_| all_rendered || was_emptied) else {
+    let wait = parts.next.wait.as_ref();
+    let Some(registry) = registry.filter(|_| parts.next.is_needed && wait != Some(&Wait::Charts)) else {
         return BootstrapState::Unknown;
     };
     if let Some(excess) = view.target.excess {
         return BootstrapState::Oversized(excess);
     }
-    if let Some(after) = removal_in(view, &releases.removed) {
-        let kept: Vec<_> =
-            parts.removals.staying.iter().filter(|(_, it)| it.keep).map(|it| it.0.clone()).collect();
-        let releases = if was_emptied && kept.is_empty() { Vec::new() } else { releases.removed.clone() };
-        return BootstrapState::Removes { releases, kept, after };
-    }
     let with = |userdata| with_userdata(view, owned, registry, record, parts, userdata);
     let begun = view.memory.begun.userdata.filter(|begun| *begun != view.target.userdata).map(with);
     let begun =
         begun.filter(|begun| begun.wanted().is_some_and(|bootstrap| bootstrap.state.progress.is_begun()));
-    begun.unwrap_or_else(|| with(view.target.userdata))
+    match (begun.unwrap_or_else(|| with(view.target.userdata)), wait) {
+        // The earlier charts may end the wait.
+        (state @ BootstrapState::VersionUnknown { .. }, Some(Wait::Bindings | Wait::LastChart(_)))
+        | (state, None) => state,
+        (_, Some(wait)) => BootstrapState::Waits(wait.clone()),
+    }
 }
 
 /// Determines the state of the chart with this userdata.
@@ -258,12 +247,9 @@ fn with_userdata(
     parts: Parts<'_>,
     userdata: PayloadHash,
 ) -> BootstrapState {
-    let uninstalls = !parts.releases.removed.is_empty() || parts.removals.drops;
-    let releases = input(view, registry, parts);
-    // The two names only differ for an empty chart, because the change is held back otherwise.
-    let name =
-        record.installation.as_ref().map_or_else(|| view.target.bootstrap_name(), |it| it.chart.to_string());
-    let input = content::bootstrap_input(&name, &releases, userdata);
+    let NextChart { entries, removed, absent, dropped, .. } = parts.next;
+    let name = view.target.bootstrap_name();
+    let input = content::bootstrap_input(&name, entries, removed, userdata);
     let repository = layout::bootstrap_repository(view.name());
     let unknown = |up_to| BootstrapState::VersionUnknown {
         registry: registry.meta.name.clone(),
@@ -285,27 +271,21 @@ fn with_userdata(
     }
     BootstrapState::Wanted(Box::new(Bootstrap {
         version,
-        releases,
+        content: state.create.then(|| Content {
+            releases: entries.clone(),
+            removed: removed.clone(),
+            held: absent.clone(),
+            dropped: dropped.clone(),
+            earlier: record.installation.clone(),
+        }),
         name,
         // The guard in the chart takes the name of the Target from the end of this text.
         description: format!("Releases of Target {}", view.name()),
-        earlier: record.installation.as_ref().filter(|_| state.create).cloned(),
         state,
         skipped,
-        uninstalls,
         userdata,
         is_superseded: userdata != view.target.userdata || parts.release_charts.is_superseded(),
     }))
-}
-
-/// Returns how long to wait before the releases `removed` are uninstalled, or `None` if the time is over for all of them. If
-/// releases are removed again and again, the first one does not wait forever.
-fn removal_in(view: &View<'_>, removed: &[Missing]) -> Option<Duration> {
-    let delay = view.options.removal_delay;
-    let waits = removed.iter().map(|release| view.missing_for(release));
-    let (shortest, longest) = (waits.clone().min()?, waits.max()?);
-    let left = delay.checked_sub(shortest).filter(|left| !left.is_zero())?;
-    (longest < delay * MAX_DELAYS).then_some(left)
 }
 
 /// Returns the chart of `version`, or of the next version whose names are not taken.
@@ -331,45 +311,4 @@ fn free_version(
         }
         version += 1;
     }
-}
-
-fn input(
-    view: &View<'_>,
-    registry: &CachedRegistry,
-    Parts { workloads, release_charts, removals, releases: _ }: Parts<'_>,
-) -> BTreeMap<String, api::BootstrapRelease> {
-    let rendered = release_charts.charts.iter().filter_map(|chart| match &chart.state.progress {
-        ChartProgress::Rendered { digest } => Some((chart, digest)),
-        _ => None,
-    });
-    let pull = registry.pull.as_ref();
-    let entry = |chart: &ReleaseChart, digest: &str| {
-        let (coordinates, release) = (&chart.state.chart.coordinates, &chart.bound.release);
-        let settings = release.content.settings();
-        let labels = workloads.namespace_labels.get(&*release.content.target_namespace);
-        api::BootstrapRelease {
-            repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
-            insecure: registry.plain_http,
-            tag: coordinates.tag.to_string(),
-            helm: None,
-            pull_secret_name: pull.and_then(|pull| pull.secret.clone()),
-            pull_options: pull.and_then(|pull| pull.options.clone()),
-            digest: digest.to_owned(),
-            identity: Some(chart.assigned.identity.clone()),
-            identity_assumed: chart.assigned.is_assumed,
-            revision: chart.bound.revision.as_ref().map(|revision| revision.meta.name.to_string()),
-            depends_on: settings.depends_on.iter().map(|it| it.name.clone()).collect(),
-            namespace_labels: labels.cloned().unwrap_or_default(),
-            former_dependents: removals.former_dependents(chart.bound.unique_name()),
-            keep: settings.keeps_workload(),
-            removal: None,
-            target_values: release
-                .content
-                .per_cluster
-                .as_ref()
-                .and_then(|it| it.wanted_from(&release.meta.name, view.target)),
-        }
-    };
-    let bound = rendered.map(|(chart, digest)| (chart.bound.unique_name().to_owned(), entry(chart, digest)));
-    bound.chain(removals.staying.clone()).collect()
 }

@@ -6,6 +6,8 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
+use super::confirmation::Confirmation;
+use super::held::HoldReason;
 use crate::actor::ActorKind;
 use crate::hash::{PayloadHash, hash8};
 use crate::interner::Interner;
@@ -14,7 +16,7 @@ use crate::object::{Meta, ObjectName, annotation};
 use crate::packed::Packed;
 use crate::payload::{Excess, Field};
 use crate::table::{CachedObject, IndexKey};
-use crate::target_report;
+use crate::{rollout, target_report};
 
 /// The actors of Targets.
 pub const TARGET: ActorKind = ActorKind("Target");
@@ -44,6 +46,10 @@ pub struct CachedTarget {
     pub stated_identities: Box<[(Box<str>, Box<str>)]>,
     /// The bootstrap version that a person has seen on the cluster.
     pub confirmed_version: Option<i64>,
+    /// The keys of the annotations of `confirm-removal`, with their content if it can be read.
+    pub confirmations: Box<[(Box<str>, Option<Confirmation>)]>,
+    /// The Releases in `status.held`, by name.
+    pub holds: Box<[(ObjectName, HoldReason)]>,
     /// Whether the suspend annotation is `"true"`.
     pub suspended: bool,
     /// Value of the reconcile annotation.
@@ -58,6 +64,20 @@ impl CachedTarget {
     /// Returns whether the Target has userdata. The cache only has their hash.
     pub fn has_userdata(&self) -> bool {
         self.userdata != PayloadHash::of_object(None)
+    }
+
+    /// Returns why the stored status holds `release`, if it does.
+    pub fn hold_of(&self, release: &ObjectName) -> Option<HoldReason> {
+        let at = self.holds.partition_point(|(name, _)| name < release);
+        self.holds.get(at).filter(|(name, _)| name == release).map(|(_, reason)| *reason)
+    }
+
+    /// Returns the confirmations that are meant for this Target object.
+    pub(super) fn confirmed(&self) -> impl Iterator<Item = &Confirmation> {
+        self.confirmations
+            .iter()
+            .filter_map(|(_, it)| it.as_ref())
+            .filter(|it| it.target_uid == self.meta.uid)
     }
 
     /// Returns the name in Chart.yaml of the bootstrap charts. It is that of the cluster's first Target.
@@ -83,7 +103,18 @@ impl From<&api::Target> for CachedTarget {
         let stated = target.metadata.annotations.iter().flatten().filter_map(|(key, value)| {
             Some((key.strip_prefix(api::names::IDENTITY_ANNOTATION_PREFIX)?.into(), value.trim().into()))
         });
+        let annotations = target.metadata.annotations.iter().flatten();
+        let confirmations =
+            annotations.filter(|(key, _)| key.starts_with(api::names::REMOVAL_ANNOTATION_PREFIX));
+        let held = target.status.iter().flat_map(|status| &status.held);
+        let mut holds: Box<[_]> =
+            held.map(|it| (rollout::target_name(&it.release, ""), HoldReason::of(it))).collect();
+        holds.sort();
         Self {
+            confirmations: confirmations
+                .map(|(key, value)| ((**key).into(), Confirmation::parse(value)))
+                .collect(),
+            holds,
             created: target.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
             former_names: target
                 .spec
@@ -129,6 +160,11 @@ impl CachedObject for CachedTarget {
         let mut keys = vec![IndexKey::Registry(self.registry.clone()), here];
         keys.extend(IndexKey::into_another(&self.meta.name, Some(&self.registry)));
         keys.extend(self.former_names.iter().cloned().map(IndexKey::Target));
+        let holds = self.holds.iter().filter(|_| !self.meta.terminating);
+        keys.extend(holds.clone().map(|(release, reason)| IndexKey::holds(*reason, release)));
+        keys.extend(
+            holds.clone().any(|(_, it)| it.awaits_confirmation()).then_some(IndexKey::AwaitsConfirmation),
+        );
         keys
     }
 }

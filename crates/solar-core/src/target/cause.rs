@@ -4,12 +4,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::ChartState as Reported;
 use solar_api::conditions::{bootstrap_ready, installed, ready, releases_rendered as reason};
 
-use super::bootstrap_chart::BootstrapState;
+use super::bootstrap_chart::{BootstrapState, Parts};
 use super::chart::{ChartProgress, ChartState};
-use super::release_charts::ReleaseCharts;
+use super::held::Cause as Why;
+use super::next_chart::Wait;
 use super::releases::Releases;
 use super::view::View;
-use super::workloads::Workloads;
 use crate::condition;
 use crate::delivery::cause::{Cause, Object};
 use crate::hostname::{host_of, is_within};
@@ -22,11 +22,10 @@ use crate::table::IndexKey;
 pub(super) fn of(
     view: &View<'_>,
     conditions: &[Condition],
-    releases: &Releases,
-    workloads: &Workloads,
-    charts: &ReleaseCharts,
+    Parts { releases, release_charts: charts, next }: Parts<'_>,
     bootstrap: &BootstrapState,
 ) -> Option<Cause> {
+    let held = |causes: &[Why]| next.holds.iter().find(|it| causes.contains(&it.cause)).map(|it| &it.release);
     let all = || charts.charts.iter().map(|chart| (chart, &chart.state.progress));
     match &*condition::find(conditions, ready::TYPE)?.reason {
         ready::READY if condition::find(conditions, installed::TYPE)?.reason == installed::FAILED => {
@@ -38,7 +37,10 @@ pub(super) fn of(
         reason::REGISTRY_BINDING_CONFLICT => {
             Some(lies_in("RegistryBinding", &releases.secrets.conflicts.first()?.second.0))
         }
-        reason::HELD_BACK => Some(lies_in("Release", workloads.holds.first()?.release()?)),
+        reason::HELD_BACK => match &next.wait {
+            Some(Wait::Names(hold)) => Some(lies_in("Release", hold.release()?)),
+            _ => Some(lies_in("Release", held(&[Why::HeldBack, Why::Contradicts])?)),
+        },
         reason::MISSING_REGISTRY_BINDING => {
             let unmatched = charts.unmatched.first()?;
             if let Some(Ineffective::InvalidSelector(binding)) = &unmatched.ineffective {
@@ -49,13 +51,17 @@ pub(super) fn of(
                 release: unmatched.release.clone(),
             })
         }
-        reason::RELEASE_FAILED if !releases.invalid.is_empty() => {
-            Some(lies_in("ReleaseBinding", releases.invalid.keys().next()?))
-        }
+        reason::RELEASE_FAILED if let Some(release) = held(&[Why::NoLongerAccepted]) => Some(lies_in(
+            "ReleaseBinding",
+            &releases.unaccepted.iter().find(|it| it.release == *release)?.binding,
+        )),
         reason::RELEASE_FAILED => {
-            let (chart, progress) = all().find(|(_, progress)| {
-                matches!(progress, ChartProgress::Failed { .. } | ChartProgress::Refused { .. })
-            })?;
+            let release = held(&[Why::Faulty, Why::NotPushed])?;
+            let failed = all().find(|(chart, progress)| {
+                chart.bound.release.meta.name == *release
+                    && matches!(progress, ChartProgress::Failed { .. } | ChartProgress::Refused { .. })
+            });
+            let Some((chart, progress)) = failed else { return Some(lies_in("Release", release)) };
             // Values that cannot be used get no task.
             let has_task =
                 view.cache.render_tasks.get(&view.name().sibling(chart.state.chart.task.clone())).is_some();

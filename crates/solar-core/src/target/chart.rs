@@ -13,8 +13,10 @@ use super::view::View;
 use crate::condition;
 use crate::coordinates::Coordinates;
 use crate::hash::PayloadHash;
+use crate::layout;
 use crate::names;
 use crate::object::ObjectName;
+use crate::registry::CachedRegistry;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::render_task::{self, CachedRenderTask};
 use crate::retry;
@@ -148,6 +150,29 @@ pub(super) fn examine(view: &View<'_>, owned: &Owned, chart: Chart) -> ChartStat
         progress => (progress, false),
     };
     ChartState { chart, artifact, progress, bind, create, discard }
+}
+
+/// Returns the request to bind the `artifact` of a held entry, if the Target is not bound to it. That is so after a
+/// restore or a rename, or if the chart was replaced meanwhile.
+pub(super) fn keep(
+    view: &View<'_>,
+    owned: &Owned,
+    registry: &CachedRegistry,
+    artifact: &CachedRenderArtifact,
+) -> Option<TargetStep> {
+    let name = &artifact.meta.name;
+    let is_bound = owned.binding_to(name).is_some_and(|binding| binding.replaced.is_none());
+    let is_answered = view.memory.answers.contains_key(&name.name);
+    if is_bound || is_answered || artifact.meta.terminating || !registry.pushes_to(&artifact.coordinates) {
+        return None;
+    }
+    let coordinates = Coordinates::clone(&artifact.coordinates);
+    let release = layout::parse_release_repository(&coordinates.chart_path())?;
+    let existing = owned.task_at(&coordinates).map(|task| task.meta.name.name.clone());
+    let render_task = existing
+        .or_else(|| names::release_tasks(&release, &view.name().name, &coordinates).next().map(Into::into))?;
+    let registry = registry.meta.name.clone();
+    Some(TargetStep::Bind(BindRequest { artifact: name.name.clone(), coordinates, registry, render_task }))
 }
 
 /// Returns the state of a chart whose values cannot be used. It gets no task.

@@ -1,5 +1,6 @@
 //! The conditions ReleasesRendered and BootstrapReady, and the time of the next check for missing objects.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use solar_api as api;
@@ -7,17 +8,18 @@ use solar_api::conditions::{bootstrap_ready, registry_resolved, releases_rendere
 
 use super::bootstrap_chart::BootstrapState;
 use super::chart::ChartProgress;
-use super::plan::Missing;
+use super::held::{Cause, Held};
+use super::next_chart::{NextChart, Wait};
 use super::registry::RenderRegistry;
 use super::release_charts::{ReleaseChart, ReleaseCharts};
 use super::releases::Releases;
+use super::unaccepted::Standing;
 use super::view::View;
-use super::workloads::Workloads;
 use crate::backoff;
 use crate::condition::{self, Status, Wanted};
 use crate::hash;
 use crate::layout::MAX_BOOTSTRAP_VERSION;
-use crate::pull_secret::Ineffective;
+use crate::object::ObjectName;
 use crate::retry;
 
 /// `ReleasesRendered`.
@@ -27,36 +29,45 @@ pub(super) struct ReleasesRendered {
     pub(super) is_final: bool,
 }
 
-impl ReleasesRendered {
-    pub(super) fn all_rendered(&self) -> bool {
-        self.condition.status == Status::True
-    }
-}
-
 /// Returns the condition for the first cause that applies.
 pub(super) fn releases_rendered(
     view: &View<'_>,
     registry: &RenderRegistry,
     releases: &Releases,
-    workloads: &Workloads,
     release_charts: &ReleaseCharts,
+    next: &NextChart,
 ) -> ReleasesRendered {
+    let held = |causes: &'static [Cause]| next.holds.iter().filter(|held| causes.contains(&held.cause));
+    let messages = |causes| held(causes).map(|held| held.message.clone());
+    let names = if let Some(Wait::Names(hold)) = &next.wait { Some(hold.to_string()) } else { None };
+    let failure = |held: &Held| format!("Release {}: {}", held.release, held.message);
     let fault = unresolved(view, registry)
         .or_else(|| nothing_bound(releases))
         .or_else(|| conflict(releases))
-        .or_else(|| listed(reason::RELEASE_FAILED, releases.invalid.values().cloned()))
-        .or_else(|| missing(releases))
-        .or_else(|| listed(reason::HELD_BACK, workloads.holds.iter().map(ToString::to_string)))
+        .or_else(|| listed(reason::RELEASE_FAILED, messages(&[Cause::NoLongerAccepted])))
+        .or_else(|| {
+            missing(releases, messages(&[Cause::Missing, Cause::UnknownDependency, Cause::NoDependency]))
+        })
+        .or_else(|| {
+            listed(
+                reason::HELD_BACK,
+                names.into_iter().chain(messages(&[Cause::HeldBack, Cause::Contradicts])),
+            )
+        })
         .or_else(|| unmatched(release_charts))
-        .or_else(|| failed(release_charts))
-        .or_else(|| pending(release_charts));
+        .or_else(|| {
+            listed(
+                reason::RELEASE_FAILED,
+                held(&[Cause::Faulty, Cause::NoValue, Cause::NotPushed]).map(failure),
+            )
+        })
+        .or_else(|| pending(releases, release_charts))
+        .or_else(|| listed(reason::PENDING, messages(&[Cause::Waits])));
     let condition = match fault {
         Some((reason, message)) => Wanted::no(reason::TYPE, reason, message),
         None => Wanted::yes(reason::TYPE, reason::ALL_RENDERED, "Every accepted release has its chart"),
     };
-    let is_final =
-        |chart: &ReleaseChart| matches!(chart.state.progress, ChartProgress::Failed { is_final: true, .. });
-    let is_final = !releases.invalid.is_empty() || release_charts.charts.iter().any(is_final);
+    let is_final = held(&[Cause::NoLongerAccepted, Cause::Faulty, Cause::NoValue]).next().is_some();
     ReleasesRendered { condition, is_final }
 }
 
@@ -79,51 +90,26 @@ fn conflict(releases: &Releases) -> Fault {
     let conflicts = &releases.secrets.conflicts;
     let message = || {
         format!(
-            "Nothing is rendered: {}. Delete one of the bindings, or let their Registries name one pull secret",
+            "Nothing is rendered for a host in conflict: {}. Delete one of the bindings, or let their Registries name one pull secret",
             joined(conflicts)
         )
     };
     (!conflicts.is_empty()).then(|| (reason::REGISTRY_BINDING_CONFLICT, message()))
 }
 
-fn missing(releases: &Releases) -> Fault {
-    let message = || format!("Missing: {}", releases.missing.join("; "));
-    (!releases.missing.is_empty()).then(|| (reason::MISSING_DEPENDENCIES, message()))
+fn missing(releases: &Releases, of_releases: impl Iterator<Item = String>) -> Fault {
+    let sentences = of_releases.chain(releases.secrets.missing.iter().map(ToString::to_string));
+    listed(reason::MISSING_DEPENDENCIES, sentences)
+        .map(|(reason, sentences)| (reason, format!("Missing: {sentences}")))
 }
 
-fn unmatched(release_charts: &ReleaseCharts) -> Fault {
-    let sentence = |unmatched: &super::release_charts::Unmatched| {
-        format!("host {} of resource {} of Release {}", unmatched.host, unmatched.resource, unmatched.release)
-    };
-    let sentences: Vec<String> = release_charts.unmatched.iter().map(sentence).collect();
-    let advice = match release_charts.unmatched.iter().find_map(|unmatched| unmatched.ineffective.as_ref()) {
-        Some(Ineffective::InvalidSelector(binding)) => {
-            format!(
-                "correct spec.targetSelector of RegistryBinding {binding}, or delete that RegistryBinding"
-            )
-        }
-        Some(Ineffective::NotGranted(binding)) => format!(
-            "grant RegistryBinding to Target for RegistryBinding {binding}, or delete that RegistryBinding"
-        ),
-        None if release_charts.lost_secrets.is_empty() => "bind a Registry with that host".to_owned(),
-        None => "bind a Registry with that host, or new charts will soon pull without a Secret".to_owned(),
-    };
-    let message = || format!("No RegistryBinding of this Target serves {}: {advice}", sentences.join("; "));
-    (!sentences.is_empty()).then(|| (reason::MISSING_REGISTRY_BINDING, message()))
-}
-
-fn failed(release_charts: &ReleaseCharts) -> Fault {
-    let failures = release_charts.charts.iter().filter_map(|chart| match &chart.state.progress {
-        ChartProgress::Failed { message, .. } | ChartProgress::Refused { message, .. } => {
-            Some(format!("Release {}: {message}", release(chart)))
-        }
-        _ => None,
-    });
-    listed(reason::RELEASE_FAILED, failures)
+fn unmatched(charts: &ReleaseCharts) -> Fault {
+    (!charts.unmatched.is_empty())
+        .then(|| (reason::MISSING_REGISTRY_BINDING, charts.describe(&charts.unmatched)))
 }
 
 /// Names only the last chart that is not ready. A message with all of them would cause a status write for each chart.
-fn pending(release_charts: &ReleaseCharts) -> Fault {
+fn pending(releases: &Releases, release_charts: &ReleaseCharts) -> Fault {
     let cleaned = release_charts.charts.iter().find_map(|chart| match &chart.state.progress {
         ChartProgress::TagBeingDeleted { cause, .. } => {
             Some(tag_being_deleted(&chart.state.artifact.name, cause))
@@ -141,19 +127,25 @@ fn pending(release_charts: &ReleaseCharts) -> Fault {
             release(awaited)
         ))
     };
-    cleaned.or_else(awaited).map(|message| (reason::PENDING, message))
+    let undecided = || {
+        let awaited = releases.unaccepted.iter().find(|it| matches!(it.standing, Standing::Awaited))?;
+        Some(format!("Waits for the version of Release {}", awaited.release))
+    };
+    cleaned.or_else(awaited).or_else(undecided).map(|message| (reason::PENDING, message))
 }
 
 fn tag_being_deleted(artifact: &str, cause: &str) -> String {
     format!("Waits for RenderArtifact {artifact} to be cleaned up: {cause}")
 }
 
-fn release(chart: &ReleaseChart) -> &crate::object::ObjectName {
+fn release(chart: &ReleaseChart) -> &ObjectName {
     &chart.bound.release.meta.name
 }
 
+/// Joins the sentences. Several Releases may share one.
 fn listed(reason: &'static str, sentences: impl Iterator<Item = String>) -> Fault {
-    let sentences: Vec<String> = sentences.collect();
+    let mut seen = BTreeSet::new();
+    let sentences: Vec<String> = sentences.filter(|sentence| seen.insert(sentence.clone())).collect();
     (!sentences.is_empty()).then(|| (reason, sentences.join("; ")))
 }
 
@@ -161,41 +153,66 @@ fn joined<T: ToString>(items: &[T]) -> String {
     items.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
 }
 
-/// `BootstrapReady`.
-pub(super) fn bootstrap_ready(bootstrap_chart: &BootstrapState) -> Wanted {
+/// `BootstrapReady`. A chart that still has an unbound workload is not the last word.
+pub(super) fn bootstrap_ready(
+    bootstrap_chart: &BootstrapState,
+    releases: &Releases,
+    next: &NextChart,
+) -> Wanted {
+    use bootstrap_ready::{FAILED, TYPE, WAITING};
+    let of_chart = state_of_chart(bootstrap_chart);
+    if of_chart.status != Status::True {
+        return of_chart;
+    }
+    if let Some(held) = next
+        .holds
+        .iter()
+        .find(|held| matches!(held.cause, Cause::StillBound | Cause::Replaced | Cause::WrongLimit))
+    {
+        return Wanted::no(TYPE, FAILED, held.message.clone());
+    }
+    let (kept, others): (Vec<_>, Vec<_>) = next.delayed.iter().partition(|(_, is_kept)| *is_kept);
+    let action = match (kept.is_empty(), others.len()) {
+        (true, 0) => return of_chart,
+        (true, all) if releases.bindings == 0 && all == next.entries.len() => "is empty".to_owned(),
+        _ => {
+            let actions =
+                [("uninstalls", others), ("hands over", kept)].into_iter().filter(|it| !it.1.is_empty());
+            let actions = actions.map(|(verb, names)| {
+                format!("{verb} {}", names.iter().map(|(name, _)| &**name).collect::<Vec<_>>().join(", "))
+            });
+            actions.collect::<Vec<_>>().join(" and ")
+        }
+    };
+    Wanted::no(
+        TYPE,
+        WAITING,
+        format!("The next bootstrap chart {action}, unless a ReleaseBinding follows soon"),
+    )
+}
+
+/// Returns why a Target gets no chart while the last entry of `release` is unknown.
+pub(super) fn unknown_entry(release: &ObjectName) -> String {
+    format!(
+        "Release {release} is held, and no earlier chart says how it runs, so no chart can keep it: correct the Release, or \
+         unbind it"
+    )
+}
+
+fn state_of_chart(bootstrap_chart: &BootstrapState) -> Wanted {
     use bootstrap_ready::{FAILED, READY, RENDERING, TYPE, WAITING};
     let preparing = || Wanted::no(TYPE, RENDERING, "The next bootstrap chart is being prepared");
     let bootstrap = match bootstrap_chart {
-        BootstrapState::Unknown => {
+        BootstrapState::Unknown | BootstrapState::Waits(Wait::Charts | Wait::Names(_)) => {
             return Wanted::no(TYPE, WAITING, "Waits for the releases to be resolved and rendered");
         }
-        BootstrapState::Removes { releases, kept, .. } => {
-            let names = releases.iter().filter_map(|missing| match missing {
-                Missing::Release(name) => Some(&**name),
-                Missing::Dependents(_) | Missing::UnknownReleases | Missing::PullSecret(_) => None,
-            });
-            let message = match &releases[..] {
-                [] => "The next bootstrap chart is empty, unless a ReleaseBinding follows soon".to_owned(),
-                [Missing::UnknownReleases] => {
-                    "Waits for further ReleaseBindings: a cluster may still run releases of \
-                    an earlier Target of this name"
-                        .to_owned()
-                }
-                _ => {
-                    let (kept, others): (Vec<_>, Vec<_>) =
-                        names.partition(|name| kept.iter().any(|it| it == name));
-                    let actions = [("uninstalls", others), ("hands over", kept)]
-                        .into_iter()
-                        .filter(|it| !it.1.is_empty());
-                    let actions: Vec<_> =
-                        actions.map(|(verb, names)| format!("{verb} {}", names.join(", "))).collect();
-                    format!(
-                        "The next bootstrap chart {}, unless a ReleaseBinding follows soon",
-                        actions.join(" and ")
-                    )
-                }
-            };
+        BootstrapState::Waits(Wait::Bindings) => {
+            let message = "Waits for further ReleaseBindings: a cluster may still run releases of an earlier Target of \
+                           this name";
             return Wanted::no(TYPE, WAITING, message);
+        }
+        BootstrapState::Waits(Wait::LastChart(release)) => {
+            return Wanted::no(TYPE, FAILED, unknown_entry(release));
         }
         BootstrapState::VersionUnknown { cause: None, .. } => return preparing(),
         BootstrapState::VersionUnknown { cause: Some(cause), .. } => {

@@ -15,7 +15,7 @@ use crate::registry_binding::CachedRegistryBinding;
 use crate::release_binding::CachedReleaseBinding;
 use crate::table::IndexKey;
 
-/// Why no bootstrap chart may be created that uninstalls releases.
+/// Why a workload without a binding may still be wanted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StillBound {
     /// This ReleaseBinding is in a namespace that is not watched.
@@ -35,7 +35,7 @@ pub enum StillBound {
 
 impl fmt::Display for StillBound {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let stays = "so the last bootstrap chart stays";
+        let stays = "so nothing is uninstalled";
         match self {
             Self::NotWatched(binding) => write!(
                 f,
@@ -56,42 +56,44 @@ impl fmt::Display for StillBound {
     }
 }
 
-/// Looks for a ReleaseBinding of `target` that the plan did not consider, before a bootstrap chart uninstalls releases.
-/// `is_empty`: it uninstalls all of them.
+/// Returns the ReleaseBindings of `target` in namespaces that are not `watched`.
 ///
-/// `found` are the ReleaseBindings of all namespaces whose `spec.targetRef.name` is the Target's. `watched` are the watched
-/// namespaces; `None` means all.
+/// `found` are the ReleaseBindings of all namespaces whose `spec.targetRef.name` is the Target's. `None` means that all
+/// namespaces are watched.
+pub fn unwatched_bindings(
+    target: &ObjectName,
+    found: &[api::ReleaseBinding],
+    watched: Option<&[Arc<str>]>,
+) -> Vec<ObjectName> {
+    let found = found.iter().map(CachedReleaseBinding::from).filter(|binding| binding.target == *target);
+    let names = found.map(|binding| binding.meta.name);
+    names.filter(|name| watched.is_some_and(|watched| !watched.contains(&name.namespace))).collect()
+}
+
+/// Looks for a ReleaseBinding of `target` that the plan did not consider, before a bootstrap chart drops the Releases in
+/// `dropped`. `is_empty`: it has no entry left. Then it also drops the workloads that no record shows.
+///
+/// `found` and `watched` are as for [`unwatched_bindings`].
 pub fn still_bound(
     cache: &Cache,
     target: &ObjectName,
     found: &[api::ReleaseBinding],
     watched: Option<&[Arc<str>]>,
-    is_empty: bool,
+    (dropped, is_empty): (&[ObjectName], bool),
 ) -> Option<StillBound> {
-    if let Some(replaced) = replaced(cache, target) {
-        return Some(replaced);
+    let unwatched = unwatched_bindings(target, found, watched);
+    let may_be_meant =
+        |binding: &&ObjectName| is_empty || dropped.iter().any(|it| it.namespace == binding.namespace);
+    if let Some(binding) = unwatched.iter().find(may_be_meant) {
+        return Some(StillBound::NotWatched(binding.clone()));
     }
-    let bindings = cache.render_bindings.by(&IndexKey::Owner(target.clone()));
-    let artifacts = bindings
-        .filter(|binding| binding.replaced.is_none())
-        .filter_map(|binding| cache.render_artifacts.get(&binding.artifact));
-    let charts: BTreeSet<_> = artifacts.map(|artifact| artifact.coordinates.chart_path()).collect();
-    let uses_chart_of =
-        |release: &ObjectName| charts.contains(&*layout::release_repository(&target.namespace, release));
-    let is_watched = |name: &ObjectName| watched.is_none_or(|watched| watched.contains(&name.namespace));
     let found = found.iter().map(CachedReleaseBinding::from).filter(|binding| binding.target == *target);
-    let still_bound = found.into_iter().find_map(|binding| {
-        let name = binding.meta.name;
-        if !is_watched(&name) {
-            return (is_empty || uses_chart_of(&binding.release)).then_some(StillBound::NotWatched(name));
-        }
-        let is_known =
-            cache.release_bindings.get(&name).is_some_and(|known| known.meta.uid == binding.meta.uid);
-        let is_granted =
-            || grant::allowed(cache, "ReleaseBinding", &name.namespace, "Target", &target.namespace);
-        (!is_known || is_empty && is_granted()).then_some(StillBound::Unknown(name))
+    let mut unknown = found.map(|binding| binding.meta).filter(|meta| {
+        let is_known = cache.release_bindings.get(&meta.name).is_some_and(|known| known.meta.uid == meta.uid);
+        !is_known && !unwatched.contains(&meta.name)
     });
-    still_bound.or_else(|| to_missing_target(cache, target, charts.iter().map(AsRef::as_ref), is_watched))
+    let unknown = unknown.next().map(|meta| StillBound::Unknown(meta.name));
+    unknown.or_else(|| replaced(cache, target).filter(|_| is_empty))
 }
 
 /// Looks for a Target that replaces `target`.
@@ -106,7 +108,7 @@ pub(super) fn replaced(cache: &Cache, target: &ObjectName) -> Option<StillBound>
 
 /// Looks for a ReleaseBinding that has left `target` for a Target that does not exist. `charts` are the chart paths that
 /// `target` uses.
-pub(super) fn to_missing_target<'a>(
+pub fn to_missing_target<'a>(
     cache: &Cache,
     target: &ObjectName,
     charts: impl Iterator<Item = &'a str>,

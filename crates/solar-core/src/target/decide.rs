@@ -9,15 +9,15 @@ use super::cached::CachedTarget;
 use super::conditions::{self, ReleasesRendered};
 use super::installation::Record;
 use super::installed::{self, Comparison};
+use super::next_chart::{self, NextChart, Wait};
+use super::outcome::Stages;
 use super::owned::Owned;
 use super::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::registry::{self, RenderRegistry};
 use super::release_charts::{self, ReleaseCharts};
 use super::releases::{self, Releases};
-use super::removal::{self, Removals};
 use super::view::View;
-use super::workloads::{self, Workloads};
-use super::{cause, condition_events, deletion, outdated, signing, status};
+use super::{cause, condition_events, deletion, outdated, signing, status, workloads};
 use crate::cache::Cache;
 use crate::delivery::Delivery;
 use crate::object::ObjectName;
@@ -67,68 +67,71 @@ pub fn deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) -> Vec<D
         &View { cache, target, memory: &TargetMemory::default(), options: &TargetOptions::default(), now };
     let owned = Owned::of(view);
     let examined = Examined::of(view, &owned);
-    Comparison::of(view, &owned, examined.parts(), &BootstrapState::Unknown)
-        .deliveries(&target.status.get().conditions)
+    Comparison::of(view, &owned, examined.parts(), &BootstrapState::Unknown).deliveries(&target.status.get())
 }
 
 /// The results of the decisions that precede the bootstrap chart.
 pub(super) struct Examined {
     pub(super) registry: RenderRegistry,
-    record: Record,
+    pub(super) record: Record,
     pub(super) releases: Releases,
-    workloads: Workloads,
     release_charts: ReleaseCharts,
-    pub(super) rendered: ReleasesRendered,
-    removals: Removals,
+    pub(super) next: NextChart,
+    rendered: ReleasesRendered,
 }
 
 impl Examined {
     pub(super) fn of(view: &View<'_>, owned: &Owned) -> Self {
         let registry = registry::resolve(view);
-        let record = Record::of(&owned.tasks, view.memory.known.as_ref());
+        let usable = registry.usable.as_deref();
+        let record = Record::of(view, &owned.tasks);
         let releases = releases::collect(view, owned, &record);
-        let workloads = workloads::plan(view, owned, &record, &releases);
-        let release_charts =
-            release_charts::plan(view, owned, registry.usable.as_deref(), &releases, &workloads);
-        let rendered = conditions::releases_rendered(view, &registry, &releases, &workloads, &release_charts);
-        let removals = removal::plan(view, owned, &record, &releases, &workloads);
-        Self { registry, record, releases, workloads, release_charts, rendered, removals }
+        let workloads = workloads::plan(view, &record, &releases);
+        let release_charts = release_charts::plan(view, owned, usable, &releases, &workloads);
+        let stages =
+            Stages { record: &record, releases: &releases, workloads: &workloads, charts: &release_charts };
+        let next = next_chart::plan(view, owned, usable, stages);
+        let rendered = conditions::releases_rendered(view, &registry, &releases, &release_charts, &next);
+        Self { registry, record, releases, release_charts, next, rendered }
     }
 
     fn parts(&self) -> Parts<'_> {
-        let Self { releases, workloads, release_charts, removals, .. } = self;
-        Parts { releases, workloads, release_charts, removals }
+        let Self { releases, release_charts, next, .. } = self;
+        Parts { releases, release_charts, next }
     }
 }
 
 fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let examined = Examined::of(view, owned);
-    let Examined { registry, record, releases, workloads, release_charts, rendered, removals } = &examined;
+    let Examined { registry, record, releases, release_charts, next, rendered } = &examined;
+    if let Some(question) = next.question.clone().filter(|_| !view.target.suspended) {
+        return TargetPlan { question: Some(question), ..TargetPlan::default() };
+    }
     let (usable, parts) = (registry.usable.as_deref(), examined.parts());
-    let bootstrap_chart = bootstrap_chart::plan(view, owned, usable, record, parts, rendered.all_rendered());
+    let bootstrap_chart = bootstrap_chart::plan(view, owned, usable, record, parts);
     let installed =
         installed::is_followed(view).then(|| Comparison::of(view, owned, parts, &bootstrap_chart));
     let ask_for_report = installed.as_ref().and_then(Comparison::ask_again);
     let mut status = if view.target.suspended {
-        status::suspended(view)
+        status::suspended(view, next)
     } else {
-        status::of(view, owned, registry, releases, rendered, &bootstrap_chart)
+        status::of(view, owned, registry, parts, rendered, &bootstrap_chart)
     };
-    removals.set(view, &mut status);
+    next.removals.set(view, &next.holds, &mut status);
     signing::set_certificates(owned, registry, &mut status);
     status.report_request_time =
         rollout::report_request(view.cache, view.target).or(status.report_request_time);
     installed::set(&mut status, installed.as_ref());
     installed::warn_of_token(&mut status, view);
-    let cause = cause::of(view, &status.conditions, releases, workloads, release_charts, &bootstrap_chart);
+    let cause = cause::of(view, &status.conditions, parts, &bootstrap_chart);
     status.cause = cause.and_then(|cause| cause.to_status());
-    let deliveries = installed.as_ref().map(|it| it.deliveries(&status.conditions)).unwrap_or_default();
+    let deliveries = installed.as_ref().map(|it| it.deliveries(&status)).unwrap_or_default();
     if view.target.suspended {
         let steps = status::write(view, &status).into_iter().collect();
         return TargetPlan { steps, deliveries, wake_after: ask_for_report, ..TargetPlan::default() };
     }
     let needed = installed.as_ref().map(Comparison::needed).unwrap_or_default();
-    let outdated = outdated::plan(view, owned, usable, releases, release_charts, &bootstrap_chart, &needed);
+    let outdated = outdated::plan(view, owned, usable, parts, &bootstrap_chart, &needed);
 
     let mut steps = Vec::new();
     if !view.target.meta.has_finalizer(solar_api::names::TARGET_FINALIZER) {
@@ -145,8 +148,11 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     steps.extend(signing::unpinned(view, releases, &status));
     steps.extend(bootstrap_chart.steps());
     steps.extend(outdated.steps);
-    let begun = release_charts.begun(view).and_then(|begun| bootstrap_chart.begun(begun));
-    let begun = begun.filter(|_| status::failure(&status.conditions).is_none());
+    if !next.used_confirmations.is_empty() {
+        steps.push(TargetStep::ForgetConfirmations(next.used_confirmations.clone()));
+    }
+    let is_stopped = usable.is_none() || matches!(next.wait, Some(Wait::Names(_)));
+    let begun = bootstrap_chart.begun(release_charts.begun(view, &next.holds)).filter(|_| !is_stopped);
     let is_superseded =
         release_charts.is_superseded() || bootstrap_chart.wanted().is_some_and(|chart| chart.is_superseded);
     let waits = [
@@ -155,22 +161,19 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         release_charts.ask_again(),
         bootstrap_chart.ask_again(),
         outdated.due_in,
-        removals.due_in,
+        next.timers.due_in,
         ask_for_report,
         conditions::next_check(view, &status),
     ];
     let is_preparing = release_charts.is_rendering() || bootstrap_chart.is_preparing();
-    // While something else is wrong, nothing is uninstalled, and the delay does not begin.
-    let is_faulty = registry.usable.is_none()
-        || !workloads.holds.is_empty()
-        || !(releases.missing.is_empty() && releases.invalid.is_empty() && releases.ungranted.is_empty());
-    let removed = releases.removed.iter().chain(&removals.missing).filter(|_| !is_faulty);
     let is_without_chart = !is_preparing && bootstrap_chart.wanted().is_none() && owned.planned().is_none();
     let signing = usable.and_then(|registry| registry.signing.as_ref()).filter(|_| is_without_chart);
     TargetPlan {
+        question: None,
+        checked: next.checked.clone(),
         steps,
         needs_certificates: signing.map(|secret| secret.name.clone()),
-        missing: removed.chain(&release_charts.lost_secrets).cloned().collect(),
+        missing: next.timers.missing.iter().chain(&release_charts.lost_secrets).cloned().collect(),
         acceptances: releases.acceptances.clone(),
         deliveries,
         begun: begun.unwrap_or_default(),

@@ -1,33 +1,40 @@
-//! Checks `spec.dependsOn` of the releases that a Target accepts. Flux would wait forever for a missing dependency or a cycle.
+//! Finds cycles in `spec.dependsOn`. Flux would wait forever for such Releases.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use solar_api::Dependency;
 
+use super::releases::BoundRelease;
 use crate::object::ObjectName;
 
 /// An accepted release.
-pub(super) struct Node<'a> {
-    pub(super) release: &'a ObjectName,
-    pub(super) unique_name: &'a str,
-    pub(super) depends_on: &'a [Dependency],
+struct Node<'a> {
+    release: &'a ObjectName,
+    unique_name: &'a str,
+    depends_on: &'a [Dependency],
 }
 
-/// Returns a sentence for each dependency that is not among `nodes`.
-pub(super) fn missing(nodes: &[Node<'_>]) -> Vec<String> {
-    let names: BTreeSet<&str> = nodes.iter().map(|node| node.unique_name).collect();
-    let edges = nodes.iter().flat_map(|node| node.depends_on.iter().map(|it| (node.release, &*it.name)));
-    let sentences = edges.filter(|(_, name)| !names.contains(name)).map(|(release, name)| {
-        format!(
-            "Release {release} depends on {name}, but the Target has no Release with this unique name: bind one, or \
-             correct spec.dependsOn"
-        )
+/// Returns cycles among `accepted` that have no Release in common. Without their Releases, no cycle is left.
+pub(super) fn cycles(accepted: &[BoundRelease]) -> Vec<Vec<ObjectName>> {
+    let nodes = accepted.iter().map(|bound| Node {
+        release: &bound.release.meta.name,
+        unique_name: bound.unique_name(),
+        depends_on: &bound.release.content.settings().depends_on,
     });
-    sentences.collect()
+    all_cycles(nodes.filter(|node| !node.depends_on.is_empty()).collect())
+}
+
+fn all_cycles(mut nodes: Vec<Node<'_>>) -> Vec<Vec<ObjectName>> {
+    let mut cycles = Vec::new();
+    while let Some(found) = cycle(&nodes) {
+        nodes.retain(|node| !found.contains(node.release));
+        cycles.push(found);
+    }
+    cycles
 }
 
 /// Returns the Releases of a cycle, each of which depends on the next.
-pub(super) fn cycle(nodes: &[Node<'_>]) -> Option<Vec<ObjectName>> {
+fn cycle(nodes: &[Node<'_>]) -> Option<Vec<ObjectName>> {
     let dependents = nodes.iter().filter(|node| !node.depends_on.is_empty());
     let mut unvisited: BTreeMap<&str, &Node<'_>> = dependents.map(|node| (node.unique_name, node)).collect();
     while let Some((_, start)) = unvisited.pop_first() {
@@ -51,15 +58,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn missing_dependencies_and_cycles_are_found() {
+    fn every_cycle_is_found() {
         // Each word is a release, followed by its dependencies.
-        for (graph, lacking, expected) in [
-            ("a b", 0, ""),
-            ("abc bd cd d", 0, ""),
-            ("ab cxy b", 2, ""),
-            ("aa", 0, "a"),
-            ("ab bc cdb d", 0, "bc"),
-            ("a ba cd de ec", 0, "cde"),
+        for (graph, expected) in [
+            ("a b", ""),
+            ("abc bd cd d", ""),
+            ("ab cxy b", ""),
+            ("aa", "a"),
+            ("ab bc cdb d", "bc"),
+            ("a ba cd de ec", "cde"),
+            ("ab ba cd dc e", "abcd"),
         ] {
             let dependency = |name: char| Dependency { name: name.into() };
             let parts: Vec<(&str, ObjectName, Vec<Dependency>)> = (graph.split(' ').map(|it| it.split_at(1)))
@@ -71,8 +79,8 @@ mod tests {
                 .iter()
                 .map(|(unique_name, release, depends_on)| Node { release, unique_name, depends_on })
                 .collect();
-            let found: String = cycle(&nodes).iter().flatten().map(|it| &*it.name).collect();
-            assert_eq!((missing(&nodes).len(), &*found), (lacking, expected), "{graph}");
+            let found: String = all_cycles(nodes).iter().flatten().map(|it| &*it.name).collect();
+            assert_eq!(found, expected, "{graph}");
         }
     }
 }

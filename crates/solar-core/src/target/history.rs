@@ -63,7 +63,7 @@ impl HistoryLookUp {
         });
         let up_to = if up_to == 0 { highest } else { up_to };
         let up_to = up_to.max(installation.as_ref().map_or(0, |installation| installation.version));
-        let known = Known { up_to, installation: installation.map(Arc::new) };
+        let known = Known { up_to, installation: installation.map(Arc::new), is_own: false };
         Self { address, former_names: target.former_names.clone(), highest, known }
     }
 }

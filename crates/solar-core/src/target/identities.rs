@@ -1,7 +1,8 @@
 //! Decides under which identity each release runs, and which changes Flux could not make in place.
 //!
 //! A workload gets its [`Identity`] with its first chart, and keeps it until its Release is unbound. A release continues the
-//! workload of the same Release, or else the workload with its unique name, or else the one with its Helm release.
+//! workload of the same Release, or else the workload with its unique name, or else the one with its Helm release. A
+//! Release that is bound again takes the identity in the record of its removal.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,7 +12,7 @@ use crate::fit::fit;
 use crate::identity::{FLUX_NAMESPACE, Identity, Workload};
 use crate::layout;
 use crate::object::ObjectName;
-use crate::render_task::InstalledRelease;
+use crate::render_task::{InstalledRelease, RemovedRelease};
 
 /// The longest name in an identity.
 const MAX_NAME: usize = 63;
@@ -42,8 +43,8 @@ pub struct Assigned {
     pub release_chart: String,
     /// The component in the name of the workload's HelmRelease.
     pub component: String,
-    /// Whether the cluster may run the workload with another identity.
-    pub is_assumed: bool,
+    /// Whether its Release has left this workload as a plain Helm release before, so that it may take it again.
+    pub was_kept: bool,
 }
 
 /// A change that would make Flux uninstall a workload, or that it cannot apply.
@@ -143,6 +144,19 @@ pub enum Hold {
         /// The unique name of both.
         unique_name: String,
     },
+    /// A held workload still has the unique name.
+    #[error(
+        "Release {release} needs the unique name {unique_name}, which the workload of Release {holder} keeps while it is \
+         held: correct that Release, or unbind it"
+    )]
+    NameInUse {
+        /// The Release that waits.
+        release: ObjectName,
+        /// Its unique name.
+        unique_name: String,
+        /// The held Release.
+        holder: ObjectName,
+    },
     /// Two workloads need the same HelmRelease, because an earlier template has allowed that.
     #[error(
         "Releases {first} and {second} both use the HelmRelease that ends in {name}, so each would uninstall the other: \
@@ -187,6 +201,7 @@ impl Hold {
             Self::Namespace { release, .. }
             | Self::Chart { release, .. }
             | Self::Displaced { release, .. }
+            | Self::NameInUse { release, .. }
             | Self::HelmRelease { release, .. }
             | Self::SameHelmRelease { second: release, .. }
             | Self::NamespaceLabel { second: release, .. }
@@ -200,105 +215,137 @@ impl Hold {
 /// What is known about a cluster.
 #[derive(Clone, Copy, Debug)]
 pub struct Running<'a> {
-    /// The releases in its last bootstrap charts; `None` without a record.
-    pub releases: Option<&'a [InstalledRelease]>,
-    /// Whether a recent chart has uninstalled a release. The cluster may have missed that chart, and must not refuse a new
-    /// workload in its place. Otherwise the identity of a new workload is assumed, because the record may lack it.
-    pub has_uninstalled: bool,
+    /// The releases in its last bootstrap charts.
+    pub releases: &'a [InstalledRelease],
+    /// The chart paths of the Releases that are bound without a claim. No other Release continues their workloads.
+    pub reserved: &'a [&'a str],
+    /// The records of removals, the oldest first.
+    pub removed: &'a [RemovedRelease],
     /// The identities that a user has stated, by unique name. They take precedence.
     pub stated: &'a [(Box<str>, Box<str>)],
 }
 
 /// The result of [`assign`].
 #[derive(Debug)]
-pub struct Identities<'a> {
+pub struct Identities {
     /// The result for each claim, in their order.
     pub assigned: Vec<Result<Assigned, Hold>>,
-    /// The installed releases that no claim continues.
-    pub abandoned: Vec<&'a InstalledRelease>,
+    /// For each claim, the position of the installed release that it continues.
+    pub continued: Vec<Option<usize>>,
 }
 
 /// The origin of a claim's identity.
 enum Origin<'a> {
     /// The claim continues a workload.
-    Continued { identity: Identity<'a>, is_assumed: bool },
-    /// The claim starts a workload.
-    New { is_assumed: bool },
+    Continued(Identity<'a>),
+    /// The claim starts a workload, or takes one up that was removed with this identity.
+    New(Option<Identity<'a>>),
     /// A user has stated something that is no identity.
     Invalid,
 }
 
 /// Returns an identity for each of `claims`. If the names of new workloads collide, the earlier claim keeps its name.
-pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities<'a> {
-    let installed = running.releases.unwrap_or_default();
-    let continued = continued(installed, claims);
+pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities {
+    let installed = running.releases;
+    let continued = continued(running, claims);
     let stated: BTreeMap<&str, &str> = running.stated.iter().map(|(name, text)| (&**name, &**text)).collect();
+    let records: BTreeMap<ObjectName, &RemovedRelease> =
+        running.removed.iter().filter_map(|record| Some((record.release()?, record))).collect();
+    let record_of = |claim: &Claim<'_>| {
+        let release = (!records.is_empty()).then(|| layout::parse_release_repository(claim.repository));
+        records.get(&release??).copied()
+    };
     let origin = |(claim, continued): (&Claim<'a>, &Option<usize>)| {
-        let recorded = continued.map(|at| (&*installed[at].identity, installed[at].is_assumed));
-        match stated.get(claim.unique_name).map(|text| (*text, true)).or(recorded) {
-            None => Origin::New { is_assumed: running.releases.is_none() || !running.has_uninstalled },
-            Some(("", _)) => Origin::New { is_assumed: true },
-            Some((text, is_assumed)) => Identity::parse(text).map_or(Origin::Invalid, |identity| {
-                // The templates that recorded no workload had no settings for its names.
-                let unrecorded = Workload { release_name: "", storage_namespace: "", ..claim.workload };
-                let workload = identity.workload.or(Some(unrecorded));
-                Origin::Continued { identity: Identity { workload, ..identity }, is_assumed }
-            }),
+        let recorded = continued.map(|at| &*installed[at].identity);
+        match stated.get(claim.unique_name).copied().or(recorded) {
+            None => Origin::New(record_of(claim).and_then(|record| claim.completed(record.identity()))),
+            Some("") => Origin::New(None),
+            Some(text) => claim.completed(text).map_or(Origin::Invalid, Origin::Continued),
         }
     };
     let origins: Vec<Origin<'a>> = claims.iter().zip(&continued).map(origin).collect();
-    let continued: BTreeSet<usize> = continued.into_iter().flatten().collect();
-    let abandoned = installed.iter().enumerate().filter(|(at, _)| !continued.contains(at));
-    let abandoned: Vec<&InstalledRelease> = abandoned.map(|(_, release)| release).collect();
 
-    // The HelmReleases of abandoned workloads exist until the cluster has installed the next chart.
-    let leaving = abandoned.iter().filter_map(|release| Identity::parse(&release.identity));
+    // The HelmReleases of other workloads exist until the cluster has installed a chart without them.
+    let is_continued: BTreeSet<usize> = continued.iter().flatten().copied().collect();
+    let others = installed.iter().zip(0..).filter(|(_, at)| !is_continued.contains(at));
+    let others = others.filter_map(|(release, _)| Identity::parse(&release.identity));
     let staying = origins.iter().filter_map(|origin| match origin {
-        Origin::Continued { identity, .. } => Some(*identity),
-        Origin::New { .. } | Origin::Invalid => None,
+        Origin::Continued(identity) => Some(*identity),
+        Origin::New(_) | Origin::Invalid => None,
     });
-    let mut taken: BTreeSet<String> = leaving.chain(staying).flat_map(|it| it.helm_releases()).collect();
-    let mut users = BTreeMap::new();
-    let assigned = claims.iter().zip(origins).map(|(claim, origin)| match origin {
-        Origin::Continued { identity, is_assumed } => {
-            for name in identity.helm_releases() {
-                if let Some(first) = users.insert(name.clone(), claim.release) {
-                    return Err(Hold::SameName { first: first.clone(), second: claim.release.clone(), name });
-                }
-            }
-            in_place(identity, claim).map(|identity| Assigned::new(identity, claim, is_assumed))
-        }
-        Origin::New { is_assumed } => Ok(new_workload(claim, &mut taken, is_assumed)),
-        Origin::Invalid => Err(Hold::Annotation { unique_name: claim.unique_name.to_owned() }),
+    let mut taken: BTreeSet<String> = others.chain(staying).flat_map(|it| it.helm_releases()).collect();
+    let assigned = claims.iter().zip(origins).map(|(claim, origin)| {
+        let mut assigned = match origin {
+            Origin::Continued(identity) => Assigned::new(in_place(identity, claim)?, claim),
+            Origin::New(former) => new_workload(claim, former, &mut taken),
+            Origin::Invalid => return Err(Hold::Annotation { unique_name: claim.unique_name.to_owned() }),
+        };
+        assigned.was_kept = record_of(claim).is_some_and(|it| it.keep && it.identity() == assigned.identity);
+        Ok(assigned)
     });
     let mut assigned: Vec<_> = assigned.collect();
     if claims.iter().any(|claim| claim.has_chart || !claim.workload.release_name.is_empty()) {
-        hold_shared_releases(claims, &mut assigned);
+        hold_shared_releases(installed, claims, &continued, &mut assigned);
     }
-    Identities { assigned, abandoned }
+    Identities { assigned, continued }
 }
 
-/// Holds each claim back that needs a Helm release of an earlier one.
-fn hold_shared_releases(claims: &[Claim<'_>], assigned: &mut [Result<Assigned, Hold>]) {
+/// Returns the hold for two of these workloads that need the same HelmRelease. No chart may contain both.
+pub fn collision<'a>(workloads: impl Iterator<Item = (&'a ObjectName, &'a str)>) -> Option<Hold> {
     let mut users = BTreeMap::new();
-    for (claim, result) in claims.iter().zip(assigned) {
-        let Some(identity) = result.as_ref().ok().and_then(|it| Identity::parse(&it.identity)) else {
-            continue;
-        };
-        let needed = [
-            (FLUX_NAMESPACE.to_owned(), identity.release_chart_object()),
-            (identity.workload.unwrap_or(claim.workload).storage().to_owned(), identity.release_name()),
-        ];
-        for (namespace, name) in needed {
-            if let Some(first) = users.insert((namespace.clone(), name.clone()), claim.release) {
-                let (first, second) = (first.clone(), claim.release.clone());
-                *result = Err(Hold::SameHelmRelease { first, second, namespace, name });
+    for (release, identity) in workloads {
+        for name in Identity::parse(identity).iter().flat_map(Identity::helm_releases) {
+            if let Some(first) = users.insert(name.clone(), release) {
+                return Some(Hold::SameName { first: first.clone(), second: release.clone(), name });
             }
+        }
+    }
+    None
+}
+
+/// Holds each claim back that needs the Helm release of a workload that it does not continue, or of an earlier claim.
+fn hold_shared_releases(
+    installed: &[InstalledRelease],
+    claims: &[Claim<'_>],
+    continued: &[Option<usize>],
+    assigned: &mut [Result<Assigned, Hold>],
+) {
+    let needs = |identity: &str| {
+        let identity = Identity::parse(identity)?;
+        let own = (identity.workload?.storage().to_owned(), identity.release_name());
+        Some([(FLUX_NAMESPACE.to_owned(), identity.release_chart_object()), own])
+    };
+    let mut users = BTreeMap::new();
+    for (at, release) in installed.iter().enumerate().filter(|(_, release)| !release.is_dropped) {
+        for needed in needs(&release.identity).into_iter().flatten() {
+            users.entry(needed).or_insert_with(|| (Some(at), release.release()));
+        }
+    }
+    for ((claim, continued), result) in claims.iter().zip(continued).zip(assigned) {
+        let Some(needed) = result.as_ref().ok().and_then(|it| needs(&it.identity)) else { continue };
+        let rival = needed.iter().find_map(|key| {
+            let (at, first) = users.get(key)?;
+            (at.is_none() || at != continued).then(|| (first.clone(), key.clone()))
+        });
+        let rival =
+            rival.or_else(|| (needed[0] == needed[1]).then(|| (claim.release.clone(), needed[0].clone())));
+        if let Some((first, (namespace, name))) = rival {
+            *result = Err(Hold::SameHelmRelease { first, second: claim.release.clone(), namespace, name });
+        } else {
+            users.extend(needed.map(|key| (key, (None, claim.release.clone()))));
         }
     }
 }
 
 impl<'a> Claim<'a> {
+    /// Parses an identity, and adds the workload if it lacks one. The templates that recorded none had no settings for its
+    /// names.
+    fn completed(&self, text: &'a str) -> Option<Identity<'a>> {
+        let identity = Identity::parse(text)?;
+        let unrecorded = Workload { release_name: "", storage_namespace: "", ..self.workload };
+        Some(Identity { workload: identity.workload.or(Some(unrecorded)), ..identity })
+    }
+
     /// Returns its workload with the names that it gets if it continues none.
     fn when_new(&self) -> Workload<'a> {
         let name =
@@ -317,30 +364,37 @@ impl Assigned {
         let name = lacking(&stated.helm.release_name, workload.release_name);
         let storage = lacking(&stated.helm.storage_namespace, workload.storage_namespace);
         (name.is_some() || storage.is_some()).then(|| {
-            let mut settings = WorkloadSettings { never_adopts: name.is_some(), ..stated.clone() };
+            let never_adopts = name.is_some() && !self.was_kept;
+            let mut settings = WorkloadSettings { never_adopts, ..stated.clone() };
             settings.helm.release_name = name.or(settings.helm.release_name);
             settings.helm.storage_namespace = storage.or(settings.helm.storage_namespace);
             settings
         })
     }
 
-    fn new(identity: Identity<'_>, claim: &Claim<'_>, is_assumed: bool) -> Self {
+    fn new(identity: Identity<'_>, claim: &Claim<'_>) -> Self {
         Self {
             identity: identity.to_string(),
             release_chart: identity.release_chart.to_owned(),
             component: identity.workload.unwrap_or(claim.workload).component.to_owned(),
-            is_assumed,
+            was_kept: false,
         }
     }
 }
 
 /// Returns for each claim the position of the installed release that it continues.
-fn continued<'a>(installed: &'a [InstalledRelease], claims: &[Claim<'a>]) -> Vec<Option<usize>> {
-    let mut continued = vec![None; claims.len()];
+fn continued<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Vec<Option<usize>> {
+    let (installed, mut continued) = (running.releases, vec![None; claims.len()]);
+    let reserved: BTreeSet<&str> = running.reserved.iter().copied().collect();
+    let is_free = |it: &InstalledRelease| !reserved.contains(&*it.repository);
     pair(&mut continued, (installed, |it| Some(&*it.repository)), (claims, |it| Some(it.repository)));
-    pair(&mut continued, (installed, |it| Some(&*it.name)), (claims, |it| Some(it.unique_name)));
+    pair(
+        &mut continued,
+        (installed, |it| is_free(it).then_some(&*it.name)),
+        (claims, |it| Some(it.unique_name)),
+    );
     let has = |it: &'a InstalledRelease| {
-        let identity = Identity::parse(&it.identity)?;
+        let identity = Identity::parse(&it.identity).filter(|_| is_free(it))?;
         Some((identity.workload?.storage(), identity.release_name()))
     };
     let wants = |it: &Claim<'a>| Some((it.when_new().storage(), it.workload.release_name.to_owned()));
@@ -401,16 +455,29 @@ fn with_names<'a>(workload: Workload<'a>, name: &'a str, storage: &'a str) -> Wo
     }
 }
 
-/// Returns the identity of a new workload, and adds its names to `taken`. It is named after the unique name, with a number
-/// if that is taken.
-fn new_workload(claim: &Claim<'_>, taken: &mut BTreeSet<String>, is_assumed: bool) -> Assigned {
+/// Returns the identity of a new workload, and adds its names to `taken`. It is the `former` one, unless the claim asks for
+/// other names, or they are taken. Otherwise it is named after the unique name, with a number if that is taken.
+fn new_workload<'a>(
+    claim: &Claim<'a>,
+    former: Option<Identity<'a>>,
+    taken: &mut BTreeSet<String>,
+) -> Assigned {
+    let mut take = |identity: Identity<'_>| {
+        let is_free = !identity.helm_releases().any(|name| taken.contains(&name));
+        is_free.then(|| {
+            taken.extend(identity.helm_releases());
+            Assigned::new(identity, claim)
+        })
+    };
+    if let Some(assigned) = former.and_then(|former| in_place(former, claim).ok()).and_then(&mut take) {
+        return assigned;
+    }
     let release_chart = layout::chart_name(claim.repository);
     let (mut name, mut number) = (claim.unique_name.to_owned(), 1);
     loop {
         let identity = Identity { name: &name, release_chart, workload: Some(claim.when_new()) };
-        if !identity.helm_releases().any(|name| taken.contains(&name)) {
-            taken.extend(identity.helm_releases());
-            return Assigned::new(identity, claim, is_assumed);
+        if let Some(assigned) = take(identity) {
+            return assigned;
         }
         number += 1;
         name = fit(&format!("{}-{number}", claim.unique_name), MAX_NAME);

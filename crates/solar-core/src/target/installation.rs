@@ -7,13 +7,14 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_api::RenderTaskType;
 use solar_api::conditions::render_task as reason;
+use solar_api::{JsonObject, RenderTaskType};
 
+use super::view::View;
 use crate::condition;
 use crate::identity::Workload;
 use crate::layout;
-use crate::render_task::{self, CachedRenderTask, InstalledRelease};
+use crate::render_task::{self, CachedRenderTask, InstalledRelease, RemovedRelease};
 
 /// The workloads that a cluster may run.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +25,8 @@ pub struct Installation {
     pub chart: Box<str>,
     /// The releases.
     pub releases: Vec<InstalledRelease>,
+    /// The records of removals in that chart.
+    pub removed: Arc<[RemovedRelease]>,
 }
 
 impl Installation {
@@ -43,18 +46,14 @@ impl Installation {
     }
 
     /// Returns the record in a bootstrap task, and whether its chart is pushed. Returns `None` if it will not be pushed: the
-    /// tag has another chart, or an earlier version of the controller has created the task without identities.
+    /// tag has another chart, or an earlier version of the controller has created the task without identities or values.
     pub(crate) fn of_task(task: &CachedRenderTask) -> Option<(Self, bool)> {
-        let is_bootstrap = task.type_ == RenderTaskType::Bootstrap;
-        let version = layout::parse_bootstrap_tag(&task.coordinates.tag).filter(|_| is_bootstrap)?;
-        let conditions = task.status.get().conditions;
-        if render_task::failure(&conditions).is_some_and(|failed| failed.reason == reason::TAG_TAKEN) {
-            return None;
-        }
-        let installation =
-            Self { version, chart: task.bootstrap_name().into(), releases: task.installs.to_vec() };
+        let (version, conditions) = (version_of(task)?, task.status.get().conditions);
+        let facts = task.bootstrap.as_ref()?;
+        let (releases, removed) = (task.installs.to_vec(), facts.removed.clone());
+        let installation = Self { version, chart: task.bootstrap_name().into(), releases, removed };
         let is_pushed = condition::is_true(&conditions, reason::JOB_SUCCEEDED);
-        (is_pushed || installation.is_complete()).then_some((installation, is_pushed))
+        (is_pushed || installation.is_complete() && facts.has_values).then_some((installation, is_pushed))
     }
 
     /// Adds the releases that only `earlier` has. The cluster runs them until it installs the newer chart.
@@ -65,7 +64,16 @@ impl Installation {
         };
         let known: BTreeSet<_> = self.releases.iter().flat_map(keys).collect();
         let is_new = |release: &InstalledRelease| !keys(release).iter().any(|key| known.contains(key));
-        self.releases.extend(earlier.releases.into_iter().filter(is_new));
+        for mut release in earlier.releases.into_iter().filter(is_new) {
+            release.is_dropped = true;
+            self.releases.push(release);
+        }
+        self
+    }
+
+    /// Notes the values that the entries of the newest chart take from its `userdata`.
+    pub fn with_userdata(mut self, userdata: &JsonObject) -> Self {
+        render_task::take_values(&mut self.releases, userdata);
         self
     }
 
@@ -74,11 +82,12 @@ impl Installation {
         if other.version > self.version { other } else { self }
     }
 
-    /// Returns the record for a Target that replaces the one with this record. The former Target may push further charts
-    /// until the cluster is connected to the new one.
+    /// Returns the record for a Target that replaces the one with this record. Its versions begin again.
     pub fn inherited(mut self) -> Self {
         self.version = 0;
-        self.releases.iter_mut().for_each(|release| release.is_assumed = true);
+        for record in Arc::make_mut(&mut self.removed) {
+            record.after_version = 0;
+        }
         self
     }
 
@@ -102,6 +111,14 @@ impl Installation {
     }
 }
 
+/// Returns the version of a bootstrap task, unless its tag has another chart.
+fn version_of(task: &CachedRenderTask) -> Option<i64> {
+    let is_bootstrap = task.type_ == RenderTaskType::Bootstrap;
+    let version = layout::parse_bootstrap_tag(&task.coordinates.tag).filter(|_| is_bootstrap)?;
+    let conditions = task.status.get().conditions;
+    render_task::failure(&conditions).is_none_or(|it| it.reason != reason::TAG_TAKEN).then_some(version)
+}
+
 /// What an actor knows about bootstrap charts whose tasks are not in the cache.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Known {
@@ -109,6 +126,8 @@ pub struct Known {
     pub up_to: i64,
     /// The record; `None` if there is no chart.
     pub installation: Option<Arc<Installation>>,
+    /// Whether the actor has made the newest chart itself, and not found it.
+    pub is_own: bool,
 }
 
 /// The record that a decision uses.
@@ -117,15 +136,28 @@ pub(super) struct Record {
     up_to: i64,
     /// Whether it includes a later chart than the tasks of the Target.
     is_later: bool,
+    /// Whether this Target object has made the newest chart. Otherwise it has not seen which Releases were unbound.
+    pub(super) is_own: bool,
 }
 
 impl Record {
     /// Combines the tasks of a Target with what its actor knows.
-    pub(super) fn of(tasks: &[Arc<CachedRenderTask>], known: Option<&Known>) -> Self {
+    pub(super) fn of(view: &View<'_>, tasks: &[Arc<CachedRenderTask>]) -> Self {
+        let known = view.memory.known.as_ref();
         let tasks: Vec<&CachedRenderTask> = tasks.iter().map(AsRef::as_ref).collect();
         let of_tasks = Installation::of_tasks(&tasks);
         let complete = of_tasks.as_ref().filter(|installation| installation.is_complete());
         let up_to = complete.map(|it| it.version).max(known.map(|known| known.up_to)).unwrap_or(-1);
+        let originals = tasks.iter().filter(|task| task.bootstrap.as_ref().is_some_and(|it| it.is_original));
+        let made = originals.filter_map(|task| version_of(task));
+        let expected = known.filter(|known| known.is_own).map(|known| known.up_to);
+        // The status only names a chart once this object has decided about all its entries, unless it came from a backup.
+        let status = view.target.status.get();
+        let is_restored =
+            status.conditions.iter().any(|it| it.last_transition_time.0.as_second() < view.target.created);
+        let url = status.chart_url.filter(|_| !is_restored);
+        let published = url.and_then(|url| layout::parse_bootstrap_tag(url.rsplit(':').next()?));
+        let own_up_to = made.chain(expected).chain(published).max().unwrap_or_default();
         let known = known.and_then(|known| known.installation.as_deref());
         let is_later = known.map(|it| it.version) > of_tasks.as_ref().map(|it| it.version);
         let installation = match (known, of_tasks) {
@@ -134,7 +166,23 @@ impl Record {
             }
             (known, of_tasks) => of_tasks.or_else(|| known.cloned()),
         };
-        Self { installation, up_to, is_later }
+        let is_own = installation.as_ref().is_some_and(|it| (1..=own_up_to).contains(&it.version));
+        Self { installation, up_to, is_later, is_own }
+    }
+
+    /// Returns the workloads that the cluster may run.
+    pub(super) fn entries(&self) -> &[InstalledRelease] {
+        self.installation.as_ref().map_or(&[], |installation| &installation.releases)
+    }
+
+    /// Returns the records of removals in the newest chart.
+    pub(super) fn removed(&self) -> &[RemovedRelease] {
+        self.installation.as_ref().map_or(&[], |installation| &installation.removed)
+    }
+
+    /// Returns the version of the newest chart; 0 if there is none.
+    pub(super) fn version(&self) -> i64 {
+        self.installation.as_ref().map_or(0, |installation| installation.version)
     }
 
     /// Returns whether the record includes all charts before `version`.

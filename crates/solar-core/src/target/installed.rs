@@ -4,20 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UNHEALTHY, UP_TO_DATE};
 use solar_api::conditions::render_task::JOB_SUCCEEDED;
-use solar_api::conditions::{ready, token_expiring};
+use solar_api::conditions::{bootstrap_ready, ready, registry_resolved, token_expiring};
 use solar_api::{self as api, ChartState};
 
 use super::bootstrap_chart::{BootstrapState, Parts};
 use super::chart::ChartProgress;
+use super::held::{self, Cause, HoldReason};
+use super::next_chart::{NextChart, Wait};
 use super::owned::Owned;
-use super::releases::{BoundRelease, Releases, repository};
-use super::status;
+use super::releases::{BoundRelease, Releases};
+use super::unaccepted::Standing;
 use super::view::View;
 use crate::condition::{self, Status, Wanted};
-use crate::content;
 use crate::delivery::{Contact, Delivery, Evidence, Facts, Pushed, State};
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
@@ -29,6 +30,7 @@ use crate::target_report::{self, Chart, Health, Silence, last_observation, stand
 pub(super) struct Comparison<'a> {
     view: View<'a>,
     releases: &'a Releases,
+    next: &'a NextChart,
     contact: Contact,
     evidence: Option<Evidence<'a>>,
     /// The entries of the report, by unique name.
@@ -68,6 +70,7 @@ impl<'a> Comparison<'a> {
         Self {
             view: *view,
             releases: parts.releases,
+            next: parts.next,
             contact,
             evidence,
             reported: evidence.iter().flat_map(|it| &it.report.releases).map(|it| (&*it.name, it)).collect(),
@@ -87,11 +90,43 @@ impl<'a> Comparison<'a> {
         }
     }
 
-    /// Returns a delivery for each bound Release. `conditions` are those of the Target.
-    pub(super) fn deliveries(&self, conditions: &[Condition]) -> Vec<Delivery> {
-        let view = &self.view;
-        let failure = || status::failure(conditions).map(|it| State::Blocked(it.message.as_str().into()));
-        let standstill = if view.target.suspended { Some(State::Suspended) } else { failure() };
+    /// Returns why the whole Target makes no chart. `status` is that of the Target.
+    fn standstill(&self, status: &api::TargetStatus) -> Option<State> {
+        if self.view.target.suspended {
+            return Some(State::Suspended);
+        }
+        if let Some(Wait::Names(hold)) = &self.next.wait {
+            return Some(State::Stopped(hold.to_string().into()));
+        }
+        // A workload that cannot leave also fails `BootstrapReady`, although the charts go on.
+        let is_about_one =
+            |message: &String| status.held.iter().any(|it| it.message.as_ref() == Some(message));
+        let failed = status.conditions.iter().find(|it| match &*it.type_ {
+            registry_resolved::TYPE => it.status != Status::True.as_str(),
+            bootstrap_ready::TYPE => it.reason == bootstrap_ready::FAILED && !is_about_one(&it.message),
+            _ => false,
+        });
+        failed.map(|it| State::Stopped(it.message.as_str().into()))
+    }
+
+    /// Returns a delivery for each bound Release. `status` is that of the Target. It also knows the causes that only the
+    /// actor can find.
+    pub(super) fn deliveries(&self, status: &api::TargetStatus) -> Vec<Delivery> {
+        let (view, conditions) = (&self.view, &status.conditions);
+        let standstill = self.standstill(status);
+        let held: BTreeMap<&str, _> = status.held.iter().map(|it| (&*it.release, it)).collect();
+        let standstill_of = |release: &ObjectName| {
+            let own = (!held.is_empty() && !view.target.suspended).then(|| held.get(&*release.to_string()));
+            let own = own.flatten().map(|held| {
+                let message = held::message_of(held).into();
+                match HoldReason::of(held) {
+                    HoldReason::Faulty => State::Blocked(message),
+                    HoldReason::Blocked => State::Stopped(message),
+                    _ => State::Waiting(message),
+                }
+            });
+            own.or_else(|| standstill.clone())
+        };
         let mut open = [TYPE, ready::TYPE].into_iter().filter_map(|it| condition::find(conditions, it));
         let since = open.find(|it| it.status != Status::True.as_str()).map(|it| it.last_transition_time.0);
         let delivery = |release: &ObjectName, content, state| Delivery {
@@ -107,25 +142,30 @@ impl<'a> Comparison<'a> {
         let mut deliveries = BTreeMap::new();
         for bound in &self.releases.accepted {
             let (name, content) = (&bound.release.meta.name, bound.release.content.id(&bound.version));
+            let standstill = standstill_of(name);
             let facts = self.facts(bound, standstill.as_ref());
             let has_health = facts.chart.is_some_and(|chart| chart.health != Health::Unreported);
             let delivery = delivery(name, Some(content.into()), State::of(facts));
             deliveries.insert(name, Delivery { has_health, ..delivery });
         }
         let answers: BTreeMap<_, _> =
-            self.releases.acceptances.iter().map(|it| (&it.binding, &it.accepted)).collect();
+            self.releases.acceptances.iter().map(|it| (&it.binding, &it.accepted.message)).collect();
+        for it in &self.releases.unaccepted {
+            let state = match &it.standing {
+                Standing::Awaited => State::Rendering,
+                Standing::NotReached(why) => State::Waiting(why.as_str().into()),
+                Standing::Held(Cause::Missing, why) => State::Stopped(why.as_str().into()),
+                // A typo that makes Targets refuse the Release must not empty their stages.
+                _ if self.planned.contains(&*it.repository) => {
+                    standstill_of(&it.release).unwrap_or(State::Rendering)
+                }
+                _ => State::Refused(answers.get(&it.binding).map_or("", |it| it.as_str()).into()),
+            };
+            deliveries.insert(&it.release, delivery(&it.release, None, state));
+        }
         for binding in view.cache.release_bindings.by(&IndexKey::Target(view.name().clone())) {
-            deliveries.entry(&binding.release).or_insert_with(|| {
-                let has_it = self.planned.contains(&*repository(view, &binding.release));
-                let state = match answers.get(&binding.meta.name) {
-                    Some(it) if it.status == Status::Unknown => State::Blocked(it.message.as_str().into()),
-                    // A typo that makes Targets refuse the Release must not empty their stages.
-                    _ if has_it => standstill.clone().unwrap_or(State::Rendering),
-                    Some(refusal) => State::Refused(refusal.message.as_str().into()),
-                    None => State::Refused("No ReferenceGrant allows the ReleaseBinding".into()),
-                };
-                delivery(&binding.release, None, state)
-            });
+            let refused = || State::Refused("No ReferenceGrant allows the ReleaseBinding".into());
+            deliveries.entry(&binding.release).or_insert_with(|| delivery(&binding.release, None, refused()));
         }
         deliveries.into_values().collect()
     }
@@ -207,7 +247,9 @@ impl<'a> Comparison<'a> {
                 );
             }
         }
+        let held = self.next.holds.iter().find(|it| !matches!(it.cause, Cause::NotAccepted | Cause::Leaving));
         let is_complete = evidence.runs_bootstrap()
+            && held.is_none()
             && report.releases.len() == accepted.len()
             && accepted.iter().all(|bound| State::of(self.facts(bound, None)) == State::Installed);
         let runs = match report.version {
@@ -221,6 +263,9 @@ impl<'a> Comparison<'a> {
                     UP_TO_DATE,
                     format!("The cluster runs bootstrap version {version}"),
                 );
+            }
+            _ if let Some(held) = held => {
+                format!("The cluster has {runs}, and the Target holds Release {}", held.release)
             }
             Some(version) if evidence.has_bootstrap() => {
                 format!("The cluster has bootstrap version {version}, and {}", self.activity())
@@ -257,10 +302,7 @@ impl<'a> Comparison<'a> {
 /// Returns the accepted releases whose current content is in the last pushed bootstrap chart.
 fn pushed<'a>(view: &View<'_>, owned: &Owned, parts: Parts<'a>) -> BTreeMap<&'a ObjectName, Pushed> {
     let Some(task) = owned.pushed_and_pending().0 else { return BTreeMap::new() };
-    let entries: BTreeMap<_, _> = task.installs.iter().map(|it| (it.name.to_string(), it.entry())).collect();
-    let has_userdata = std::cell::LazyCell::new(|| {
-        content::bootstrap_input(task.bootstrap_name(), &entries, view.target.userdata) == task.content
-    });
+    let entries: BTreeMap<&str, _> = task.installs.iter().map(|it| (&*it.name, it)).collect();
     let rendered =
         parts.release_charts.charts.iter().filter(|chart| !chart.is_superseded).filter_map(|chart| {
             let ChartProgress::Rendered { digest } = &chart.state.progress else { return None };
@@ -268,12 +310,14 @@ fn pushed<'a>(view: &View<'_>, owned: &Owned, parts: Parts<'a>) -> BTreeMap<&'a 
         });
     let rendered: BTreeMap<_, _> = rendered.collect();
     let find = |bound: &'a BoundRelease| {
-        let (name, entry) = (&bound.release.meta.name, entries.get(bound.unique_name())?);
+        let (name, installed) = (&bound.release.meta.name, entries.get(bound.unique_name())?);
+        let entry = installed.entry();
         let values =
             bound.release.content.per_cluster.as_ref().and_then(|it| it.wanted_from(name, view.target));
         let revision = bound.revision.as_ref().map(|it| it.meta.name.to_string());
-        let is_current = (&entry.revision, &entry.target_values, entry.removal) == (&revision, &values, None)
-            && (values.is_none() || *has_userdata);
+        let is_current = (&entry.revision, entry.removal) == (&revision, None)
+            && (values.is_none() && entry.target_values.is_none()
+                || installed.has_values(values.as_ref(), view.target.userdata));
         // A revision names its content, even if the Target cannot render it again, as with a newer template.
         let own_task = rendered.get(&(bound.unique_name(), &entry.digest)).copied();
         let status = own_task.or(revision.map(|_| task)).filter(|_| is_current)?.status.get();

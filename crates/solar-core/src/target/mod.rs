@@ -8,10 +8,14 @@
 //! | --- | --- |
 //! | `cached`, `triggers` | the cached part of a Target, and the actors that a change affects |
 //! | `plan`, `view`, `owned` | input and result of a decision, and the tasks and bindings of the Target |
-//! | `registry`, `releases` | the render registry, and the releases to install |
+//! | `registry`, `releases`, `unaccepted` | the render registry, the releases to install, and the other bound ones |
 //! | `installation`, `history`, `predecessors` | the record of what the cluster runs, from tasks, the registry and deleted Targets |
 //! | `identities`, `workloads` | the names that workloads keep, and the changes that are held back |
-//! | `dependencies`, `removal` | missing dependencies and cycles, and unbound releases that cannot be dropped yet |
+//! | `dependencies`, `namespace_labels`, `target_values` | cycles, the labels of shared namespaces, and values from the Target |
+//! | `outcome`, `held` | whether a bound Release is delivered, awaited or held, and why |
+//! | `departure`, `limit`, `confirmation` | whether an unbound workload may leave: the delay, `maxUninstalls`, `confirm-removal` |
+//! | `removal`, `records` | the steps of a removal, and its record for the cluster |
+//! | `next_chart` | the list of all these results |
 //! | `chart`, `release_charts`, `bootstrap_chart`, `version` | the progress of each chart, and the version of the bootstrap chart |
 //! | `begun` | the version of the charts that is finished before newer input is taken |
 //! | `outdated`, `deletion` | charts and tasks to delete |
@@ -32,15 +36,22 @@ mod chart;
 mod condition_events;
 mod conditions;
 mod confirm;
+mod confirmation;
 mod decide;
 mod deletion;
+mod departure;
 mod dependencies;
 mod events;
 mod grace;
+mod held;
 mod history;
 pub mod identities;
 mod installation;
 mod installed;
+mod limit;
+mod namespace_labels;
+mod next_chart;
+mod outcome;
 mod outdated;
 mod owned;
 mod partial;
@@ -48,6 +59,7 @@ mod plan;
 mod predecessors;
 mod preview;
 mod readiness;
+mod records;
 mod registry;
 mod release_charts;
 mod releases;
@@ -55,8 +67,10 @@ mod removal;
 mod signing;
 mod state;
 mod status;
+mod target_values;
 mod task_spec;
 mod triggers;
+mod unaccepted;
 mod version;
 mod view;
 mod workloads;
@@ -64,16 +78,21 @@ mod workloads;
 pub use acceptance::{Acceptance, SentAcceptances};
 pub use begun::Begun;
 pub use cached::{CachedTarget, TARGET};
-pub use confirm::{StillBound, has_dependents, still_bound, unwatched_registry_binding};
+pub use confirm::{
+    StillBound, has_dependents, still_bound, to_missing_target, unwatched_bindings,
+    unwatched_registry_binding,
+};
+pub use confirmation::Confirmation;
 pub use decide::{debounce, decide, deliveries};
 pub use grace::GracePeriods;
+pub use held::{HoldReason, message_of};
 pub use history::{EarlierCharts, HistoryLookUp};
 pub use installation::{Installation, Known};
 pub(crate) use owned::newest_bootstrap;
 pub use partial::partial_deliveries;
 pub use plan::{
-    AssignedVersion, BindAnswer, BindRequest, Missing, NewBootstrapTask, NewReleaseTask, RefusedTask,
-    TargetMemory, TargetOptions, TargetPlan, TargetStep,
+    AssignedVersion, BindAnswer, BindRequest, Missing, NewBootstrapTask, NewReleaseTask, Question,
+    RefusedTask, TargetMemory, TargetOptions, TargetPlan, TargetStep,
 };
 pub use predecessors::Predecessors;
 pub use preview::{Accepted, Preview, preview};

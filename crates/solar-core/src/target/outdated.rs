@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use solar_api::RenderTaskType;
 
-use super::bootstrap_chart::BootstrapState;
-use super::chart::ChartProgress;
+use super::bootstrap_chart::{BootstrapState, Parts};
+use super::chart::{self, ChartProgress};
 use super::grace;
 use super::installed::Needed;
 use super::owned::{self, Owned};
@@ -43,8 +43,7 @@ pub(super) fn plan(
     view: &View<'_>,
     owned: &Owned,
     registry: Option<&CachedRegistry>,
-    releases: &Releases,
-    release_charts: &ReleaseCharts,
+    Parts { releases, release_charts, next }: Parts<'_>,
     bootstrap_chart: &BootstrapState,
     needed: &Needed,
 ) -> Outdated {
@@ -52,9 +51,10 @@ pub(super) fn plan(
     let current = bootstrap_chart
         .wanted()
         .filter(|bootstrap| matches!(bootstrap.state.progress, ChartProgress::Rendered { .. }));
-    let never_installed = releases.never_installed(view);
+    let never_installed = releases.wants_nothing() && !next.is_needed;
     if current.is_none() && !never_installed {
-        let mut steps = withdraw_removals(view, owned, releases);
+        let wanted = bootstrap_chart.wanted().map(|bootstrap| &*bootstrap.state.chart.task);
+        let mut steps = withdraw_removals(view, owned, releases, wanted);
         steps.extend(make_room(view, owned, releases, release_charts));
         return Outdated { steps, due_in: None };
     }
@@ -63,15 +63,26 @@ pub(super) fn plan(
         wanted.tasks.insert(state.chart.task.clone());
         wanted.artifacts.insert(state.artifact.clone());
     }
-    let entries = current.iter().flat_map(|bootstrap| bootstrap.releases.values());
-    for unbound in entries.filter(|entry| entry.removal.is_some()) {
-        let (_, repository) = host::split_repository(&unbound.repository);
-        let key = IndexKey::tag(&view.name().namespace, &layout::chart_path(&repository), &unbound.tag);
-        wanted.artifacts.extend(view.cache.render_artifacts.by(&key).map(|it| it.meta.name.clone()));
+    let mut stale = Outdated::default();
+    for entry in next.carried.iter().filter_map(|name| next.entries.get(name)) {
+        let (_, repository) = host::split_repository(&entry.repository);
+        let key = IndexKey::tag(&view.name().namespace, &layout::chart_path(&repository), &entry.tag);
+        for artifact in view.cache.render_artifacts.by(&key) {
+            wanted.artifacts.insert(artifact.meta.name.clone());
+            // Its task knows its pull secrets, and pushes a lost chart again. A Release with `Keep` that is being deleted
+            // waits for the task, until the entry says `Keep`, too.
+            let release = layout::parse_release_repository(&layout::chart_path(&repository));
+            let is_deleted =
+                release.and_then(|it| view.cache.releases.get(&it)).is_some_and(|it| it.meta.terminating);
+            let task = owned
+                .task_at(&artifact.coordinates)
+                .filter(|_| entry.removal.is_none() && !(entry.keep && is_deleted));
+            wanted.tasks.extend(task.map(|task| task.meta.name.name.clone()));
+            stale.steps.extend(registry.and_then(|registry| chart::keep(view, owned, registry, artifact)));
+        }
     }
     let old = OldChart::all(view, owned, &wanted);
     let oldest = oldest_kept(view, registry, &old);
-    let mut stale = Outdated::default();
     let (mut bindings, mut bootstrap_bindings) = (Vec::new(), Vec::new());
     for chart in &old {
         let is_kept = oldest.is_some_and(|oldest| chart.replaced.last_version >= oldest)
@@ -125,9 +136,16 @@ fn make_room(view: &View<'_>, owned: &Owned, releases: &Releases, charts: &Relea
 /// Returns the steps that delete pending bootstrap tasks whose charts would uninstall a release that is accepted again.
 ///
 /// They may have waited for the registry since the release was unbound, or since another one had a higher priority. If one
-/// of them were pushed before the next chart, clusters would uninstall the release for a moment.
-fn withdraw_removals(view: &View<'_>, owned: &Owned, releases: &Releases) -> Vec<TargetStep> {
-    let (last, pending) = owned.pushed_and_pending();
+/// of them were pushed before the next chart, clusters would uninstall the release for a moment. `next` is the task of that
+/// chart.
+fn withdraw_removals(
+    view: &View<'_>,
+    owned: &Owned,
+    releases: &Releases,
+    next: Option<&str>,
+) -> Vec<TargetStep> {
+    let (last, mut pending) = owned.pushed_and_pending();
+    pending.retain(|task| Some(&*task.meta.name.name) != next);
     let Some(last) = last.filter(|_| !pending.is_empty()) else { return Vec::new() };
     let names: BTreeSet<&str> = releases.accepted.iter().map(BoundRelease::unique_name).collect();
     let accepted: BTreeSet<String> =

@@ -4,7 +4,7 @@
 //! what is pushed. Whether that is installed is decided as always.
 
 use jiff::Timestamp;
-use solar_api::conditions::ready;
+use solar_api::conditions::bootstrap_ready;
 use solar_api::conditions::render_task::JOB_SUCCEEDED;
 
 use super::cached::CachedTarget;
@@ -20,17 +20,18 @@ use crate::rollout::id_in;
 use crate::table::IndexKey;
 use crate::target_report::{Health, last_observation};
 
-/// Like [`deliveries`], for a cache that may lack objects. The last bootstrap chart of a ready Target counts as current.
+/// Like [`deliveries`], for a cache that may lack objects. The last bootstrap chart counts as current if the status says
+/// so, except for the Releases that it holds.
 pub fn partial_deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) -> Vec<Delivery> {
     let (mut found, status) = (deliveries(cache, target, now), target.status.get());
     let is_ready = status.observed_generation >= target.meta.generation
-        && condition::is_true(&status.conditions, ready::TYPE);
+        && condition::is_true(&status.conditions, bootstrap_ready::TYPE);
     let mut tasks = cache.render_tasks.by(&IndexKey::Owner(target.meta.name.clone()));
     let Some(bootstrap) = tasks.find(|it| is_ready && Some(it.coordinates.chart_url()) == status.chart_url)
     else {
         return found;
     };
-    for delivery in found.iter_mut().filter(|it| !it.is_pushed) {
+    for delivery in found.iter_mut().filter(|it| !it.is_pushed && target.hold_of(&it.release).is_none()) {
         if let Some(pushed) = as_pushed(cache, target, bootstrap, delivery, now) {
             *delivery = pushed;
         }

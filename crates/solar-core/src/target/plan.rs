@@ -18,6 +18,7 @@ use crate::hash::PayloadHash;
 use crate::object::{ObjectName, Revision};
 use crate::pull_access::PullAccess;
 use crate::render_binding::Replaced;
+use crate::share::Share;
 
 /// Options for Targets, set once at start.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,6 +32,8 @@ pub struct TargetOptions {
     /// How long a release or a pull secret must be missing before the next charts do without it. A renamed binding is
     /// deleted and created again.
     pub removal_delay: Duration,
+    /// The limit for Releases without `spec.maxUninstalls`.
+    pub max_uninstalls: Option<Share>,
     /// The watched namespaces; `None` means all.
     pub watched: Option<Vec<Arc<str>>>,
 }
@@ -73,6 +76,8 @@ pub struct RefusedTask {
 /// The input of a decision besides the cache.
 #[derive(Clone, Debug, Default)]
 pub struct TargetMemory {
+    /// Whether the decision only predicts the outcome, so that a removal need not be announced first.
+    pub is_preview: bool,
     /// The last answers by artifact name. `Bound` and `Collision` are dropped once the cache shows their effect.
     /// `Terminating` and `Refused` stay until there is a newer answer or the question is not repeated, so that the
     /// status keeps showing them meanwhile.
@@ -102,6 +107,19 @@ pub struct TargetMemory {
     /// The rest of the grace periods of replaced charts, by the time of the replacement. Without an entry the wall clock
     /// decides.
     pub grace_left: BTreeMap<Timestamp, Duration>,
+    /// The answers to [`Question::Userdata`]: what the Target lacks, if anything.
+    pub values: BTreeMap<PayloadHash, Option<String>>,
+    /// A recent answer to [`Question::UnwatchedBindings`], or why the API server refuses it.
+    pub unwatched: Option<Result<Vec<ObjectName>, String>>,
+}
+
+/// What a decision needs, and the cache does not have. The actor reads it, and decides again.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Question {
+    /// Whether the Target's userdata has these values.
+    Userdata(Vec<api::TargetValues>),
+    /// Which ReleaseBindings name the Target from namespaces that are not watched.
+    UnwatchedBindings,
 }
 
 /// Something that the current charts contain, and the next ones would not.
@@ -111,6 +129,8 @@ pub struct TargetMemory {
 pub enum Missing {
     /// The release with this unique name.
     Release(Arc<str>),
+    /// The chart of this Release, which usually follows within seconds.
+    Chart(ObjectName),
     /// The dependents of the unbound release with this unique name.
     Dependents(Arc<str>),
     /// Whatever the cluster may run, because the content of the last bootstrap chart is unknown.
@@ -132,6 +152,10 @@ pub struct AssignedVersion {
 /// it](TargetStep::is_independent_of).
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct TargetPlan {
+    /// What the actor must read first. With a question, the rest of the plan does not count.
+    pub question: Option<Question>,
+    /// The keys in [`TargetMemory::values`] that are still needed.
+    pub checked: Vec<PayloadHash>,
     /// The steps.
     pub steps: Vec<TargetStep>,
     /// The `Accepted` conditions of the Target's ReleaseBindings.
@@ -209,6 +233,8 @@ pub enum TargetStep {
         /// Its uid, as a precondition.
         uid: Box<str>,
     },
+    /// Remove the annotations of `confirm-removal` with these keys.
+    ForgetConfirmations(Vec<Box<str>>),
     /// Confirm by API reads that the Target has no tasks and no bindings, then remove `target-finalizer`.
     RemoveFinalizer,
     /// Record an event, if the preceding step was taken in this reconcile and for the first time.
@@ -288,10 +314,14 @@ pub struct NewBootstrapTask {
     pub given: AssignedVersion,
     /// Rendered release charts by unique name.
     pub releases: BTreeMap<String, api::BootstrapRelease>,
+    /// The records of removals.
+    pub removed: Vec<api::RemovalRecord>,
+    /// The unique names of the Releases that are held without an entry.
+    pub held: Vec<String>,
     /// What the cluster may run once the task exists.
-    pub installation: Arc<Installation>,
-    /// Whether the last chart installs releases that this one lacks.
-    pub uninstalls: bool,
+    pub installation: Installation,
+    /// The Releases that the last chart has, and that this one drops without a confirmation.
+    pub dropped: Vec<ObjectName>,
     /// The content of Chart.yaml.
     pub chart: api::ChartConfig,
 }

@@ -9,6 +9,7 @@ use solar_api as api;
 
 use super::begun::Begun;
 use super::chart::{self, Chart, ChartProgress, ChartState};
+use super::held::{Cause, Held};
 use super::identities::Assigned;
 use super::owned::{self, Owned};
 use super::plan::{Missing, NewReleaseTask, TargetStep};
@@ -23,7 +24,7 @@ use crate::layout;
 use crate::names;
 use crate::object::ObjectName;
 use crate::pull_access::PullAccess;
-use crate::pull_secret::Ineffective;
+use crate::pull_secret::{Ineffective, PullSecrets};
 use crate::registry::CachedRegistry;
 use crate::release::CachedRelease;
 use crate::render_task::CachedRenderTask;
@@ -54,7 +55,9 @@ pub(super) struct Unmatched {
 pub(super) struct ReleaseCharts {
     /// Charts that can be rendered, in the order of the resolver.
     pub(super) charts: Vec<ReleaseChart>,
-    /// Why other charts cannot be rendered.
+    /// Why the other Releases have no chart.
+    pub(super) lacking: BTreeMap<ObjectName, (Cause, String)>,
+    /// Those among them that wait for a RegistryBinding.
     pub(super) unmatched: Vec<Unmatched>,
     /// The pull secrets that the current charts use, and that no RegistryBinding defines any more.
     pub(super) lost_secrets: BTreeSet<Missing>,
@@ -80,28 +83,52 @@ impl ReleaseCharts {
         self.charts.iter().any(|chart| chart.is_superseded)
     }
 
-    /// Returns the charts that were begun since the last bootstrap chart, or `None` if one of them is stuck.
-    pub(super) fn begun(&self, view: &View<'_>) -> Option<Begun> {
+    /// Returns the charts that were begun since the last bootstrap chart. A Release that is held begins again.
+    pub(super) fn begun(&self, view: &View<'_>, holds: &[Held]) -> Begun {
+        let held: BTreeSet<_> = holds.iter().map(|held| &held.release).collect();
         let mut begun = Begun::default();
         for ReleaseChart { bound, assigned, state, .. } in &self.charts {
             let (release, content) = (&bound.release.meta.name, state.chart.content);
             let is_begun = match state.progress {
-                ChartProgress::Preparing => false,
+                _ if held.contains(release) => false,
                 ChartProgress::WithoutTask | ChartProgress::Rendering => true,
                 ChartProgress::Rendered { .. } => {
                     view.memory.begun.content(release, &entry(view, bound, assigned)) == Some(content)
                 }
-                _ => return None,
+                _ => false,
             };
             if is_begun {
                 begun.releases.insert(release.clone(), (entry(view, bound, assigned), content));
             }
         }
-        Some(begun)
+        begun
     }
 
     pub(super) fn ask_again(&self) -> Option<Duration> {
         self.charts.iter().filter_map(|chart| chart.state.ask_again()).chain(self.due_in).min()
+    }
+
+    /// Returns which hosts have no RegistryBinding, and what to do.
+    pub(super) fn describe(&self, unmatched: &[Unmatched]) -> String {
+        let sentence = |it: &Unmatched| {
+            format!("host {} of resource {} of Release {}", it.host, it.resource, it.release)
+        };
+        let sentences: Vec<String> = unmatched.iter().map(sentence).collect();
+        let advice = match unmatched.iter().find_map(|unmatched| unmatched.ineffective.as_ref()) {
+            Some(Ineffective::InvalidSelector(binding)) => {
+                format!(
+                    "correct spec.targetSelector of RegistryBinding {binding}, or delete that RegistryBinding"
+                )
+            }
+            Some(Ineffective::NotGranted(binding)) => format!(
+                "grant RegistryBinding to Target for RegistryBinding {binding}, or delete that RegistryBinding"
+            ),
+            None if self.lost_secrets.is_empty() => "bind a Registry with that host".to_owned(),
+            None => {
+                "bind a Registry with that host, or new charts will soon pull without a Secret".to_owned()
+            }
+        };
+        format!("No RegistryBinding of this Target serves {}: {advice}", sentences.join("; "))
     }
 
     /// Returns whether a chart with `host` must wait until there is a RegistryBinding for it.
@@ -182,8 +209,7 @@ pub(super) fn chart_config(name: &str, coordinates: &Coordinates, description: S
     }
 }
 
-/// Determines the progress of each release chart. There are no charts without a registry, or while pull secrets
-/// conflict.
+/// Determines the progress of each release chart. There are no charts without a registry.
 pub(super) fn plan(
     view: &View<'_>,
     owned: &Owned,
@@ -192,24 +218,22 @@ pub(super) fn plan(
     workloads: &Workloads,
 ) -> ReleaseCharts {
     let mut planned = ReleaseCharts::default();
-    let Some(registry) = registry.filter(|_| releases.secrets.conflicts.is_empty()) else {
-        return planned;
-    };
+    let Some(registry) = registry else { return planned };
     let mut tasks = TasksByRepository::new();
     for task in &owned.tasks {
         tasks.entry(task.coordinates.chart_path()).or_default().push(task);
     }
     let secrets = &releases.secrets;
     for (bound, assigned) in &workloads.assigned {
-        let repositories = bound.version.repositories.iter();
-        let mut unmatched = repositories.filter(|(address, _)| secrets.of(address).is_none()).peekable();
-        // The missing Registry may be the one for this host. A chart without its pull secret would be wrong.
-        if unmatched.peek().is_some() && !secrets.missing.is_empty() {
-            continue;
-        }
         let release = &bound.release.meta.name;
         let repository = layout::release_repository(&view.name().namespace, release);
         let last = tasks.get(&*repository).map(Vec::as_slice).unwrap_or_default();
+        if let Some(why) = unknown_pull_settings(bound, secrets, last) {
+            planned.lacking.insert(release.clone(), why);
+            continue;
+        }
+        let repositories = bound.version.repositories.iter();
+        let unmatched = repositories.filter(|(address, _)| secrets.of(address).is_none());
         let mut drops_secret = false;
         // All hosts are examined, so that their delays begin together.
         let awaited = unmatched.filter_map(|(address, resource)| {
@@ -228,6 +252,8 @@ pub(super) fn plan(
             })
         });
         if let Some(unmatched) = awaited.collect::<Vec<_>>().into_iter().next() {
+            let message = planned.describe(std::slice::from_ref(&unmatched));
+            planned.lacking.insert(release.clone(), (Cause::NoPullSettings, message));
             planned.unmatched.push(unmatched);
         } else {
             let chart = release_chart(view, owned, &tasks, registry, bound, assigned, releases);
@@ -235,6 +261,26 @@ pub(super) fn plan(
         }
     }
     planned
+}
+
+/// Returns why it is unknown how the cluster pulls the resources of `bound`. `last` are the tasks of its earlier charts.
+fn unknown_pull_settings(
+    bound: &BoundRelease,
+    secrets: &PullSecrets,
+    last: &[&CachedRenderTask],
+) -> Option<(Cause, String)> {
+    let addresses = || bound.version.repositories.keys();
+    if let Some(conflict) = addresses().find_map(|address| secrets.conflict_for(address)) {
+        return Some((Cause::NoPullSettings, conflict.to_string()));
+    }
+    // The missing Registry may be the one for this host, unless the workload has always done without.
+    let needs_secret = |address: &str| {
+        last.is_empty()
+            || last.iter().flat_map(|task| task.pull_secrets.iter()).any(|(it, _)| is_within(address, it))
+    };
+    let missing = secrets.missing.first()?;
+    let is_unknown = addresses().any(|address| secrets.of(address).is_none() && needs_secret(address));
+    is_unknown.then(|| (Cause::Missing, missing.to_string()))
 }
 
 /// The Target's tasks by their chart paths.

@@ -1,4 +1,4 @@
-//! Unbound releases that the next bootstrap chart cannot simply drop.
+//! The steps of a removal that goes ahead, and the condition `Removing`.
 //!
 //! A dependency stays until its dependents are gone. A workload with `deletionPolicy: Keep` is handed over first: Flux
 //! deletes a suspended HelmRelease without uninstalling it. Each step is recorded in the release's entry, so it
@@ -6,44 +6,38 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
-use solar_api::conditions::removing::{AWAITING_CONFIRMATION, AWAITING_DEPENDENTS, AWAITING_REPORT, TYPE};
+use solar_api::conditions::removing::{
+    AWAITING_CONFIRMATION, AWAITING_DEPENDENTS, AWAITING_REPORT, INVALID_CONFIRMATION, TYPE,
+};
 use solar_api::names::CONFIRM_REMOVAL_ANNOTATION;
 use solar_api::{self as api, BootstrapRelease, Removal, RemovalStep};
 
 use super::cached::confirmation;
-use super::installation::Record;
+use super::departure::Departure;
+use super::held::Held;
 use super::installed::has_hidden_report;
-use super::owned::Owned;
+use super::outcome::Stages;
 use super::plan::Missing;
-use super::releases::{BoundRelease, Releases};
-use super::view::View;
-use super::workloads::Workloads;
+use super::releases::BoundRelease;
+use super::view::{Timers, View};
 use crate::condition::{self, Wanted};
-use crate::fit::fit;
 use crate::identity::Identity;
-use crate::layout;
+use crate::object::ObjectName;
 use crate::render_task::InstalledRelease;
 use crate::target_report::{Observation, last_observation};
 
 /// The names of the HelmReleases of workloads, by unique name.
 type Dependents = BTreeMap<String, String>;
 
-/// The unbound releases of a Target.
+/// The removals of a Target that go ahead.
 #[derive(Default)]
 pub(super) struct Removals {
     /// The entries that the next chart keeps, by unique name.
-    pub(super) staying: BTreeMap<String, BootstrapRelease>,
+    pub(super) staying: BTreeMap<Arc<str>, BootstrapRelease>,
     /// The unbound dependents of each release, by its unique name. A slow cluster may run them long after the charts have
     /// dropped them, so later charts remember them.
     former: BTreeMap<String, Dependents>,
-    /// Whether the next chart drops a release after its last step.
-    pub(super) drops: bool,
-    /// The dependents whose absence is timed, because no report can show it.
-    pub(super) missing: Vec<Missing>,
-    /// When the first of these times is over.
-    pub(super) due_in: Option<Duration>,
     /// The dependencies that wait, each with the unique names of its dependents.
     dependencies: Vec<(Arc<str>, String)>,
     /// The HelmReleases of the workloads whose handover waits.
@@ -79,12 +73,13 @@ fn step_after(done: Option<RemovalStep>, has_dependents: bool, keep: bool) -> Op
     }
 }
 
+/// Returns the next step of each removal that is `going` ahead. `unbound` also has the entries that stay or are dropped.
 pub(super) fn plan(
     view: &View<'_>,
-    owned: &Owned,
-    record: &Record,
-    releases: &Releases,
-    workloads: &Workloads,
+    Stages { record, releases, .. }: Stages<'_>,
+    going: &[&Departure<'_>],
+    unbound: &[&InstalledRelease],
+    timers: &mut Timers,
 ) -> Removals {
     let Some(installation) = &record.installation else { return Removals::default() };
     let report = view.cache.reports.get(view.name());
@@ -93,19 +88,18 @@ pub(super) fn plan(
         newest: installation.version,
         ..Removals::default()
     };
-    if workloads.abandoned.is_empty() && !installation.releases.iter().any(|it| it.had_dependents) {
+    if unbound.is_empty() && !installation.releases.iter().any(|it| it.had_dependents) {
         return removals;
     }
     let report = report.and_then(|report| last_observation(report, view.target).ok());
     // These include the last pushed chart, so a dependent counts until a chart without it can be pulled.
-    let unbound: Vec<_> = workloads.abandoned.iter().map(|release| (release, release.entry())).collect();
+    let leaving = going.iter().map(|it| it.entry).chain(unbound.iter().copied().filter(|it| it.is_dropped));
+    let leaving: Vec<_> = leaving.map(|release| (release, release.held(view.target.userdata))).collect();
     let taken: BTreeSet<&str> = releases.accepted.iter().map(BoundRelease::unique_name).collect();
-    removals.former = former_dependents(&installation.releases, &unbound, &taken);
+    removals.former = former_dependents(&installation.releases, &leaving, &taken);
     let needed: BTreeSet<&str> =
-        unbound.iter().flat_map(|(_, it)| &it.depends_on).map(String::as_str).collect();
-    let newest: BTreeSet<_> =
-        record.or(owned.planned()).unwrap_or_default().iter().map(|it| &it.repository).collect();
-    for (release, entry) in unbound.iter().filter(|(release, _)| newest.contains(&release.repository)) {
+        leaving.iter().flat_map(|(_, it)| &it.depends_on).map(String::as_str).collect();
+    for (departure, (release, entry)) in going.iter().zip(&leaving) {
         // A bound Release with this unique name serves the dependents.
         let is_taken = taken.contains(&*release.name);
         let dependents = if is_taken { Dependents::new() } else { removals.former_dependents(&release.name) };
@@ -115,27 +109,19 @@ pub(super) fn plan(
             .removal
             .as_ref()
             .map(|it| Removal { after_version: it.after_version.min(installation.version), ..*it });
-        let mut next = BootstrapRelease {
-            keep: entry.keep || says_keep(view, release),
-            removal: begun,
-            ..entry.clone()
-        };
+        let mut next =
+            BootstrapRelease { keep: departure.is_kept, removal: begun, inherited: false, ..entry.clone() };
         let step = begun.map(|removal| Step { view, release, removal, dependents: &dependents, report });
-        if step.is_none_or(|step| step.is_done(is_needed, &mut removals)) {
+        if step.is_none_or(|step| step.is_done(is_needed, &mut removals, timers)) {
             let has_dependents = is_needed || report.is_some_and(|report| shows_any(report, &dependents));
             let step = step_after(begun.map(|it| it.step), has_dependents, next.keep);
             next.removal = step.map(|step| Removal { step, after_version: installation.version });
-            // A suspended workload needs no values, and the Target may no longer have them. A chart that has not
-            // recorded the policy may be too old to suspend it.
-            next.target_values.take_if(|_| step == Some(RemovalStep::HandOver) && entry.keep);
         }
-        if next.removal.is_none() {
-            removals.drops |= release.is_unbound;
-            continue;
+        if next.removal.is_some() {
+            removals
+                .staying
+                .insert(release.name.clone(), BootstrapRelease { former_dependents: dependents, ..next });
         }
-        let name =
-            if is_taken { fit(&format!("{}-unbound", release.name), 63) } else { release.name.to_string() };
-        removals.staying.insert(name, BootstrapRelease { former_dependents: dependents, ..next });
     }
     removals
 }
@@ -165,10 +151,8 @@ fn former_dependents(
 }
 
 /// Returns whether the spec of the Release says `Keep`, even if no chart of this Target does.
-fn says_keep(view: &View<'_>, installed: &InstalledRelease) -> bool {
-    let release = layout::parse_release_repository(&installed.repository);
-    let release = release.and_then(|name| view.cache.releases.get(&name));
-    release.is_some_and(|release| release.content.settings().keeps_workload())
+pub(super) fn says_keep(view: &View<'_>, release: &ObjectName) -> bool {
+    view.cache.releases.get(release).is_some_and(|release| release.content.settings().keeps_workload())
 }
 
 fn workload_object(release: &InstalledRelease) -> String {
@@ -188,7 +172,7 @@ struct Step<'a> {
 impl Step<'_> {
     /// Returns whether the step is over. Otherwise notes in `removals` what it waits for. `is_needed`: a chart still contains
     /// a dependent.
-    fn is_done(&self, is_needed: bool, removals: &mut Removals) -> bool {
+    fn is_done(&self, is_needed: bool, removals: &mut Removals, timers: &mut Timers) -> bool {
         let Self { view, release, removal, dependents, report } = *self;
         let is_confirmed = view
             .target
@@ -198,11 +182,7 @@ impl Step<'_> {
             RemovalStep::Dependents if is_needed => false,
             _ if is_confirmed => true,
             RemovalStep::Dependents if !removals.has_report => {
-                let missing = Missing::Dependents(release.name.clone());
-                let left = view.options.removal_delay.saturating_sub(view.missing_for(&missing));
-                removals.missing.push(missing);
-                removals.due_in = removals.due_in.into_iter().chain((!left.is_zero()).then_some(left)).min();
-                left.is_zero()
+                !timers.delays(view, Missing::Dependents(release.name.clone()))
             }
             _ => report.is_some_and(|report| is_reported(&release.name, &removal, dependents, report)),
         };
@@ -260,9 +240,22 @@ impl Removals {
         })
     }
 
-    /// Sets the condition `Removing`, or removes it.
-    pub(super) fn set(&self, view: &View<'_>, status: &mut api::TargetStatus) {
-        let Some((reason, message)) = self.describe(view) else {
+    /// Sets the condition `Removing`, or removes it. A wait for `confirm-removal` comes before a wait for the cluster.
+    pub(super) fn set(&self, view: &View<'_>, holds: &[Held], status: &mut api::TargetStatus) {
+        let unreadable = view.target.confirmations.iter().find(|(_, content)| content.is_none()).map(|(key, _)| {
+            let message = format!(
+                "The annotation {key} confirms nothing: remove it, and run `solar-controller confirm-removal` instead"
+            );
+            (INVALID_CONFIRMATION, message)
+        });
+        let mut unconfirmed: Vec<_> =
+            holds.iter().filter(|it| it.cause.reason().awaits_confirmation()).collect();
+        unconfirmed.sort_by_key(|held| (held.cause.reason(), &held.release));
+        let unconfirmed = unconfirmed.first().map(|first| {
+            let others = if unconfirmed.len() > 1 { ". status.held lists further workloads" } else { "" };
+            (first.cause.reason().as_str(), format!("{}{others}", first.message))
+        });
+        let Some((reason, message)) = unreadable.or(unconfirmed).or_else(|| self.describe(view)) else {
             return status.conditions.retain(|condition| condition.type_ != TYPE);
         };
         let wanted = Wanted::yes(TYPE, reason, message);

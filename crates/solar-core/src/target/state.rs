@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use solar_api::names::REGISTRY_REF_FINALIZER;
+use solar_api::{JsonObject, TargetValues};
 
 use super::acceptance::SentAcceptances;
 use super::begun::Begun;
@@ -17,12 +18,12 @@ use super::installation::{Installation, Known};
 use super::plan::{
     AssignedVersion, BindAnswer, Missing, RefusedTask, TargetMemory, TargetOptions, TargetPlan, TargetStep,
 };
-use super::{predecessors, status};
+use super::{predecessors, status, target_values};
 use crate::backoff::FailedCheck;
 use crate::cache::Cache;
 use crate::condition;
 use crate::grant;
-use crate::hash;
+use crate::hash::{self, PayloadHash};
 use crate::layout;
 use crate::moment::Moment;
 use crate::object::ObjectName;
@@ -118,6 +119,10 @@ pub struct TargetState {
     /// Since when releases and pull secrets of the current charts have been missing.
     missing: BTreeMap<Missing, Moment>,
     begun: Begun,
+    /// As in [`TargetMemory`].
+    values: BTreeMap<PayloadHash, Option<String>>,
+    /// As in [`TargetMemory`], with the time of the answer.
+    unwatched: Option<(Result<Vec<ObjectName>, String>, Moment)>,
     /// The number of ReleaseBindings at the last reconcile before the first bootstrap chart.
     bindings: usize,
     /// The write of a status that only shows progress.
@@ -146,6 +151,10 @@ impl TargetState {
         let replaced: Vec<_> = bindings.filter_map(|binding| Some(binding.replaced.as_ref()?.at)).collect();
         self.graces.observe(&replaced, options.stale_grace, now, wall);
         let mut plan = decide(cache, target, &self.input(cache, target, now, wall), options, wall);
+        if plan.question.is_some() {
+            return plan;
+        }
+        self.values.retain(|key, _| plan.checked.contains(key));
         if plan
             .steps
             .iter()
@@ -205,6 +214,7 @@ impl TargetState {
         if self.history.take_if(|history| history.former_names != target.former_names).is_some() {
             self.known = None;
         }
+        self.unwatched.take_if(|(_, at)| now >= *at + retry::AFTER_REFUSAL);
         self.known.take_if(|(_, superseded_by)| {
             let repository = layout::bootstrap_repository(&target.meta.name);
             let own = tasks.values().filter(|task| {
@@ -251,6 +261,7 @@ impl TargetState {
             })
         });
         TargetMemory {
+            is_preview: false,
             answers: self.answers.iter().map(|(name, (answer, _))| (name.clone(), answer.clone())).collect(),
             ask_again: ask_again.collect(),
             refused: refused.collect(),
@@ -261,6 +272,8 @@ impl TargetState {
             begun: self.begun.clone(),
             missing: self.missing.iter().map(|(missing, since)| (missing.clone(), past(*since))).collect(),
             grace_left: self.graces.left(now),
+            values: self.values.clone(),
+            unwatched: self.unwatched.as_ref().map(|(answer, _)| answer.clone()),
         }
     }
 
@@ -284,6 +297,16 @@ impl TargetState {
         if !looks_up {
             self.failed_lookup = None;
         }
+    }
+
+    /// Notes whether the Target's `userdata` has the values that are `wanted`.
+    pub fn read_userdata(&mut self, wanted: &[TargetValues], userdata: &JsonObject) {
+        self.values.extend(target_values::check_values(wanted, userdata));
+    }
+
+    /// Notes the ReleaseBindings of the Target in namespaces that are not watched, or why they cannot be read.
+    pub fn read_unwatched(&mut self, bindings: Result<Vec<ObjectName>, String>, now: Moment) {
+        self.unwatched = Some((bindings, now));
     }
 
     /// Notes that the status was written.
@@ -333,10 +356,11 @@ impl TargetState {
 
     /// Notes what the cluster may run once the task of the assigned version exists. The next chart may be planned before the
     /// cache shows that task.
-    pub fn expect(&mut self, installation: Arc<Installation>) {
+    pub fn expect(&mut self, installation: Installation) {
         let version = installation.version;
         if self.known.as_ref().is_none_or(|(known, _)| known.up_to < version) {
-            self.known = Some((Known { up_to: version, installation: Some(installation) }, version));
+            let known = Known { up_to: version, installation: Some(Arc::new(installation)), is_own: true };
+            self.known = Some((known, version));
         }
     }
 
@@ -410,6 +434,7 @@ impl TargetState {
         free_if_empty(&mut self.answers);
         free_if_empty(&mut self.refused);
         free_if_empty(&mut self.recent);
+        free_if_empty(&mut self.values);
         self.given.is_none() && self.graces.is_empty() && self.is_settled()
     }
 
@@ -421,6 +446,7 @@ impl TargetState {
 
     fn is_settled(&self) -> bool {
         self.missing.is_empty()
+            && self.values.is_empty()
             && self.begun == Begun::default()
             && self.known.as_ref().is_none_or(|(known, _)| known.installation.is_none())
             && self.failed_lookup.is_none()

@@ -4,16 +4,16 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 use solar_api::conditions::{installed, ready};
 
-use super::bootstrap_chart::BootstrapState;
+use super::bootstrap_chart::{BootstrapState, Parts};
 use super::cached::CachedTarget;
 use super::chart::ChartProgress;
 use super::conditions::{self, ReleasesRendered};
+use super::next_chart::NextChart;
 use super::owned::Owned;
 use super::plan::TargetStep;
 use super::registry::RenderRegistry;
-use super::releases::Releases;
-use super::version;
 use super::view::View;
+use super::{held, version};
 use crate::condition::{self, Status, Wanted};
 use crate::summary::Summary;
 
@@ -22,7 +22,7 @@ pub(super) fn of(
     view: &View<'_>,
     owned: &Owned,
     registry: &RenderRegistry,
-    releases: &Releases,
+    Parts { releases, next, .. }: Parts<'_>,
     rendered: &ReleasesRendered,
     bootstrap_chart: &BootstrapState,
 ) -> api::TargetStatus {
@@ -31,13 +31,14 @@ pub(super) fn of(
         registry.condition.clone(),
         releases.condition(),
         rendered.condition.clone(),
-        conditions::bootstrap_ready(bootstrap_chart),
+        conditions::bootstrap_ready(bootstrap_chart, releases, next),
     ];
     for wanted in &stages {
         condition::set(&mut status.conditions, wanted, view.target.meta.generation, view.now);
     }
     let is_final = rendered.is_final || bootstrap_chart.has_failed_finally();
     set_ready(view, &mut status, &summary(&stages), is_final);
+    status.held = held::to_status(&next.holds);
     let wanted = bootstrap_chart.wanted();
     let given = wanted.filter(|bootstrap| bootstrap.is_given()).map(|bootstrap| bootstrap.version);
     // Clusters may already run the chart of a task that is not needed any more. So its version must be in the status before
@@ -99,6 +100,7 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
         && !is_ready(status)
         && failure(&status.conditions).is_none()
         && stored.chart_url == status.chart_url
+        && stored.held == status.held
         && stored.certificates == status.certificates;
     let mut later = steps.iter().skip(at + 1);
     let is_needed = later.any(|step| {
@@ -107,9 +109,12 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
     (is_progress && !is_needed).then_some(at)
 }
 
-/// Returns the status of a suspended Target. Only the condition `Ready` changes.
-pub(super) fn suspended(view: &View<'_>) -> api::TargetStatus {
+/// Returns the status of a suspended Target. Of its conditions, only `Ready` changes.
+pub(super) fn suspended(view: &View<'_>, next: &NextChart) -> api::TargetStatus {
     let mut status = view.target.status.get();
+    // The workloads that it will lose count against their limits on other Targets.
+    status.held = held::to_status(&next.holds);
+    status.held.retain(|held| held.identity.is_some());
     let message = format!(
         "The Target is suspended: remove the annotation {} to continue",
         api::names::SUSPEND_ANNOTATION

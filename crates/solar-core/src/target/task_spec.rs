@@ -65,7 +65,12 @@ pub fn bootstrap_task(
     }
     let config = api::BootstrapConfig {
         chart: order.chart.clone(),
-        input: api::BootstrapInput { releases: order.releases.clone(), userdata },
+        input: api::BootstrapInput {
+            releases: order.releases.clone(),
+            userdata,
+            removed: order.removed.clone(),
+            held: order.held.clone(),
+        },
     };
     Ok(api::RenderTaskSpec {
         bootstrap: Some(config),

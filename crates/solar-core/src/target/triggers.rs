@@ -1,5 +1,6 @@
 //! The actors that a change of a Target affects.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::actor::ActorKind;
@@ -10,12 +11,13 @@ use crate::protection::Protected;
 use crate::registry::REGISTRY;
 use crate::registry_binding::REGISTRY_BINDING;
 use crate::registry_binding::triggers::selectors_of_target;
+use crate::release::RELEASE;
 use crate::release_binding::RELEASE_BINDING;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
 use crate::rollout::wake_rollouts_of;
 use crate::table::IndexKey;
-use crate::target::{CachedTarget, TARGET};
+use crate::target::{CachedTarget, HoldReason, TARGET};
 use crate::target_report::TARGET_REPORT;
 use crate::triggers::{Affected, Triggers, add, existence_changed, has_changed, protect};
 
@@ -36,10 +38,12 @@ impl Triggers for CachedTarget {
             || old.map(|t| &t.labels) != new.map(|t| &t.labels)
             || old.map(|t| &t.stated_identities) != new.map(|t| &t.stated_identities)
             || old.map(|t| t.confirmed_version) != new.map(|t| t.confirmed_version)
+            || old.map(|t| &t.confirmations) != new.map(|t| &t.confirmations)
             || old.map(annotated) != new.map(annotated)
         {
             add(to, TARGET, &name);
         }
+        wake_for_holds(cache, old, new, to);
         wake_rollouts_of(cache, &name, to);
         if cache.reports.get(&name).is_some() {
             add(to, TARGET_REPORT, &name);
@@ -81,6 +85,25 @@ impl Triggers for CachedTarget {
                 add(to, PROFILE_BINDINGS, &name);
                 waiting_profile(profile, to);
             }
+        }
+    }
+}
+
+/// Adds the Releases whose items in `status.held` have changed. Also adds the Target if it waits for the cache to show that
+/// a workload is leaving.
+fn wake_for_holds(cache: &Cache, old: Option<&CachedTarget>, new: Option<&CachedTarget>, to: &mut Affected) {
+    let [before, after] = [old, new].map(|target| {
+        let target = target.filter(|it| !it.holds.is_empty() && !it.meta.terminating);
+        let held = target.map(|it| it.status.get().held).unwrap_or_default();
+        held.into_iter().map(|it| (HoldReason::of(&it), it.release, it.message)).collect::<BTreeSet<_>>()
+    });
+    for changed @ (reason, release, _) in before.symmetric_difference(&after) {
+        let release = crate::rollout::target_name(release, "");
+        if cache.releases.get(&release).is_some() {
+            add(to, RELEASE, &release);
+        }
+        if let Some(new) = new.filter(|_| *reason == HoldReason::Leaving && after.contains(changed)) {
+            add(to, TARGET, &new.meta.name);
         }
     }
 }

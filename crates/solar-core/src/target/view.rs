@@ -10,6 +10,9 @@ use crate::cache::Cache;
 use crate::object::ObjectName;
 use crate::target::CachedTarget;
 
+/// How long the next chart waits for a Release that usually needs a moment, so that one commit makes one version.
+const PATIENCE: Duration = Duration::from_secs(10);
+
 /// The arguments of a decision.
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
@@ -31,9 +34,43 @@ impl View<'_> {
         self.options.watched.as_ref().is_none_or(|watched| watched.contains(namespace))
     }
 
+    /// Returns how much longer the next chart waits for `release`. It does not wait for one that it holds already.
+    pub(super) fn patience(&self, release: &ObjectName) -> Option<Duration> {
+        let left = PATIENCE.saturating_sub(self.missing_for(&Missing::Chart(release.clone())));
+        Some(left).filter(|left| !left.is_zero() && self.target.hold_of(release).is_none())
+    }
+
     /// Returns how long `missing` has been missing.
     pub(super) fn missing_for(&self, missing: &Missing) -> Duration {
         let since = self.memory.missing.get(missing).copied().unwrap_or(self.now);
         Duration::try_from(self.now.duration_since(since)).unwrap_or_default()
+    }
+}
+
+/// The waits of a decision that time ends.
+#[derive(Default)]
+pub(super) struct Timers {
+    /// What is timed from now on.
+    pub(super) missing: Vec<Missing>,
+    /// When the first wait is over.
+    pub(super) due_in: Option<Duration>,
+}
+
+impl Timers {
+    /// Times `missing`, of whose wait so much is `left`.
+    pub(super) fn add(&mut self, missing: Missing, left: Duration) {
+        self.missing.push(missing);
+        self.wake_after(left);
+    }
+
+    pub(super) fn wake_after(&mut self, left: Duration) {
+        self.due_in = self.due_in.into_iter().chain((!left.is_zero()).then_some(left)).min();
+    }
+
+    /// Times `missing`, and returns whether it has not been missing for the whole removal delay yet.
+    pub(super) fn delays(&mut self, view: &View<'_>, missing: Missing) -> bool {
+        let left = view.options.removal_delay.saturating_sub(view.missing_for(&missing));
+        self.add(missing, left);
+        !left.is_zero()
     }
 }

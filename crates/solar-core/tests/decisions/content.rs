@@ -33,7 +33,7 @@ fn config() -> api::ReleaseConfig {
 #[test]
 fn cached_objects_and_configuration_have_the_same_hash() {
     let config = config();
-    let expected = "a92b0ee48c4e54509d20a2c63ef01fe431e64d90f7dce6f6a76e8a19a8dcdb9b";
+    let expected = "cd88270590ffd5ff1332c83c14994703a4e56d6c2a0ee76bcb9240e698b0c10d";
     assert_eq!(content::of_release(&config).to_hex(), expected);
     let secrets = BTreeMap::from([(
         "ghcr.io/charts/web".into(),
@@ -60,7 +60,7 @@ fn a_release_without_values_namespace_or_secret_has_the_hash_of_their_absence() 
     for resource in config.input.resources.values_mut() {
         resource.pull_secret_name = None;
     }
-    let expected = "d1dda4942b5d76a109e4200b894b9b94bc7cd12a308056f63ccf8d7e48d20306";
+    let expected = "a1229daaba36cfafc6c46eb4d30e8eb5552114d4d7d0f771754384f7f3e8ac9b";
     assert_eq!(content::of_release(&config).to_hex(), expected);
 }
 
@@ -128,8 +128,8 @@ fn a_bootstrap_input_is_hashed_by_release_and_userdata() {
         ..Default::default()
     };
     let releases = BTreeMap::from([("web".to_owned(), release)]);
-    let hash = content::bootstrap_input("bootstrap-berlin", &releases, PayloadHash::of_object(None));
-    assert_eq!(hash.to_hex(), "ae7d38db537df960bc1e20629524a9ad3d8a370c08d3c8a3e802aa3e5b86bdef");
+    let hash = content::bootstrap_input("bootstrap-berlin", &releases, &[], PayloadHash::of_object(None));
+    assert_eq!(hash.to_hex(), "e38c60f3de0e1ad079f37e519414f74f89a6d6908467868fc27ef0534e46104b");
     let mut task = support::bootstrap_task_spec();
     task.bootstrap.as_mut().unwrap().input.releases = releases;
     assert_eq!(content::of_task(&task), hash);
@@ -159,7 +159,7 @@ fn a_release_tag_with_a_content_hash_must_fit_its_content() {
     task.release = Some(config());
     task.bootstrap = None;
     for (tag, fits) in
-        [("v0.0.1-a92b0ee4", true), ("v0.0.9-a92b0ee4", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
+        [("v0.0.1-cd882705", true), ("v0.0.9-cd882705", true), ("v0.0.1-e790d60c", false), ("1.0.0", true)]
     {
         task.tag = tag.into();
         assert_eq!(content::tag_matches_content(&task), fits, "{tag}");

@@ -1,12 +1,12 @@
 //! Which identity a release gets, and which changes are held back.
 
-use solar_api::{BootstrapRelease, HelmResource};
+use solar_api::{BootstrapRelease, HelmResource, RemovalRecord};
 use solar_core::identity::{self, Identity, Workload};
 use solar_core::object::ObjectName;
-use solar_core::render_task::InstalledRelease;
-use solar_core::target::identities::{Claim, Hold, Running, assign};
+use solar_core::render_task::{InstalledRelease, RemovedRelease};
+use solar_core::target::identities::{Claim, Hold, Running, assign, collision};
 
-/// A release as `RELEASE UNIQUE-NAME` and its identity or workload. An identity that ends in `?` is assumed.
+/// A release as `RELEASE UNIQUE-NAME` and its identity or workload.
 type Row = (&'static str, &'static str);
 type Rows = &'static [Row];
 
@@ -14,8 +14,7 @@ pub fn installed((names, identity): Row) -> InstalledRelease {
     let (release, unique_name) = names.split_once(' ').unwrap();
     let entry = BootstrapRelease {
         repository: format!("host/edge/edge/release-{release}"),
-        identity: Some(identity.trim_end_matches('?').into()),
-        identity_assumed: identity.ends_with('?'),
+        identity: Some(identity.into()),
         ..BootstrapRelease::default()
     };
     InstalledRelease::of(unique_name, &entry)
@@ -23,16 +22,18 @@ pub fn installed((names, identity): Row) -> InstalledRelease {
 
 /// Returns the identity or the hold for each claim, and then the unique names of the abandoned workloads.
 fn outcome(running: Option<&[Row]>, stated: &[Row], claims: &[Row]) -> Vec<String> {
-    outcome_after(true, running, stated, claims)
+    outcome_after(&[], running, stated, claims)
 }
 
-fn outcome_after(
-    has_uninstalled: bool,
-    running: Option<&[Row]>,
-    stated: &[Row],
-    claims: &[Row],
-) -> Vec<String> {
-    let running: Option<Vec<_>> = running.map(|rows| rows.iter().copied().map(installed).collect());
+/// As [`outcome`], with the records of the workloads in `removed`.
+fn outcome_after(removed: &[Row], running: Option<&[Row]>, stated: &[Row], claims: &[Row]) -> Vec<String> {
+    let running: Vec<_> = running.unwrap_or_default().iter().copied().map(installed).collect();
+    let record = |(names, identity): &Row| {
+        let (release, name) = names.split_once(' ').unwrap();
+        let (name, release, identity) = (name.into(), Some(format!("edge/{release}")), (*identity).into());
+        RemovedRelease::from(&RemovalRecord { name, release, identity, ..RemovalRecord::default() })
+    };
+    let removed: Vec<_> = removed.iter().map(record).collect();
     let stated: Vec<_> = stated.iter().map(|(name, text)| ((*name).into(), (*text).into())).collect();
     let names: Vec<_> = claims.iter().map(|(names, _)| names.split_once(' ').unwrap()).collect();
     let objects: Vec<_> = names.iter().map(|(release, _)| ObjectName::new("edge", *release)).collect();
@@ -47,18 +48,19 @@ fn outcome_after(
             workload: Workload::parse(claims[at].1).unwrap(),
         })
         .collect();
-    let result = assign(Running { releases: running.as_deref(), has_uninstalled, stated: &stated }, &claims);
+    let result =
+        assign(Running { releases: &running, reserved: &[], removed: &removed, stated: &stated }, &claims);
     let assigned = result.assigned.iter().map(|result| match result {
-        Ok(assigned) => format!("{}{}", assigned.identity, if assigned.is_assumed { "?" } else { "" }),
+        Ok(assigned) => assigned.identity.clone(),
         Err(Hold::Namespace { running, .. }) => format!("held in namespace {running:?}"),
         Err(Hold::Chart { running, .. }) => format!("held with chart {running}"),
-        Err(Hold::SameName { name, .. }) => format!("held for the name {name}"),
         Err(Hold::HelmRelease { field, running, .. }) => format!("held with {field} {running:?}"),
         Err(Hold::SameHelmRelease { namespace, name, .. }) => format!("held for {namespace}/{name}"),
         Err(Hold::Annotation { .. }) => "held for its annotation".to_owned(),
         Err(hold) => panic!("{hold}"),
     });
-    assigned.chain(result.abandoned.iter().map(|release| format!("without {}", release.name))).collect()
+    let abandoned = running.iter().zip(0..).filter(|(_, at)| !result.continued.contains(&Some(*at)));
+    assigned.chain(abandoned.map(|(release, _)| format!("without {}", release.name))).collect()
 }
 
 const BLUE: Row = ("blue web", "web/release-blue/app/shop/app");
@@ -150,7 +152,7 @@ fn a_release_continues_its_own_workload_before_that_of_its_unique_name() {
 #[test]
 fn a_new_workload_avoids_the_helm_releases_of_all_others() {
     let long = "a123456789b123456789c123456789d123456789e123456789f123456789xyz";
-    let cases: [(&str, Rows, Rows, &[&str]); 5] = [
+    let cases: [(&str, Rows, Rows, &[&str]); 4] = [
         (
             "its name is that of a running workload",
             &[BLUE],
@@ -175,12 +177,6 @@ fn a_new_workload_avoids_the_helm_releases_of_all_others() {
             &[("new web-app", "db//db")],
             &["web-app-2/release-new/db//db", "without web"],
         ),
-        (
-            "both run already",
-            &[BLUE, ("old web-app", "web-app/release-old/db//db")],
-            &[("blue web", "app/shop/app"), ("old web-app", "db//db")],
-            &[KEPT, "held for the name web-app"],
-        ),
     ];
     for (what, running, claims, expected) in cases {
         assert_eq!(outcome(Some(running), &[], claims), expected, "{what}");
@@ -193,13 +189,24 @@ fn a_new_workload_avoids_the_helm_releases_of_all_others() {
 }
 
 #[test]
-fn a_new_identity_is_assumed_unless_it_may_replace_an_uninstalled_one_and_stays_so() {
-    let (blue, green) = ([("blue web", "app/shop/app")], [("green web", "app/shop/app")]);
-    let assumed = "web/release-blue/app/shop/app?";
-    assert_eq!(outcome(None, &[], &blue), [assumed]);
-    assert_eq!(outcome_after(false, Some(&[]), &[], &blue), [assumed]);
-    assert_eq!(outcome_after(true, Some(&[]), &[], &blue), [KEPT]);
-    assert_eq!(outcome(Some(&[("blue web", assumed)]), &[], &green), [assumed]);
+fn two_running_workloads_with_one_helm_release_get_no_chart() {
+    let (blue, old) = (ObjectName::new("edge", "blue"), ObjectName::new("edge", "old"));
+    let found = collision([(&blue, KEPT), (&old, "web-app/release-old/db//db")].into_iter());
+    assert!(matches!(&found, Some(Hold::SameName { name, .. }) if name == "web-app"), "{found:?}");
+    assert_eq!(collision([(&blue, KEPT), (&old, "web-app-2/release-old/db//db")].into_iter()), None);
+}
+
+#[test]
+fn a_release_that_is_bound_again_takes_the_names_in_its_record_unless_it_asks_for_others() {
+    let record = ("blue web", "shop/release-first/app/shop/app");
+    for (claim, expected) in [
+        (("blue web", "app/shop/app"), record.1),
+        (("blue web", "app/moved/app"), "web/release-blue/app/moved/app"),
+        (("green web", "app/shop/app"), "web/release-green/app/shop/app"),
+    ] {
+        assert_eq!(outcome_after(&[record], None, &[], &[claim]), [expected], "{claim:?}");
+    }
+    assert_eq!(outcome(None, &[], &[("blue web", "app/shop/app")]), [KEPT]);
 }
 
 #[test]
@@ -210,11 +217,11 @@ fn unknown_parts_of_an_identity_come_from_the_release() {
 }
 
 #[test]
-fn a_stated_identity_replaces_the_recorded_one_and_is_assumed() {
+fn a_stated_identity_replaces_the_recorded_one() {
     for (stated, claim, expected) in [
-        ("old/release-red/app/shop/app", "app/shop/app", "old/release-red/app/shop/app?"),
+        ("old/release-red/app/shop/app", "app/shop/app", "old/release-red/app/shop/app"),
         ("web/release-blue/app/first/app", "app/shop/app", "held in namespace \"first\""),
-        ("", "app/moved/app", "web/release-blue/app/moved/app?"),
+        ("", "app/moved/app", "web/release-blue/app/moved/app"),
         ("web", "app/shop/app", "held for its annotation"),
         ("web/release blue", "app/shop/app", "held for its annotation"),
     ] {

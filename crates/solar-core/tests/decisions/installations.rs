@@ -85,30 +85,26 @@ fn the_last_pushed_task_is_remembered_until_a_newer_one_is_pushed() {
 #[test]
 fn a_look_up_prefers_the_own_charts_and_then_those_of_the_last_former_name() {
     let record = |version, chart: &str, identity| {
-        Some(Installation { version, chart: chart.into(), releases: vec![installed(("a a", identity))] })
+        Some(Installation {
+            version,
+            chart: chart.into(),
+            releases: vec![installed(("a a", identity))],
+            removed: [].into(),
+        })
     };
     let (first, second) = (record(7, "bootstrap-first", "a/first"), record(3, "bootstrap-first", "a/second"));
     let mut target = support::target("edge", "berlin", "reg");
     target.spec.former_names = vec!["first".into(), "second".into()];
     let target = CachedTarget::from(&target);
     for (what, own, former, expected) in [
-        ("own", record(2, "bootstrap-first", "a/own"), [first.clone(), second.clone()], ("a/own", 2, false)),
-        ("last former", None, [first.clone(), second.clone()], ("a/second", 0, true)),
-        ("first former", None, [first.clone(), None], ("a/first", 0, true)),
-        (
-            "own without former names",
-            record(2, "bootstrap-berlin", "a/own"),
-            [None, second],
-            ("a/second", 0, true),
-        ),
+        ("own", record(2, "bootstrap-first", "a/own"), [first.clone(), second.clone()], ("a/own", 2)),
+        ("last former", None, [first.clone(), second.clone()], ("a/second", 0)),
+        ("first former", None, [first.clone(), None], ("a/first", 0)),
+        ("own without former names", record(2, "bootstrap-berlin", "a/own"), [None, second], ("a/second", 0)),
     ] {
         let own = EarlierCharts { highest: 2, installation: own };
         let found = HistoryLookUp::new(&Cache::default(), &target, "host".into(), 0, own, former.into());
         let record = found.known.installation.unwrap();
-        assert_eq!(
-            (&*record.releases[0].identity, record.version, record.releases[0].is_assumed),
-            expected,
-            "{what}"
-        );
+        assert_eq!((&*record.releases[0].identity, record.version), expected, "{what}");
     }
 }

@@ -83,6 +83,7 @@ impl Default for Model {
                 stale_grace: std::time::Duration::ZERO,
                 keep_bootstraps: 0,
                 removal_delay: std::time::Duration::ZERO,
+                max_uninstalls: None,
                 watched: None,
             },
             seconds: 1_000,
@@ -278,6 +279,10 @@ impl Model {
                     self.tasks.remove(&name);
                 }
             }
+            TargetStep::ForgetConfirmations(keys) => {
+                let annotations = self.meta(target).annotations.get_or_insert_default();
+                annotations.retain(|key, _| !keys.iter().any(|used| **used == **key));
+            }
             TargetStep::RemoveFinalizer => {
                 let uid = self.uid(target);
                 let left = self.bindings.values().any(|b| owned(&b.metadata, &uid));
@@ -468,7 +473,11 @@ impl Model {
         let memory = self.memory.entry(target.clone()).or_default();
         memory.history = Some(highest);
         // The charts of this model have no content.
-        memory.known = Some(Known { up_to: if up_to == 0 { highest } else { up_to }, installation: None });
+        memory.known = Some(Known {
+            up_to: if up_to == 0 { highest } else { up_to },
+            installation: None,
+            is_own: false,
+        });
     }
 
     fn mark_replaced(&mut self, target: &ObjectName, artifact: &str, replaced: Replaced) {

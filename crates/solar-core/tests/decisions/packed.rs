@@ -95,6 +95,7 @@ proptest! {
         let cause = c.clone().map(|type_| api::StatusCause { type_, name: a.clone(), host: b.clone(), ..Default::default() });
         comes_back(api::TargetStatus {
             cause: cause.clone(),
+            held: a.iter().map(|it| api::HeldRelease { release: it.clone(), reason: "Faulty".into(), message: b.clone(), identity: c.clone() }).collect(),
             bootstrap_version: numbers.0,
             certificates: a.clone().zip(b.clone()).into_iter().collect(),
             chart_url: a.clone(),

@@ -48,6 +48,7 @@ fn words(plan: &TargetPlan) -> Vec<&'static str> {
             TargetStep::AdoptTask { .. } => "AdoptTask",
             TargetStep::DeleteTask { .. } => "DeleteTask",
             TargetStep::RequestRender { .. } => "RequestRender",
+            TargetStep::ForgetConfirmations(_) => "ForgetConfirmations",
             TargetStep::RemoveFinalizer => "RemoveFinalizer",
             TargetStep::Emit(event) => event.reason,
         })
@@ -319,7 +320,7 @@ fn releases_rendered_registry_binding_conflict_renders_nothing() {
     assert_eq!(model.verdict(BERLIN, "ReleasesRendered"), "False/RegistryBindingConflict");
     assert_eq!(
         model.message(BERLIN, "ReleasesRendered"),
-        "Nothing is rendered: RegistryBindings edge/one and edge/two give host ghcr.io different pull secrets (a and \
+        "Nothing is rendered for a host in conflict: RegistryBindings edge/one and edge/two give host ghcr.io different pull secrets (a and \
          b). Delete one of the bindings, or let their Registries name one pull secret"
     );
     assert!(!words(&model.plan(BERLIN)).contains(&"Bind"));
@@ -343,8 +344,8 @@ fn releases_rendered_missing_dependencies_lists_each_object_and_renders_the_rest
          namespace; Release edge/db of ReleaseBinding edge/berlin-db does not exist; ComponentVersion edge/mail of \
          Release edge/mail does not exist"
     );
-    assert_eq!(model.verdict(BERLIN, "BootstrapReady"), "False/Waiting");
-    assert_eq!(model.tags.len(), 1, "web is rendered meanwhile");
+    assert_eq!(model.verdict(BERLIN, "BootstrapReady"), "True/Ready");
+    assert_eq!(model.tags.len(), 2, "web is delivered meanwhile");
     put(&mut model.grants, support::grant("shared", "g", &[("Release", "edge")], &["ComponentVersion"]));
     assert!(!model.message(BERLIN, "ReleasesRendered").contains("shared/chat"));
 }
@@ -377,8 +378,8 @@ fn a_registry_binding_without_its_registry_blocks_charts_that_may_need_it() {
         model.message(BERLIN, "ReleasesRendered"),
         "Missing: Registry edge/ghcr of RegistryBinding edge/ghcr does not exist"
     );
-    assert_eq!(model.tags.len(), 1, "{:?}", model.tag_names());
-    assert!(model.tag_names()[0].starts_with("edge/edge/release-db:"));
+    assert_eq!(model.tags.len(), 2, "{:?}", model.tag_names());
+    assert!(model.tag_names()[1].starts_with("edge/edge/release-db:"));
 }
 
 #[test]
@@ -597,7 +598,7 @@ fn releases_rendered_release_failed_names_the_release_and_the_tasks_message() {
     model.settle();
     assert_eq!(model.verdict(BERLIN, "ReleasesRendered"), "False/ReleaseFailed");
     assert_eq!(model.message(BERLIN, "Ready"), "Release edge/web: entrypoint \"x\" is not in resources");
-    assert_eq!(model.verdict(BERLIN, "BootstrapReady"), "False/Waiting");
+    assert_eq!(model.verdict(BERLIN, "BootstrapReady"), "True/Ready");
 }
 
 #[test]
@@ -1418,12 +1419,12 @@ fn each_change_causes_one_event() {
     assert_eq!(count(&model, "RenderFailed: Release edge/web: no entrypoint"), 1);
     model.failing.clear();
     model.settle();
-    assert_eq!(count(&model, "BootstrapReady: Bootstrap version 1 is ready, digest sha256:"), 1);
+    assert_eq!(count(&model, "BootstrapReady: Bootstrap version 2 is ready, digest sha256:"), 1);
     conflicting(&mut model);
     model.settle();
     model.settle();
     assert_eq!(count(&model, "RegistryBindingConflict"), 1);
-    assert_eq!(model.events.len(), 3, "{:?}", model.events);
+    assert_eq!(model.events.len(), 4, "{:?}", model.events);
 }
 
 // ---- Deleting outdated charts ----
@@ -1579,13 +1580,13 @@ fn charts_that_were_never_pushed_to_a_mistyped_host_are_released_without_a_grace
         let pushed = there.clone().filter(|(_, it)| it.status.as_ref().is_some_and(|it| it.digest.is_some()));
         (there.count(), pushed.count())
     };
-    assert_eq!(mistyped(&model), (2, 1));
+    assert_eq!(mistyped(&model), (3, 2), "the bootstrap chart holds web");
     model.failing.clear();
     // Their jobs would fail for ever.
     model.tasks.retain(|_, task| task.spec.base_url != "mistyped.example.com");
     host(&mut model, "registry.example.com");
     assert_eq!(model.verdict(BERLIN, "Ready"), "True/Ready");
-    assert_eq!(mistyped(&model), (1, 1), "a chart that was pushed stays for the grace period");
+    assert_eq!(mistyped(&model), (2, 2), "a chart that was pushed stays for the grace period");
 }
 
 /// An earlier version of the controller did not mark its bindings.
@@ -1676,11 +1677,13 @@ fn a_pending_chart_without_a_release_is_withdrawn_when_the_release_is_bound_agai
     touch_values(&mut model, "edge/web", 2);
     model.failing.insert("web".into(), "the registry does not answer".into());
     model.settle();
-    assert_eq!(bootstraps(&model), ["v0.0.1"]);
+    assert_eq!(bootstraps(&model), ["v0.0.1", "v0.0.3"]);
+    let mut charts = model.tasks.values().filter_map(|task| task.spec.bootstrap.as_ref());
+    assert!(charts.all(|chart| chart.input.releases.contains_key("web")));
     model.failing.clear();
     model.settle();
     assert_eq!(model.verdict(BERLIN, "Ready"), "True/Ready");
-    assert_eq!((model.status(BERLIN).bootstrap_version, bootstraps(&model)), (3, vec!["v0.0.3".to_owned()]));
+    assert_eq!((model.status(BERLIN).bootstrap_version, bootstraps(&model)), (4, vec!["v0.0.4".to_owned()]));
 }
 
 /// The process ends after a push, before any status shows the new version. Clusters may have found the chart.

@@ -24,7 +24,7 @@ const BERLIN: &str = "edge/berlin";
 
 /// The result of a look-up that could read no chart.
 fn found(host: &str, highest: i64) -> HistoryLookUp {
-    let known = Known { up_to: highest, installation: None };
+    let known = Known { up_to: highest, installation: None, is_own: false };
     HistoryLookUp {
         address: format!("{host}/edge/bootstrap-berlin").into(),
         former_names: [].into(),
@@ -211,7 +211,9 @@ fn a_refused_task_is_tried_again_after_thirty_seconds() {
     assert_eq!(creates(&plan(&mut state, &model, &cache, moment(31))), tasks[1..]);
     assert_eq!(creates(&plan(&mut state, &model, &cache, moment(32))), tasks);
     state.created(&tasks[0]);
-    assert!(state.is_dispensable());
+    model.settle();
+    plan(&mut state, &model, &model.cache(), moment(100));
+    assert!(state.is_dispensable(), "{state:?}");
 }
 
 #[test]

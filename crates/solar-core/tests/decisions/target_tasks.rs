@@ -5,10 +5,11 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::OwnerReference;
 use serde_json::{Value, json};
 use solar_api as api;
+use solar_core::object::ObjectName;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::target::{
     CachedTarget, NewReleaseTask, OutdatedInput, StillBound, TargetStep, has_dependents, release_task,
-    still_bound, unwatched_registry_binding,
+    still_bound, to_missing_target, unwatched_registry_binding,
 };
 use solar_core::triggers::Triggers as _;
 
@@ -75,7 +76,7 @@ fn an_empty_bootstrap_chart_needs_that_no_binding_is_left_anywhere() {
         let mut model = Model::scene();
         model.release_bindings.clear();
         crate::model::put(&mut model.release_bindings, binding("apps", BERLIN));
-        assert_eq!(still_bound(&model.cache(), &target, &bindings, watched, true), expected, "{case}");
+        assert_eq!(still_bound(&model.cache(), &target, &bindings, watched, (&[], true)), expected, "{case}");
     }
     let mut model = Model::scene();
     model.bind_release("apps", "web", BERLIN);
@@ -85,14 +86,16 @@ fn an_empty_bootstrap_chart_needs_that_no_binding_is_left_anywhere() {
         .filter(|it| it.metadata.namespace.as_deref() == Some("apps"))
         .cloned()
         .collect();
-    assert_eq!(still_bound(&model.cache(), &target, &known, None, true), None);
+    assert_eq!(still_bound(&model.cache(), &target, &known, None, (&[], true)), None);
     crate::model::put(
         &mut model.grants,
         support::grant("edge", "g", &[("ReleaseBinding", "apps")], &["Target"]),
     );
-    let granted = Some(StillBound::Unknown(name("apps/berlin-web")));
-    assert_eq!(still_bound(&model.cache(), &target, &known, None, true), granted, "it has a grant since");
-    assert_eq!(still_bound(&model.cache(), &target, &known, None, false), None, "the plan considers it");
+    assert_eq!(
+        still_bound(&model.cache(), &target, &known, None, (&[], false)),
+        None,
+        "the plan considers it"
+    );
 }
 
 #[test]
@@ -130,7 +133,8 @@ fn a_release_is_not_uninstalled_while_its_edited_binding_names_a_missing_target(
         let check = |model: &Model, binding: &CachedReleaseBinding| {
             let mut cache = model.cache();
             cache.insert(binding.clone());
-            still_bound(&cache, &name(BERLIN), &[], Some(&["edge".into()]), false)
+            let is_watched = |target: &ObjectName| &*target.namespace == "edge";
+            to_missing_target(&cache, &name(BERLIN), ["edge/edge/release-web"].into_iter(), is_watched)
         };
         assert_eq!(check(&model, &shown), expected, "{case}");
         assert_eq!(check(&model, &found), None, "{case}, but that Target existed and was deleted later");

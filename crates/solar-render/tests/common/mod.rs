@@ -152,6 +152,7 @@ pub fn bootstrap() -> BootstrapConfig {
         input: BootstrapInput {
             releases: BTreeMap::from([("podinfo".to_owned(), plain), ("on".to_owned(), insecure)]),
             userdata: object(json!({"site": "edge-1", "no": ["yes", null, 3]})),
+            ..BootstrapInput::default()
         },
     }
 }

@@ -153,6 +153,17 @@ spec:
             runbook: solar-controller docs troubleshoot#a-rollout-has-stalled
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-rollout-has-stalled
 
+        - alert: SolarRemovalUnconfirmed
+          expr: max by (namespace, job) (solar_targets_awaiting_confirmation) > 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: A removal waits for a confirmation.
+            description: '{{ $value }} Targets keep a workload that is no longer bound to them.'
+            runbook: solar-controller docs troubleshoot#a-removal-waits-for-a-confirmation
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-removal-waits-for-a-confirmation
+
         - alert: SolarApprovalOverdue
           expr: max by (namespace, job) (solar_rollouts_longest_approval_seconds) > 86400
           for: 5m

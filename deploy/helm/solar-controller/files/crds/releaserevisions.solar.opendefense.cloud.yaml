@@ -152,6 +152,11 @@ spec:
                     - CreateReplace
                     nullable: true
                     type: string
+                  disableWait:
+                    description: >-
+                      Whether Helm skips the wait for the workload's objects, for a chart whose
+                      objects never all become ready.
+                    type: boolean
                   driftDetection:
                     description: How Flux treats changes that others make to the workload's objects.
                     nullable: true
@@ -225,6 +230,43 @@ spec:
                         nullable: true
                         type: string
                     type: object
+                  healthCheckExprs:
+                    description: How Helm's wait judges custom resources. It needs Flux 2.8 or newer.
+                    items:
+                      description: CEL expressions that judge the objects of one kind.
+                      properties:
+                        apiVersion:
+                          description: Group and version of the objects.
+                          maxLength: 320
+                          minLength: 1
+                          type: string
+                        current:
+                          description: True if an object is ready.
+                          maxLength: 4096
+                          minLength: 1
+                          type: string
+                        failed:
+                          description: True if it has failed.
+                          maxLength: 4096
+                          nullable: true
+                          type: string
+                        inProgress:
+                          description: True if it is on its way.
+                          maxLength: 4096
+                          nullable: true
+                          type: string
+                        kind:
+                          description: Their kind.
+                          maxLength: 63
+                          minLength: 1
+                          type: string
+                      required:
+                      - apiVersion
+                      - current
+                      - kind
+                      type: object
+                    maxItems: 64
+                    type: array
                   namespaceLabels:
                     additionalProperties:
                       type: string

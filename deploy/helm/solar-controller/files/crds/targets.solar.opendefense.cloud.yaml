@@ -185,6 +185,32 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              held:
+                description: >-
+                  The Releases whose workloads stay as they are, while the others get their
+                  changes.
+                items:
+                  description: A Release that a Target holds.
+                  properties:
+                    identity:
+                      description: The identity of the workload, if it waits to be removed.
+                      nullable: true
+                      type: string
+                    message:
+                      description: The cause, and what to do. Only the first 20 Releases have one.
+                      nullable: true
+                      type: string
+                    reason:
+                      description: Why it is held, in one word. Later versions may add reasons.
+                      type: string
+                    release:
+                      description: "`NAMESPACE/NAME` of the Release."
+                      type: string
+                  required:
+                  - reason
+                  - release
+                  type: object
+                type: array
               observedGeneration:
                 default: 0
                 description: Generation of the spec that the conditions describe.

@@ -2,3 +2,9 @@
 releases: {}
 # Userdata of the Target as JSON text, handed on as it stands.
 userdataJSON: "{}"
+# The workloads that were removed on purpose, and the Releases that are held without an entry.
+recordJSON: |-
+  {
+    "held": [],
+    "removed": []
+  }

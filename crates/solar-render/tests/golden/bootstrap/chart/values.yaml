@@ -10,7 +10,6 @@ releases:
     pullSecretName: "render-pull"
     name: "on"
     identity: "on/release-off/switch/apps/switch"
-    assumed: true
   "podinfo":
     label: "podinfo"
     url: "oci://registry.example/edge/apps/release-podinfo"
@@ -27,4 +26,10 @@ userdataJSON: |-
       3
     ],
     "site": "edge-1"
+  }
+# The workloads that were removed on purpose, and the Releases that are held without an entry.
+recordJSON: |-
+  {
+    "held": [],
+    "removed": []
   }

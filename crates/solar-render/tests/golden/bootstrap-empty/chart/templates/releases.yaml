@@ -24,6 +24,7 @@ metadata:
     solar.opendefense.cloud/release: {{ $release.label | quote }}
   annotations:
     solar.opendefense.cloud/release: {{ $uniqueName | quote }}
+    solar.opendefense.cloud/bootstrap: {{ printf "%s %s" (include "solar.targetName" $) $.Chart.Version | quote }}
     {{- with $release.identity }}
     solar.opendefense.cloud/identity: {{ . | quote }}
     {{- end }}

@@ -120,6 +120,15 @@ spec:
   {{- range $key, $text := pick $helm "storageNamespace" "timeout" "serviceAccountName" }}
   {{ $key }}: {{ $text | quote }}
   {{- end }}
+  {{- with $helm.healthCheckExprs }}
+  {{- if not (semverCompare ">=4.0.0-0" $.Capabilities.HelmVersion.Version) }}
+  {{- fail "spec.helm.healthCheckExprs needs Flux 2.8 or newer: upgrade Flux, or remove the field from the Release" }}
+  {{- end }}
+  healthCheckExprs:
+    {{- range . }}
+    - { {{- range $key, $text := . }}{{ $key }}: {{ $text | quote | include "solar.literal" }}, {{ end -}} }
+    {{- end }}
+  {{- end }}
   {{- $guardsHooks := and $hasFlux27 (lookup "helm.toolkit.fluxcd.io/v2" "HelmRelease" .Release.Namespace .Release.Name) }}
   {{- if or $guardsHooks .Values.dependsOn }}
   dependsOn:
@@ -148,6 +157,9 @@ spec:
     {{- if $appliesOnClient }}
     serverSideApply: false
     {{- end }}
+    {{- if $helm.disableWait }}
+    disableWait: true
+    {{- end }}
     disableTakeOwnership: {{ not $helm.takeOwnership }}
     {{- include "solar.onFailedInstall" . | nindent 4 }}
   upgrade:
@@ -155,8 +167,15 @@ spec:
     {{- if $appliesOnClient }}
     serverSideApply: disabled
     {{- end }}
+    {{- if $helm.disableWait }}
+    disableWait: true
+    {{- end }}
     disableTakeOwnership: {{ not $helm.takeOwnership }}
     {{- include "solar.onFailedUpgrade" . | nindent 4 }}
+  {{- if $helm.disableWait }}
+  rollback:
+    disableWait: true
+  {{- end }}
   test:
     enable: {{ dig "test" true $helm }}
   driftDetection:

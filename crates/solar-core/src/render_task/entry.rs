@@ -1,0 +1,222 @@
+//! The cached form of what a bootstrap chart says about workloads: its entries, and its records of removals.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use solar_api::{self as api, JsonObject};
+
+use crate::hash::PayloadHash;
+use crate::identity::{Identity, Workload};
+use crate::interner::Interner;
+use crate::object::ObjectName;
+use crate::{layout, values};
+
+/// For how many seconds an uninstallation counts against `maxUninstalls`.
+const COUNTS_FOR: i64 = 3_600;
+
+/// A release in a bootstrap chart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent, and spare parsing the entry")]
+pub struct InstalledRelease {
+    /// Its unique name.
+    pub name: Arc<str>,
+    /// Its [chart path](layout).
+    pub repository: Arc<str>,
+    /// Its [`Identity`] as text.
+    pub identity: Arc<str>,
+    /// The tag of its chart, if the identity lacks the part that this chart contains.
+    pub incomplete: Option<Arc<str>>,
+    /// Its revision, if the Release has a rollout.
+    pub revision: Option<Arc<ObjectName>>,
+    /// Whether its Release is unbound, and its removal has begun.
+    pub is_unbound: bool,
+    /// Whether a later chart lacks it. The cluster runs it until it installs that one.
+    pub is_dropped: bool,
+    /// Whether Releases that depended on it were unbound.
+    pub had_dependents: bool,
+    /// Whether its values follow the Target's userdata.
+    reads_userdata: bool,
+    taken: Option<Arc<Taken>>,
+    /// Its entry in the chart, as JSON. Most Targets share this text.
+    entry: Arc<str>,
+}
+
+/// The values that an entry has taken from userdata.
+#[derive(Debug, PartialEq, Eq)]
+struct Taken {
+    /// As JSON.
+    values: Box<str>,
+    /// The hash of that userdata, if it is known.
+    userdata: Option<PayloadHash>,
+}
+
+impl InstalledRelease {
+    /// Returns the release with the unique name `name` in a bootstrap chart.
+    pub fn of(name: &str, release: &api::BootstrapRelease) -> Self {
+        let repository = release.repository.split_once('/').map_or("", |(_, repository)| repository);
+        let repository = &*layout::chart_path(repository);
+        let recorded = release.identity.as_deref().and_then(Identity::parse);
+        let identity = recorded.unwrap_or_else(|| Identity::of_earlier_template(name, repository, None));
+        let revision = release.revision.as_deref().and_then(|revision| revision.split_once('/'));
+        Self {
+            name: name.into(),
+            repository: repository.into(),
+            identity: identity.to_string().into(),
+            incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
+            revision: revision.map(|(namespace, name)| Arc::new(ObjectName::new(namespace, name))),
+            is_unbound: release.removal.is_some(),
+            is_dropped: false,
+            had_dependents: !release.former_dependents.is_empty(),
+            reads_userdata: release.held_values.is_none()
+                && release.target_values.as_ref().is_some_and(values::reads_userdata),
+            taken: None,
+            entry: serde_json::to_string(release).unwrap_or_default().into(),
+        }
+    }
+
+    /// Returns its Release. If the chart path has a shortened name, so has the result.
+    pub fn release(&self) -> ObjectName {
+        layout::parse_release_repository(&self.repository)
+            .unwrap_or_else(|| ObjectName::new("", self.name.clone()))
+    }
+
+    /// Returns its entry in the chart.
+    pub fn entry(&self) -> api::BootstrapRelease {
+        api::BootstrapRelease {
+            identity: self.incomplete.is_none().then(|| self.identity.to_string()),
+            identity_assumed: false,
+            ..serde_json::from_str(&self.entry).unwrap_or_default()
+        }
+    }
+
+    /// Returns the entry that leaves the workload as it is, in a chart with this `userdata`.
+    pub fn held(&self, userdata: PayloadHash) -> api::BootstrapRelease {
+        let mut entry = self.entry();
+        if let Some(taken) = self.taken.as_ref().filter(|taken| taken.userdata != Some(userdata)) {
+            entry.held_values = Some(taken.values.to_string());
+        }
+        entry
+    }
+
+    /// Returns whether it has the values that `wanted` takes from a Target with this `userdata`.
+    pub fn has_values(&self, wanted: Option<&api::TargetValues>, userdata: PayloadHash) -> bool {
+        let entry = self.entry();
+        let has_userdata = || self.taken.as_ref().is_some_and(|taken| taken.userdata == Some(userdata));
+        entry.target_values.as_ref() == wanted
+            && entry.held_values.is_none()
+            && (!self.reads_userdata || has_userdata())
+    }
+
+    /// Notes the `values` that it has taken from a Target. `userdata` is the hash of what it has read, if that is known.
+    pub fn note_values(&mut self, values: &JsonObject, userdata: Option<PayloadHash>) {
+        let values = serde_json::to_string(values).unwrap_or_default().into();
+        self.taken = self.reads_userdata.then(|| Arc::new(Taken { values, userdata }));
+    }
+
+    /// Adds the part of the identity that the release chart contains.
+    pub fn complete(&mut self, workload: Workload<'_>) {
+        if self.incomplete.take().is_some() {
+            self.identity = format!("{}/{workload}", self.identity).into();
+        }
+    }
+
+    pub(super) fn share(&mut self, with: &mut Interner) {
+        for text in [&mut self.name, &mut self.repository, &mut self.identity, &mut self.entry] {
+            with.text(text);
+        }
+    }
+}
+
+/// Notes the values that the entries of one chart take from its `userdata`. Returns whether all of them find theirs.
+pub(crate) fn take_values(entries: &mut [InstalledRelease], userdata: &JsonObject) -> bool {
+    let hash = std::cell::LazyCell::new(|| PayloadHash::of_object(Some(userdata)));
+    // Only such an entry has this key, unless it is in a value. Most entries need not be parsed.
+    for release in entries.iter_mut().filter(|it| !it.is_dropped && it.entry.contains("\"targetValues\"")) {
+        match values::of_entry(&release.entry(), userdata) {
+            Ok(Some(values)) if release.reads_userdata => release.note_values(&values, Some(*hash)),
+            Ok(_) => {}
+            Err(_) => return false,
+        }
+    }
+    true
+}
+
+/// The record of a removal in a bootstrap chart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RemovedRelease {
+    /// The unique name, the Release and the identity, with spaces between them. Most Targets share this text.
+    names: Arc<str>,
+    /// The last bootstrap version before the removal.
+    pub after_version: i64,
+    /// When it was uninstalled without a confirmation, in seconds since 1970.
+    time: Option<i64>,
+    /// Whether the workload stayed as a plain Helm release.
+    pub keep: bool,
+}
+
+impl RemovedRelease {
+    fn part(&self, at: usize) -> &str {
+        self.names.splitn(3, ' ').nth(at).unwrap_or_default()
+    }
+
+    /// Returns its unique name.
+    pub fn name(&self) -> &str {
+        self.part(0)
+    }
+
+    /// Returns its Release, as [`InstalledRelease::release`] does, if that is known.
+    pub fn release(&self) -> Option<ObjectName> {
+        self.part(1).split_once('/').map(|(namespace, name)| ObjectName::new(namespace, name))
+    }
+
+    /// Returns its [`Identity`] as text.
+    pub fn identity(&self) -> &str {
+        self.part(2)
+    }
+
+    /// Returns whether it counts against `maxUninstalls` at this time.
+    pub fn counts_at(&self, second: i64) -> bool {
+        self.time.is_some_and(|time| second.saturating_sub(time) < COUNTS_FOR)
+    }
+
+    /// Returns whether it was uninstalled without a confirmation.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.time.is_some()
+    }
+
+    pub(super) fn share(&mut self, with: &mut Interner) {
+        with.text(&mut self.names);
+    }
+}
+
+impl From<&api::RemovalRecord> for RemovedRelease {
+    fn from(record: &api::RemovalRecord) -> Self {
+        let api::RemovalRecord { name, release, identity, after_version, time, keep } = record;
+        Self {
+            names: format!("{name} {} {identity}", release.as_deref().unwrap_or_default()).into(),
+            after_version: *after_version,
+            time: time.as_ref().map(|time| time.0.as_second()),
+            keep: *keep,
+        }
+    }
+}
+
+impl From<&RemovedRelease> for api::RemovalRecord {
+    fn from(record: &RemovedRelease) -> Self {
+        Self {
+            name: record.name().to_owned(),
+            release: record.release().map(|release| release.to_string()),
+            identity: record.identity().to_owned(),
+            after_version: record.after_version,
+            time: record.time.and_then(|second| Timestamp::from_second(second).ok()).map(Time),
+            keep: record.keep,
+        }
+    }
+}
+
+/// Returns the Releases whose `records` may still count against `maxUninstalls`: they did when the last one was written.
+pub(super) fn recently_uninstalled(records: &[RemovedRelease]) -> impl Iterator<Item = ObjectName> {
+    let last = records.iter().filter_map(|record| record.time).max().unwrap_or_default();
+    records.iter().filter(move |record| record.counts_at(last)).filter_map(RemovedRelease::release)
+}

@@ -1,0 +1,179 @@
+//! Why a Target leaves a workload as it is, and how its status says so.
+
+use std::sync::Arc;
+
+use solar_api as api;
+
+use crate::condition::{MAX_NOTE, fit_text};
+use crate::object::ObjectName;
+
+/// The number of held Releases whose messages the status has room for.
+const MAX_MESSAGES: usize = 20;
+
+/// Why a workload is held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Cause {
+    /// It is filtered, and has never run here.
+    NotAccepted,
+    /// It runs, and is filtered without a rival of a higher priority.
+    NoLongerAccepted,
+    /// An object or a grant that it needs is missing.
+    Missing,
+    /// No Release has the name of a dependency that it has just got.
+    UnknownDependency,
+    /// Another dependency is not bound.
+    NoDependency,
+    /// The Target lacks a value, although the Release asks for nothing new.
+    NoValue,
+    /// Flux cannot make its change in place.
+    HeldBack,
+    /// It contradicts other Releases, or the Target.
+    Contradicts,
+    /// Its registry has no RegistryBinding, or contradicting ones.
+    NoPullSettings,
+    /// Its values or settings yield no chart.
+    Faulty,
+    /// Its chart cannot be pushed.
+    NotPushed,
+    /// It waits for a dependency, a rival or a cleanup.
+    Waits,
+    /// It takes over the workload of an unbound Release, and the removal delay is not over.
+    Succeeds,
+    /// It is unbound, and a workload that stays depends on it.
+    Needed,
+    /// It is unbound, and a binding with an unknown unique name may be meant for it.
+    MaybeBound,
+    /// It is unbound, and its binding has moved out of sight.
+    StillBound,
+    /// It is unbound, because another Target replaces this one.
+    Replaced,
+    /// It is unbound, and this Target object has never seen it bound.
+    UnbindingNotSeen,
+    /// It is unbound, and the removal delay is not over.
+    Delay,
+    /// It gives way to another Release, and the removal delay is not over.
+    GivesWay,
+    /// Too many Targets would uninstall it.
+    TooManyUninstalls,
+    /// Its `maxUninstalls` is wrong.
+    WrongLimit,
+    /// Its removal goes ahead, and counts against `maxUninstalls`.
+    Leaving,
+}
+
+/// `status.held[].reason`: what other actors and commands need to know of a cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum HoldReason {
+    /// The content of the Release is at fault.
+    Faulty,
+    /// Something else is wrong.
+    Blocked,
+    /// More Targets would uninstall it than `maxUninstalls` allows.
+    TooManyUninstalls,
+    /// This Target object has never seen it bound.
+    UnbindingNotSeen,
+    /// A binding that cannot be followed may be meant for it.
+    MaybeBound,
+    /// It waits for another Release.
+    Waiting,
+    /// It is unbound, and the removal delay is not over.
+    RemovalDelay,
+    /// It is filtered, and has never run there.
+    NotAccepted,
+    /// Its removal goes ahead, or it gives way.
+    Leaving,
+}
+
+impl HoldReason {
+    /// All reasons, the most urgent first.
+    pub const ALL: [Self; 9] = [
+        Self::Faulty,
+        Self::Blocked,
+        Self::TooManyUninstalls,
+        Self::UnbindingNotSeen,
+        Self::MaybeBound,
+        Self::Waiting,
+        Self::RemovalDelay,
+        Self::NotAccepted,
+        Self::Leaving,
+    ];
+
+    /// Returns the word in the status.
+    pub fn as_str(self) -> &'static str {
+        use api::conditions::removing;
+        match self {
+            Self::Faulty => "Faulty",
+            Self::Blocked => "Blocked",
+            Self::TooManyUninstalls => removing::TOO_MANY_UNINSTALLS,
+            Self::UnbindingNotSeen => removing::UNBINDING_NOT_SEEN,
+            Self::MaybeBound => removing::MAYBE_BOUND,
+            Self::Waiting => "Waiting",
+            Self::RemovalDelay => "RemovalDelay",
+            Self::NotAccepted => "NotAccepted",
+            Self::Leaving => "Leaving",
+        }
+    }
+
+    /// Returns the reason of an item in the status. One that this version does not know counts as `Blocked`.
+    pub fn of(held: &api::HeldRelease) -> Self {
+        Self::ALL.into_iter().find(|reason| reason.as_str() == held.reason).unwrap_or(Self::Blocked)
+    }
+
+    /// Returns whether `confirm-removal` ends the wait.
+    pub fn awaits_confirmation(self) -> bool {
+        matches!(self, Self::TooManyUninstalls | Self::UnbindingNotSeen | Self::MaybeBound)
+    }
+}
+
+impl Cause {
+    pub(super) fn reason(self) -> HoldReason {
+        match self {
+            Self::UnknownDependency | Self::HeldBack | Self::Faulty => HoldReason::Faulty,
+            Self::NoLongerAccepted
+            | Self::Missing
+            | Self::Contradicts
+            | Self::NoPullSettings
+            | Self::NotPushed
+            | Self::NoValue
+            | Self::WrongLimit => HoldReason::Blocked,
+            Self::Waits | Self::Succeeds | Self::Needed | Self::NoDependency | Self::Replaced => {
+                HoldReason::Waiting
+            }
+            Self::NotAccepted => HoldReason::NotAccepted,
+            Self::MaybeBound | Self::StillBound => HoldReason::MaybeBound,
+            Self::UnbindingNotSeen => HoldReason::UnbindingNotSeen,
+            Self::Delay => HoldReason::RemovalDelay,
+            Self::TooManyUninstalls => HoldReason::TooManyUninstalls,
+            Self::GivesWay | Self::Leaving => HoldReason::Leaving,
+        }
+    }
+}
+
+/// A Release whose workload keeps its last entry, or stays without one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Held {
+    pub(super) release: ObjectName,
+    pub(super) cause: Cause,
+    /// What is wrong, and what to do.
+    pub(super) message: String,
+    /// The identity of a workload that waits to be removed.
+    pub(super) identity: Option<Arc<str>>,
+}
+
+/// Returns `status.held`, the most urgent first.
+pub(super) fn to_status(holds: &[Held]) -> Vec<api::HeldRelease> {
+    let mut holds: Vec<&Held> = holds.iter().collect();
+    holds.sort_by_key(|held| (held.cause.reason(), &held.release));
+    let item = |(at, held): (usize, &Held)| api::HeldRelease {
+        release: held.release.to_string(),
+        reason: held.cause.reason().as_str().to_owned(),
+        message: (at < MAX_MESSAGES).then(|| fit_text(&held.message, MAX_NOTE)),
+        identity: held.identity.as_deref().map(str::to_owned),
+    };
+    holds.into_iter().enumerate().map(item).collect()
+}
+
+/// Returns the message of an item in the status, or one that follows from its reason.
+pub fn message_of(held: &api::HeldRelease) -> String {
+    held.message.clone().unwrap_or_else(|| format!("{}; see the conditions of the Target", held.reason))
+}

@@ -1,0 +1,61 @@
+//! Reads what a Target's decision needs beyond the cache.
+
+use std::sync::Arc;
+
+use object_actors::Context;
+use solar_api::{JsonObject, ReleaseBinding, Target};
+use solar_core::hash::PayloadHash;
+use solar_core::target::{self, CachedTarget, Question};
+
+use super::TargetKind;
+use crate::actors::app::App;
+use crate::actors::error::ReconcileError;
+use crate::adapters::kubernetes::ApiError;
+use crate::adapters::memory::Need;
+
+/// Answers `question`, and keeps the answer for the next decision.
+pub(super) async fn answer(
+    ctx: &Context<TargetKind>,
+    target: &CachedTarget,
+    question: &Question,
+) -> Result<(), ReconcileError> {
+    let (app, name) = (&ctx.app, &target.meta.name);
+    match question {
+        Question::Userdata(wanted) => {
+            let _reservation = app
+                .memory
+                .reserve(&[name.namespace.clone(), "values".into()], Need::Bytes(target.memory))
+                .await;
+            let userdata = userdata(app, target).await?;
+            if PayloadHash::of_object(Some(&userdata)) != target.userdata {
+                return Err(ReconcileError::Outdated(name.clone()));
+            }
+            ctx.memory().core.read_userdata(wanted, &userdata);
+        }
+        Question::UnwatchedBindings => {
+            let found = match bindings(app, target).await.map_err(ReconcileError::from) {
+                Ok(found) => {
+                    Ok(target::unwatched_bindings(name, &found, app.options.target.watched.as_deref()))
+                }
+                Err(error) => Err(error.refusal().ok_or(error)?),
+            };
+            ctx.memory().core.read_unwatched(found, app.now());
+        }
+    }
+    Ok(())
+}
+
+/// Returns the userdata of `target`, or that of a newer version.
+pub(super) async fn userdata(app: &App, target: &CachedTarget) -> Result<JsonObject, ApiError> {
+    if !target.has_userdata() {
+        return Ok(JsonObject::new());
+    }
+    let whole: Arc<Target> = app.payloads.get(&app.api, &target.meta.name, &target.meta.revision()).await?;
+    Ok(whole.spec.userdata.clone().unwrap_or_default())
+}
+
+/// Returns the ReleaseBindings with the name of `target`. Reads all namespaces, because `--watch-namespace` may leave out some
+/// that bind Releases.
+pub(super) async fn bindings(app: &App, target: &CachedTarget) -> Result<Vec<ReleaseBinding>, ApiError> {
+    app.api.list_by(None, "spec.targetRef.name", &target.meta.name.name).await
+}

@@ -1,0 +1,183 @@
+//! `solar-controller confirm-removal`: releases the workloads that Targets keep until a person confirms their removal.
+
+use clap::Args;
+use kube::api::{Patch, PatchParams};
+use kube::{Api, Client};
+use serde_json::json;
+use solar_api::Target;
+use solar_core::layout;
+use solar_core::object::ObjectName;
+use solar_core::target::{CachedTarget, Confirmation, HoldReason};
+use solar_explain::escape;
+use solar_fleet::Source;
+
+use super::connect::{self, ConnectArgs};
+use crate::adapters::kubernetes::Problem;
+use crate::terminal::{Terminal, counted};
+
+/// Flags of `confirm-removal`.
+#[derive(Debug, Args)]
+pub struct ConfirmRemovalArgs {
+    /// The Release as NAMESPACE/NAME, or as NAME with --namespace. It need not exist any more
+    #[arg(value_name = "RELEASE", required_unless_present = "identities")]
+    pub release: Option<String>,
+    /// Only this Target, as NAMESPACE/NAME; can be repeated
+    #[arg(long = "target", value_name = "TARGET")]
+    pub targets: Vec<String>,
+    /// Instead of a Release, a workload whose removal the cluster of --target refuses, as its message names it; can be repeated
+    #[arg(long = "identity", value_name = "IDENTITY", conflicts_with = "release", requires = "targets")]
+    pub identities: Vec<String>,
+    /// Namespace of the Release and the Targets, if their names do not contain one; that of the context by default
+    #[arg(short, long, value_name = "NAME")]
+    pub namespace: Option<String>,
+    /// Only show the Targets
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Which cluster.
+    #[command(flatten)]
+    pub connect: ConnectArgs,
+}
+
+impl ConfirmRemovalArgs {
+    /// Checks what needs no cluster.
+    ///
+    /// # Errors
+    /// Names the wrong argument.
+    pub fn check(&self) -> Result<(), String> {
+        if let Some(wrong) = self.identities.iter().find(|it| !Confirmation::is_identity(it)) {
+            return Err(format!(
+                "--identity {wrong:?} is not an identity: copy it from the message of the cluster"
+            ));
+        }
+        self.names("default").map(drop)
+    }
+
+    /// Returns the Release and the Targets. `default` is the namespace of the context.
+    fn names(&self, default: &str) -> Result<(Option<ObjectName>, Vec<ObjectName>), String> {
+        let name = |kind: &str, text: &str, flag: Option<&str>| {
+            let (namespace, name) = connect::reference(kind, text, flag)?;
+            let name = ObjectName::new(namespace.or(self.namespace.as_deref()).unwrap_or(default), name);
+            if name.is_possible() { Ok(name) } else { Err(format!("no {kind} can be named `{name}`")) }
+        };
+        let release =
+            self.release.as_deref().map(|it| name("release", it, self.namespace.as_deref())).transpose()?;
+        Ok((release, self.targets.iter().map(|it| name("target", it, None)).collect::<Result<_, _>>()?))
+    }
+}
+
+/// Confirms the removals, and prints the Targets.
+///
+/// # Errors
+/// Says why nothing, or not everything, was confirmed.
+pub fn run(args: &ConfirmRemovalArgs) -> Result<(), String> {
+    let connection = args.connect.open()?;
+    connection.runtime.block_on(execute(args, &connection.client, Terminal::print))
+}
+
+/// As [`run`], with `client`. Gives each line of the output to `print`.
+///
+/// # Errors
+/// Says why nothing, or not everything, was confirmed.
+pub async fn execute(
+    args: &ConfirmRemovalArgs,
+    client: &Client,
+    mut print: impl FnMut(&str),
+) -> Result<(), String> {
+    let (release, named) = args.names(client.default_namespace())?;
+    let mut chosen = Vec::new();
+    for target in read(client, release.as_ref(), &named).await? {
+        let identities = release
+            .as_ref()
+            .map_or_else(|| args.identities.clone(), |it| waiting(&target, it, !named.is_empty()));
+        match &release {
+            Some(release) if identities.is_empty() && !named.is_empty() => {
+                let name = &target.meta.name;
+                return Err(format!(
+                    "Target {name} does not wait for a confirmation of Release {release}, so nothing is confirmed"
+                ));
+            }
+            _ if identities.is_empty() => {}
+            _ => chosen.push((target, identities)),
+        }
+    }
+    if let Some(release) = release.as_ref().filter(|_| chosen.is_empty()) {
+        return Err(format!(
+            "no Target waits for a confirmation of Release {release}: `status` lists the held Releases, and one with MaybeBound needs --target"
+        ));
+    }
+    for (target, identities) in &chosen {
+        if !args.dry_run {
+            confirm(client, target, identities).await?;
+        }
+        print(&escape::line(&format!("{}: {}", target.meta.name, identities.join(" "))));
+    }
+    let targets = counted(chosen.len(), "Target");
+    print(&if args.dry_run {
+        format!("This would confirm the removal from {targets}. Nothing was changed.")
+    } else {
+        format!("The removal from {targets} is confirmed.")
+    });
+    Ok(())
+}
+
+/// Returns the `named` Targets, or else all that the user may list.
+async fn read(
+    client: &Client,
+    release: Option<&ObjectName>,
+    named: &[ObjectName],
+) -> Result<Vec<CachedTarget>, String> {
+    let mut targets = Vec::new();
+    for name in named {
+        let found = Api::<Target>::namespaced(client.clone(), &name.namespace).get(&name.name).await;
+        targets.push(CachedTarget::from(&found.map_err(|error| match Problem::from(error) {
+            Problem::NotFound => format!("Target {name} does not exist, so nothing is confirmed"),
+            problem => format!("cannot read Target {name}: {problem}"),
+        })?));
+    }
+    let Some(release) = release.filter(|_| named.is_empty()) else { return Ok(targets) };
+    let mut refusal = String::new();
+    for namespace in [None, Some(&*release.namespace)] {
+        let source = Source::new(client.clone(), namespace);
+        source.list(&["Target"], |_, _| ()).await;
+        let snapshot = source.into_snapshot();
+        match snapshot.listing("Target") {
+            Some(Err(gap)) => refusal = gap.describe("Target"),
+            _ => return Ok(snapshot.cache.targets.iter().map(|it| CachedTarget::clone(it)).collect()),
+        }
+    }
+    Err(format!("cannot list Targets: {refusal}. Name them with --target"))
+}
+
+/// Returns the identities of the workloads of `release` that `target` keeps until a confirmation. A binding may
+/// still be meant for one, so that only counts if the user has named the Target.
+fn waiting(target: &CachedTarget, release: &ObjectName, is_named: bool) -> Vec<String> {
+    // The chart path of an unbound Release may have a shortened name.
+    let shortened =
+        layout::parse_release_repository(&layout::release_repository(&target.meta.name.namespace, release));
+    let names = [Some(release.to_string()), shortened.map(|name| name.to_string())];
+    let held = target.status.get().held.into_iter();
+    let held = held
+        .filter(|it| HoldReason::of(it).awaits_confirmation() && names.contains(&Some(it.release.clone())));
+    held.filter(|it| is_named || HoldReason::of(it) != HoldReason::MaybeBound)
+        .filter_map(|it| it.identity)
+        .collect()
+}
+
+async fn confirm(client: &Client, target: &CachedTarget, identities: &[String]) -> Result<(), String> {
+    let (meta, version) = (&target.meta, target.status.get().bootstrap_version.max(0));
+    let annotations = identities.iter().map(|identity| {
+        Confirmation { target_uid: meta.uid.clone(), version, identity: identity.as_str().into() }
+            .annotation()
+    });
+    let annotations: std::collections::BTreeMap<_, _> = annotations.collect();
+    let patch = Patch::Merge(json!({ "metadata": { "uid": meta.uid, "annotations": annotations } }));
+    let api = Api::<Target>::namespaced(client.clone(), &meta.name.namespace);
+    let patched = api.patch(&meta.name.name, &PatchParams::default(), &patch).await;
+    patched.map(drop).map_err(|error| {
+        format!(
+            "cannot annotate Target {}: {}. Only the Targets above are confirmed",
+            meta.name,
+            Problem::from(error)
+        )
+    })
+}

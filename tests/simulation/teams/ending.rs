@@ -1,0 +1,111 @@
+//! The promises about delivery, and the end of a story: the faults are over, but the mistakes are still in git.
+
+use super::app::{ALL, App, CART, DATABASE, Mistake, WEB};
+use super::git::{is_orphan, path};
+use super::judge::{DELAY, Verdict, commit, gives_way};
+use super::site::{Link, Site};
+use super::world::World;
+
+/// The seconds in which a calm controller delivers a commit, even if a removal has to go first.
+const REACTION: u64 = 2 * DELAY;
+/// The seconds after which a failed lookup has been repeated, and a rollout is over.
+const PATIENCE: u64 = 2_400;
+/// Far more bootstrap charts than the commits of a story need.
+const MOST_VERSIONS: usize = 40;
+
+impl World {
+    /// Checks that no Release is `Ready` while a cluster lacks its last commit.
+    pub fn ready_is_true(&self) -> Verdict {
+        if self.second < self.calm_from + REACTION {
+            return Ok(());
+        }
+        // Stages deliver later on purpose.
+        for app in self.apps.values().filter(|app| app.chart != CART && self.is_ready(app)) {
+            let current =
+                self.sites.iter().filter(|it| it.link == Link::Follows && it.cluster.refusal().is_none());
+            if let Some(site) = current.into_iter().find(|site| self.lacks(site, app)) {
+                return Err(format!(
+                    "Release {} is Ready, but {} lacks its last commit",
+                    app.release_name(),
+                    site.name
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    fn is_ready(&self, app: &App) -> bool {
+        let ready = self.sim.condition("Release", app.team(), &app.release_name(), "Ready");
+        // Nothing binds a Release whose name is misspelt.
+        ready.is_some_and(|(status, ..)| status == "True") && app.mistake != Some(Mistake::MisspeltReference)
+    }
+
+    /// Returns whether `site` should run the last commit of `app`, and does not.
+    fn lacks(&self, site: &Site, app: &App) -> bool {
+        let is_wanted = app.sites.contains(site.name) && !gives_way(&self.apps, app, site.name);
+        is_wanted && site.workload(app.chart).map(commit) != Some(app.commit)
+    }
+
+    /// Returns whether nothing is wrong with `app` or with what it needs on `site`.
+    fn is_valid(&self, app: &App, site: &Site) -> bool {
+        // An application that was installed with a wrong namespace cannot be moved to the right one.
+        let is_misplaced =
+            |site: &Site| site.workload(app.chart).is_some_and(|it| it.namespace != app.target_namespace());
+        let database = &self.apps[DATABASE];
+        app.mistake.is_none()
+            && !self.sites.iter().any(is_misplaced)
+            && (app.chart != WEB || database.sites.contains(site.name) && self.is_valid(database, site))
+    }
+
+    /// Returns what keeps the fleet from being what git says.
+    fn difference(&self) -> Verdict {
+        for site in &self.sites {
+            if site.versions() > MOST_VERSIONS {
+                return Err(format!("{} gets charts without end", site.name));
+            }
+            if let Some(refusal) = site.cluster.refusal() {
+                return Err(format!("{} refuses its chart: {refusal:?}", site.name));
+            }
+            if let Some(app) =
+                self.apps.values().find(|app| self.is_valid(app, site) && self.lacks(site, app))
+            {
+                return Err(format!(
+                    "nothing is wrong with {}, but it does not reach {}",
+                    app.chart, site.name
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// A restore leaves what the controller has made without its owners. If git has pruned these since, a person deletes it.
+    async fn delete_orphans(&self) {
+        for kind in ["Profile", "ReleaseBinding"] {
+            for object in self.sim.server.objects(kind).filter(is_orphan).collect::<Vec<_>>() {
+                let [namespace, name, release] =
+                    ["/metadata/namespace", "/metadata/name", "/spec/releaseRef/name"]
+                        .map(|at| object.pointer(at).unwrap().as_str().unwrap().to_owned());
+                if self.sim.server.get_object("Release", &namespace, &release).is_none() {
+                    self.sim.delete(&path(&[kind.to_owned(), namespace, name])).await;
+                }
+            }
+        }
+    }
+
+    /// Every team commits once more, and each valid Release must reach its Targets.
+    pub async fn end(&mut self) {
+        for site in &mut self.sites {
+            site.set_link(Link::Follows);
+        }
+        self.run_clusters();
+        self.commit(&ALL, "the faults are over");
+        let limit = self.second + PATIENCE;
+        while self.second < limit && (self.second < self.calm_from + REACTION || self.difference().is_err()) {
+            self.pass(60).await;
+            self.confirm_removals().await;
+            self.delete_orphans().await;
+        }
+        self.require(self.difference());
+        self.require(self.ready_is_true());
+    }
+}

@@ -1,0 +1,181 @@
+//! The things that happen in a story.
+
+use std::sync::atomic::Ordering;
+
+use clap::Parser as _;
+use kube_embedded::FaultPlan;
+use solar_controller::cli::{Cli, Command, confirm_removal};
+
+use super::app::{ALL, App, Binding, CART, Mistake, SITES, Source, VERSIONS};
+use super::judge::gives_way;
+use super::site::Link;
+use super::world::World;
+use crate::backup::Backup;
+use crate::fleet::{OWN_KINDS, USER_KINDS};
+use crate::story::api_rates;
+
+/// The seconds for which restored objects wait for the rest of the backup.
+const AFTER_RESTORE: u64 = 330;
+
+impl World {
+    /// Lets one thing happen, and some time pass.
+    pub async fn step(&mut self) {
+        match self.rng.u32(0..20) {
+            0..11 => self.edit(),
+            11..14 => self.disturb(),
+            14..16 => self.change_link(),
+            16 => self.restore().await,
+            17 => self.rebuild(),
+            _ => self.confirm_removals().await,
+        }
+        let seconds = self.rng.choice([0, 3, 10, 60, 100, 150, 300]).unwrap();
+        self.pass(seconds).await;
+        if seconds >= 60 {
+            self.end_api_faults();
+        }
+        self.require(self.ready_is_true());
+    }
+
+    /// A team commits a change.
+    fn edit(&mut self) {
+        let chart = self.rng.choice(ALL).unwrap();
+        let what = change(self.apps.get_mut(chart).unwrap(), &mut self.rng);
+        // The change may come at a bad time.
+        if self.rng.u32(0..4) == 0 {
+            self.disturb();
+        }
+        self.commit(&[chart], what);
+    }
+
+    fn disturb(&mut self) {
+        match self.rng.u32(0..5) {
+            0 | 1 => {
+                let had_failed = self.lookups_fail.fetch_not(Ordering::Relaxed);
+                self.note(if had_failed { "lookups work" } else { "lookups fail" });
+            }
+            2 => {
+                self.note("the API server fails");
+                self.weather.lock().unwrap().faults = Some(FaultPlan::random(self.rng.u64(..), api_rates()));
+            }
+            3 => drop(self.weather.lock().unwrap().writes_left.get_or_insert(self.rng.u32(1..40))),
+            _ => self.kill(),
+        }
+    }
+
+    /// A cluster goes offline, goes back, or follows again.
+    fn change_link(&mut self) {
+        let site = &mut self.sites[self.rng.usize(..SITES.len())];
+        let earlier = site.versions().checked_sub(self.rng.usize(1..4));
+        let link = match (site.link, earlier, self.rng.u32(0..3)) {
+            (Link::Follows, Some(at), 0) => Link::Pinned(at),
+            (Link::Follows, Some(at), 1) => Link::Outdated(at),
+            (Link::Follows, ..) => Link::Offline,
+            _ => Link::Follows,
+        };
+        site.set_link(link);
+        let name = site.name;
+        self.note(format!("{name}: {link:?}"));
+        self.run_clusters();
+    }
+
+    /// A backup is taken, and restored after some more commits. The GitOps tool comes back later.
+    async fn restore(&mut self) {
+        let kinds = USER_KINDS.iter().chain(&OWN_KINDS).map(|(kind, _)| *kind).chain(["ReleaseRevision"]);
+        let mut backup = Backup::of_kinds(&self.sim.server, &mut self.rng, kinds.collect(), |_| true);
+        self.note("a backup is taken");
+        for _ in 0..self.rng.u32(0..3) {
+            self.edit();
+            self.pass(30).await;
+        }
+        self.lose_management_cluster();
+        self.note("the backup is restored");
+        backup.restore(&self.sim.server, usize::MAX);
+        let pause = self.rng.choice([0, 30, 400]).unwrap();
+        self.git.pause(pause);
+        self.expect_delay(pause + AFTER_RESTORE);
+    }
+
+    /// The management cluster is lost, and built again from git.
+    fn rebuild(&mut self) {
+        self.lose_management_cluster();
+        self.note("the management cluster is rebuilt from git");
+    }
+
+    /// A person confirms the removals that wait for it, as far as git agrees with them.
+    pub async fn confirm_removals(&mut self) {
+        for site in SITES {
+            let target = self.sim.server.get_object("Target", "fleet", site).unwrap_or_default();
+            for held in target["status"]["held"].as_array().into_iter().flatten() {
+                let (release, identity) = (held["release"].as_str().unwrap(), held["identity"].as_str());
+                let name = release.split(['/', '-']).nth(1).unwrap();
+                let Some(app) = self.apps.get(name).cloned().filter(|_| identity.is_some()) else { continue };
+                let is_meant = !app.sites.contains(site) || gives_way(&self.apps, &app, site);
+                if is_meant && self.confirm(&[release, "--target", &format!("fleet/{site}")]).await {
+                    self.judge.confirmed(site, &app);
+                }
+            }
+        }
+    }
+
+    /// Runs `confirm-removal`. Returns whether it has succeeded.
+    pub async fn confirm(&mut self, arguments: &[&str]) -> bool {
+        let line = [&["solar-controller", "confirm-removal"], arguments].concat();
+        let Command::ConfirmRemoval(args) = Cli::try_parse_from(line).unwrap().command else {
+            unreachable!()
+        };
+        let is_done = confirm_removal::execute(&args, &self.sim.client, |_| ()).await.is_ok();
+        if is_done {
+            self.note(format!("confirm-removal {}", arguments.join(" ")));
+        }
+        is_done
+    }
+}
+
+/// Changes an application as its team might. Returns what has changed.
+fn change(app: &mut App, rng: &mut fastrand::Rng) -> &'static str {
+    if app.sites.is_empty() {
+        app.sites = SITES.into_iter().take(rng.usize(1..=SITES.len())).collect();
+        return "a Release is added";
+    }
+    if app.mistake.is_some() && rng.bool() {
+        app.mistake = None;
+        return "a mistake is corrected";
+    }
+    match rng.u32(0..12) {
+        0..3 => {
+            // Only a binding or a Profile has a reference.
+            let is_possible =
+                |it: &Mistake| *it != Mistake::MisspeltReference || app.binding != Binding::Selector;
+            app.mistake = rng.choice(Mistake::ALL).filter(is_possible);
+            "a mistake"
+        }
+        3..6 => {
+            // The canary stays, because a rollout waits for it.
+            let first = if app.chart == CART { SITES[0] } else { rng.choice(SITES).unwrap() };
+            app.sites = SITES.into_iter().filter(|site| *site == first || rng.bool()).collect();
+            "other sites"
+        }
+        6 | 7 => {
+            app.renames += 1;
+            "a Release is renamed"
+        }
+        8 => {
+            app.source = if app.source == Source::Chart { Source::ComponentVersion } else { Source::Chart };
+            app.binding = Binding::random(rng);
+            app.mistake = app.mistake.filter(|it| *it != Mistake::MisspeltReference);
+            "a migration"
+        }
+        9 => {
+            app.sites.clear();
+            "a Release is deleted"
+        }
+        10 => {
+            app.is_copied = !app.is_copied;
+            "a copy comes or goes"
+        }
+        _ => {
+            app.version = rng.choice(VERSIONS).unwrap();
+            "another version"
+        }
+    }
+}

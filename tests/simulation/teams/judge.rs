@@ -1,0 +1,112 @@
+//! The promises about removals, in the terms of users.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use flux_model::{Event, Workload};
+
+use super::app::{App, CACHE, PROXY, SITES};
+use super::site::{Link, News, Site};
+
+/// The removal delay in seconds.
+pub const DELAY: u64 = 120;
+/// The seconds that may pass between a commit and its effect on a controller that works without delay.
+const SLACK: u64 = 10;
+/// The seconds for which a removal counts against `maxUninstalls`, less the time that a push may take.
+const HOUR: u64 = 3_000;
+
+pub type Verdict = Result<(), String>;
+pub type Apps = BTreeMap<&'static str, App>;
+
+/// What people have done about one workload on one cluster.
+#[derive(Debug, Default)]
+struct Intent {
+    /// Since when its Release is unbound.
+    unbound_since: Option<u64>,
+    /// The last commit of its application at a time when it could be removed. A cluster that runs a later one has got the
+    /// workload anew.
+    removable_until: Option<u64>,
+    is_confirmed: bool,
+}
+
+#[derive(Default)]
+pub struct Judge {
+    /// By site and chart.
+    intents: BTreeMap<(&'static str, &'static str), Intent>,
+    /// When clusters have lost a workload without a confirmation, by its Release.
+    losses: BTreeMap<String, Vec<(u64, &'static str)>>,
+}
+
+/// Returns whether the workload of `app` has to give way on `site`.
+pub fn gives_way(apps: &Apps, app: &App, site: &str) -> bool {
+    app.chart == CACHE && apps[PROXY].sites.contains(site)
+}
+
+impl Judge {
+    /// Notes what is in git in this `second`. Unless `is_known`, the controller may still see an earlier commit.
+    pub fn watch(&mut self, apps: &Apps, second: u64, is_known: bool) {
+        for app in apps.values() {
+            for site in SITES {
+                let intent = self.intents.entry((site, app.chart)).or_default();
+                if !app.sites.contains(site) || gives_way(apps, app, site) {
+                    intent.unbound_since.get_or_insert(second);
+                } else if is_known {
+                    intent.unbound_since = None;
+                }
+                if intent.unbound_since.is_some_and(|since| second + SLACK >= since + DELAY) {
+                    intent.removable_until = Some(app.commit);
+                }
+            }
+        }
+    }
+
+    /// Notes that a person has confirmed a removal.
+    pub fn confirmed(&mut self, site: &'static str, app: &App) {
+        let intent = self.intents.entry((site, app.chart)).or_default();
+        (intent.is_confirmed, intent.removable_until) = (true, Some(app.commit));
+    }
+
+    /// Judges what has happened on a cluster.
+    pub fn hear(&mut self, apps: &Apps, site: &Site, news: &News, second: u64) -> Verdict {
+        for event in &news.events {
+            let (Event::Uninstalled(workload, _) | Event::LeftBehind(workload)) = event else { continue };
+            let app = &apps[&*workload.chart];
+            let intent = self.intents.entry((site.name, app.chart)).or_default();
+            if matches!(site.link, Link::Pinned(_)) {
+                continue;
+            }
+            if intent.removable_until < Some(commit(workload)) {
+                return Err(format!(
+                    "{} has {event}, although nobody has unbound it for the whole delay: {intent:?}",
+                    site.name
+                ));
+            }
+            if !std::mem::take(&mut intent.is_confirmed) && news.is_prompt {
+                self.count(app, workload, site.name, second)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn count(&mut self, app: &App, workload: &Workload, site: &'static str, second: u64) -> Verdict {
+        // The limit does not belong to the copy.
+        if workload.release_chart.ends_with("-copy") {
+            return Ok(());
+        }
+        let losses = self.losses.entry(workload.release_chart.clone()).or_default();
+        losses.push((second, site));
+        let recent: BTreeSet<_> =
+            losses.iter().filter(|(at, _)| at + HOUR > second).map(|(_, site)| site).collect();
+        match app.max_uninstalls {
+            Some(limit) if recent.len() > limit => Err(format!(
+                "{recent:?} have lost {} without a confirmation, but maxUninstalls is {limit}",
+                app.chart
+            )),
+            _ => Ok(()),
+        }
+    }
+}
+
+/// Returns the commit that a workload runs.
+pub fn commit(workload: &Workload) -> u64 {
+    workload.values["commit"].as_u64().unwrap()
+}

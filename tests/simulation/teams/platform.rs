@@ -1,0 +1,73 @@
+//! What the platform team provides: Targets, Registries, a grant, and the charts with a catalog of their versions.
+
+use oci_embedded::RegistryStore;
+use oci_registry::{Artifact, Endpoint};
+use serde_json::{Value, json};
+
+use super::app::{ALL, CART, SITES, VERSIONS};
+use crate::components::tgz;
+use crate::scene::{registry, secret};
+use crate::signing::signing_secret;
+use crate::support::{REGISTRY, object};
+
+/// Returns the objects that are not in git.
+pub fn foundations() -> Vec<Value> {
+    let namespace = |name| json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": name } });
+    let of_team = |team| [namespace(team), secret(team, "push", "solar-dev")];
+    ["fleet", "shop"].into_iter().flat_map(of_team).chain([signing_secret("fleet", &["key"])]).collect()
+}
+
+/// Returns its files in git.
+pub fn objects(signs: bool) -> Vec<Value> {
+    let mut charts = registry("fleet", "charts", "push");
+    if signs {
+        charts["spec"]["signingSecretRef"] = json!({ "name": "signing" });
+    }
+    let group = "solar.opendefense.cloud";
+    let from = ["Profile", "ReleaseBinding"]
+        .map(|kind| json!({ "group": group, "kind": kind, "namespace": "shop" }));
+    let grant = json!({ "from": from, "to": [{ "group": group, "kind": "Target" }] });
+    let mut objects =
+        vec![charts, registry("shop", "charts", "push"), object("ReferenceGrant", "fleet", "shop", grant)];
+    objects.extend(SITES.map(|site| {
+        let spec = json!({ "renderRegistryRef": { "name": "charts" }, "userdata": { "domain": format!("{site}.example") } });
+        let mut target = object("Target", "fleet", site, spec);
+        target["metadata"]["labels"] = json!({ "site": site });
+        target
+    }));
+    objects.extend(ALL.into_iter().flat_map(catalog));
+    objects
+}
+
+fn catalog(chart: &str) -> Vec<Value> {
+    let team = if chart == CART { "shop" } else { "fleet" };
+    let component = json!({ "scheme": "oci", "registry": REGISTRY, "repository": format!("charts/{chart}") });
+    let version = |version| {
+        let resource = json!({
+            "repository": format!("{REGISTRY}/charts/{chart}"),
+            "tag": version,
+            "helm": { "name": chart, "version": version },
+        });
+        let spec = json!({
+            "componentRef": { "name": chart },
+            "tag": version,
+            "resources": { "chart": resource },
+            "entrypoint": { "resourceName": "chart", "type": "helm" },
+        });
+        object("ComponentVersion", team, &format!("{chart}-{version}"), spec)
+    };
+    VERSIONS.map(version).into_iter().chain([object("Component", team, chart, component)]).collect()
+}
+
+/// Pushes the charts of the applications.
+pub async fn publish(store: &RegistryStore) {
+    let (client, endpoint) = (store.client("publisher"), Endpoint::anonymous(REGISTRY, true));
+    for name in ALL {
+        for version in VERSIONS {
+            let config = json!({ "apiVersion": "v2", "name": name, "version": version }).to_string();
+            let package = tgz(&[(&format!("{name}/Chart.yaml"), config.as_bytes())]);
+            let chart = Artifact::chart(config, package, &Default::default());
+            client.push(&endpoint, &format!("charts/{name}"), version, &chart).await.unwrap();
+        }
+    }
+}

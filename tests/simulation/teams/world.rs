@@ -1,0 +1,224 @@
+//! The servers, the controller and the clusters of a story, and the passing of time.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use kube_embedded::{FaultPlan, Server, TokioClock};
+use oci_embedded::{Access, Behaviour, Fault, RegistryStore};
+use solar_controller::actors::app::Options;
+
+use super::app::{ALL, App, SITES};
+use super::git::Git;
+use super::judge::{Apps, Judge, Verdict};
+use super::platform;
+use super::site::Site;
+use crate::scene::pass;
+use crate::story::install_crds;
+use crate::support::{self, Simulation};
+use crate::weather::Weather;
+
+/// The seconds between two looks at git, the registry and the clusters.
+const TICK: u64 = 3;
+/// The seconds in which the controller retries what the API server has refused, and opens its watches again.
+pub const RECOVERY: u64 = 45;
+
+pub struct World {
+    pub sim: Simulation,
+    pub rng: fastrand::Rng,
+    pub apps: Apps,
+    pub git: Git,
+    pub sites: Vec<Site>,
+    pub judge: Judge,
+    pub log: Vec<String>,
+    pub second: u64,
+    pub is_down: bool,
+    pub weather: Arc<Mutex<Weather>>,
+    /// Whether the registry refuses requests for the charts of applications.
+    pub lookups_fail: Arc<AtomicBool>,
+    /// The second from which the controller has seen everything, and works without delay.
+    pub calm_from: u64,
+    seed: u64,
+    clock: Arc<TokioClock>,
+    commits: u64,
+    controller: String,
+    /// The resource version at the last look, and the second of that look.
+    looked: (u64, u64),
+}
+
+fn options(seed: u64) -> Options {
+    let passivate_after = Duration::from_secs([1, 60, 60][(seed % 3) as usize]);
+    Options { seed, target: Options::default().target, passivate_after, ..support::options() }
+}
+
+/// Returns a management cluster without the objects from git.
+fn empty_server(clock: &Arc<TokioClock>, weather: &Arc<Mutex<Weather>>, seed: u64) -> Server {
+    let server = Server::builder().clock(clock.clone()).seed(seed).request_log_capacity(5).build();
+    install_crds(&server);
+    let weather = weather.clone();
+    server.set_faults(FaultPlan::new().decide(move |request| weather.lock().unwrap().fault(request)));
+    for object in platform::foundations() {
+        server.install(object).unwrap();
+    }
+    server
+}
+
+impl World {
+    /// Starts a controller, and lets the clusters get the first commit.
+    pub async fn new(seed: u64) -> Self {
+        let mut rng = fastrand::Rng::with_seed(seed);
+        let clock = Arc::new(TokioClock::starting_at("2026-01-01T00:00:00Z".parse().unwrap()));
+        let (weather, lookups_fail) = (Arc::default(), Arc::<AtomicBool>::default());
+        let store = RegistryStore::new(Behaviour::default(), Access::Open);
+        platform::publish(&store).await;
+        let fail = lookups_fail.clone();
+        store.set_faults(move |request| {
+            let fails = fail.load(Ordering::Relaxed) && request.repository.starts_with("charts/");
+            if fails { Fault::status(503, "") } else { Fault::None }
+        });
+        let mut world = Self {
+            sim: Simulation::over(empty_server(&clock, &weather, seed), store, options(seed)),
+            apps: ALL.into_iter().map(|chart| (chart, App::random(chart, &mut rng))).collect(),
+            git: Git::default(),
+            sites: SITES.map(Site::new).into(),
+            judge: Judge::default(),
+            log: Vec::new(),
+            second: 0,
+            is_down: false,
+            calm_from: 0,
+            commits: 0,
+            controller: "controller".to_owned(),
+            looked: (0, 0),
+            rng,
+            weather,
+            lookups_fail,
+            seed,
+            clock,
+        };
+        world.commit(&ALL, "the first commit");
+        world.git.sync(&world.sim, &mut world.rng, usize::MAX).await;
+        world.pass(60).await;
+        world
+    }
+
+    pub fn note(&mut self, what: impl std::fmt::Display) {
+        self.log.push(format!("{:>5} s {what}", self.second));
+    }
+
+    /// Ends the story if a promise is broken.
+    pub fn require(&self, verdict: Verdict) {
+        if let Err(why) = verdict {
+            panic!("{why}\n{}\n{}", self.log.join("\n"), self.sim.describe());
+        }
+    }
+
+    /// Commits the changes to the applications with these charts. Each also gets a new value.
+    pub fn commit(&mut self, charts: &[&'static str], what: &str) {
+        self.commits += 1;
+        self.note(format!("commit {}: {what}", self.commits));
+        for chart in charts {
+            self.apps.get_mut(chart).unwrap().commit = self.commits;
+            self.note(format!("  {:?}", self.apps[chart]));
+        }
+        let objects = self.apps.values().flat_map(App::objects);
+        self.git.commit(objects.chain(platform::objects(self.seed.is_multiple_of(2))).collect());
+        self.expect_delay(TICK);
+        self.judge.watch(&self.apps, self.second, false);
+    }
+
+    /// Allows the controller to be late for so many seconds.
+    pub fn expect_delay(&mut self, seconds: u64) {
+        self.calm_from = self.calm_from.max(self.second + seconds);
+    }
+
+    pub fn end_api_faults(&mut self) {
+        if self.weather.lock().unwrap().faults.take().is_some() {
+            // A slow watch would stay slow.
+            self.sim.server.cut_watches(|_| true);
+            self.expect_delay(RECOVERY);
+        }
+    }
+
+    /// Ends all faults, and spares a controller that still lives.
+    pub fn end_faults(&mut self) {
+        self.end_api_faults();
+        self.lookups_fail.store(false, Ordering::Relaxed);
+        if self.weather.lock().unwrap().writes_left.take() == Some(0) {
+            self.kill();
+        }
+    }
+
+    pub fn kill(&mut self) {
+        if !std::mem::replace(&mut self.is_down, true) {
+            self.note("the controller is down");
+            self.sim.server.fence(&self.controller);
+            self.sim.store.fence(&self.controller);
+        }
+    }
+
+    pub fn restart(&mut self) {
+        self.note("the controller starts");
+        self.weather.lock().unwrap().writes_left = None;
+        (self.controller, self.is_down) = (format!("controller-{}", self.log.len()), false);
+        self.sim.running =
+            support::start(&self.sim.server, &self.sim.store, options(self.seed), &self.controller);
+    }
+
+    /// Replaces the management cluster with an empty one. The registry and the clusters stay.
+    pub fn lose_management_cluster(&mut self) {
+        self.kill();
+        self.sim.server = empty_server(&self.clock, &self.weather, self.rng.u64(..));
+        self.sim.client = self.sim.server.client("default");
+        self.git.doubt();
+    }
+
+    /// Lets time pass, while git is applied, the clusters work and the judge watches.
+    pub async fn pass(&mut self, seconds: u64) {
+        for _ in 0..seconds.div_ceil(TICK) {
+            let budget = self.rng.choice([2, 8, 100]).unwrap();
+            self.git.sync(&self.sim, &mut self.rng, budget).await;
+            pass(Duration::from_secs(TICK)).await;
+            self.second += TICK;
+            let (has_faults, is_dead) = {
+                let weather = self.weather.lock().unwrap();
+                (weather.faults.is_some(), weather.writes_left == Some(0))
+            };
+            if is_dead {
+                self.kill();
+            }
+            if self.is_down || has_faults || !self.git.is_applied() {
+                self.expect_delay(2 * TICK);
+            }
+            self.judge.watch(&self.apps, self.second, self.second >= self.calm_from);
+            let version = self.sim.server.resource_version();
+            if self.looked.0 != version || self.looked.1 + 60 <= self.second {
+                self.looked = (version, self.second);
+                self.run_clusters();
+            }
+        }
+    }
+
+    pub fn run_clusters(&mut self) {
+        let tags = self.sim.store.all_tags();
+        for at in 0..self.sites.len() {
+            let news = self.sites[at].follow(&self.sim.store, tags.iter());
+            let name = self.sites[at].name;
+            if !news.events.is_empty() {
+                let events: Vec<_> = news.events.iter().map(ToString::to_string).collect();
+                self.note(format!(
+                    "  {name} runs {:?}: {}",
+                    self.sites[at].cluster.version(),
+                    events.join(", ")
+                ));
+            }
+            let verdict = self.judge.hear(&self.apps, &self.sites[at], &news, self.second);
+            self.require(verdict);
+            let server = &self.sim.server;
+            let Some(target) = server.get_object("Target", "fleet", name) else { continue };
+            let is_lost = server.get_object("TargetReport", "fleet", name).is_none();
+            if let Some(report) = self.sites[at].report(&target, is_lost, server.now()) {
+                server.install(report).unwrap();
+            }
+        }
+    }
+}
