@@ -441,6 +441,24 @@ tests:
               runbook: solar-controller docs troubleshoot#a-token-expires
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-token-expires
 
+  - name: SolarRemovalUnconfirmed
+    interval: 1m
+    input_series:
+      - series: solar_targets_awaiting_confirmation{namespace="solar-system", job="solar", pod="a"}
+        values: 0x4 11x30
+    alert_rule_test:
+      - alertname: SolarRemovalUnconfirmed
+        eval_time: 14m
+      - alertname: SolarRemovalUnconfirmed
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: solar-system, job: solar }
+            exp_annotations:
+              summary: A removal waits for a confirmation.
+              description: 11 Targets keep a workload that is no longer bound to them.
+              runbook: solar-controller docs troubleshoot#a-removal-waits-for-a-confirmation
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-removal-waits-for-a-confirmation
+
   - name: SolarApprovalOverdue
     interval: 1m
     input_series:

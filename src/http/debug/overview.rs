@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use object_actors::{ReconcileReason, Snapshot};
 use serde::Serialize;
 use solar_api::conditions::installed::UP_TO_DATE;
+use solar_api::conditions::{deliverable, ready};
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::table::IndexKey;
 use solar_core::target::TARGET;
@@ -176,7 +177,14 @@ impl Survey {
         }
         let known: BTreeSet<_> =
             self.chains.iter().filter_map(|chain| chain.links.first()?.object.as_ref()).collect();
-        let objects = objects.into_iter().filter(|object| !known.contains(object));
+        // The Targets that hold a Release know more about the cause.
+        let is_held = |object: &Object| {
+            let status = view.cache.read().releases.get(&object.name).map(|release| release.status.get());
+            let mut conditions = status.iter().flat_map(|status| &status.conditions);
+            object.kind == "Release"
+                && conditions.any(|it| it.type_ == ready::TYPE && it.reason == deliverable::HELD)
+        };
+        let objects = objects.into_iter().filter(|object| !known.contains(object) && !is_held(object));
         let chain = |Object { kind, name }| chain(view, &self.parts, &ActorKey::new(ActorKind(kind), name));
         (objects.map(chain).collect(), has_more)
     }

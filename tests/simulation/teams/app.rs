@@ -159,7 +159,7 @@ impl App {
                     json!({ "url": format!("oci://{REGISTRY}/charts/{}", self.chart), "version": version });
             }
             Source::ComponentVersion => {
-                spec["componentVersionRef"] = json!({ "name": format!("{}-{version}", self.chart) })
+                spec["componentVersionRef"] = json!({ "name": format!("{}-{version}", self.chart) });
             }
         }
         if self.keeps {
@@ -190,10 +190,10 @@ impl App {
         match self.mistake {
             Some(Mistake::UnknownDependency) => spec["dependsOn"] = json!([{ "name": "database" }]),
             Some(Mistake::MissingUserdata) => {
-                spec["valuesFromTarget"] = json!([{ "from": "userdata.domian", "to": "host" }])
+                spec["valuesFromTarget"] = json!([{ "from": "userdata.domian", "to": "host" }]);
             }
             Some(Mistake::PatchWithoutName) => {
-                spec["helm"] = json!({ "patches": [{ "patch": "spec: {replicas: 2}" }] })
+                spec["helm"] = json!({ "patches": [{ "patch": "spec: {replicas: 2}" }] });
             }
             _ => {}
         }

@@ -99,7 +99,7 @@ impl Git {
 }
 
 fn fingerprint(file: &Value) -> String {
-    solar_core::hash::hash8(&file.to_string()).to_string()
+    solar_core::hash::hash8(&file.to_string())
 }
 
 /// Creates the object, or replaces the spec of the `live` one.
