@@ -120,7 +120,7 @@ fn what_a_chart_installs_can_be_read_from_its_package() {
         "identity": "db/release-db/db/apps/db/db/apps", "revision": "apps/db-r123456789",
         "targetValues": { "release": "apps/db", "rules": [{ "from": "name", "to": "a" }], "metadata": { "name": "x" } },
         "dependsOn": ["on"], "namespaceLabels": { "a": "b" }, "keep": true,
-        "borrowedLabels": ["a"], "heldValues": "{\"a\":\"x\"}", "maxUninstalls": "10%", "inherited": true,
+        "borrowedLabels": ["a"], "maxUninstalls": "10%", "inherited": true,
         "removal": { "step": "Dependents", "afterVersion": 3 }, "formerDependents": { "shop": "bootstrap-shop-app" },
     });
     let mut config = common::bootstrap();

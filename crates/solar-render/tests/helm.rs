@@ -223,9 +223,14 @@ fn a_bootstrap_chart_creates_two_objects_for_each_release() {
     let mut on = release("edge-on", "on");
     on["metadata"]["annotations"]["solar.opendefense.cloud/identity"] =
         json!("on/release-off/switch/apps/switch");
+    let [on, podinfo] = [on, release("edge-podinfo", "podinfo")].map(|mut release| {
+        release["metadata"]["annotations"]["solar.opendefense.cloud/bootstrap"] =
+            json!("NAMESPACE/TARGET v0.0.3");
+        release
+    });
     let expected = [
         on,
-        release("edge-podinfo", "podinfo"),
+        podinfo,
         repository(
             "edge-on",
             "on",

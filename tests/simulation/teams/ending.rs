@@ -85,7 +85,8 @@ impl World {
                 let [namespace, name, release] =
                     ["/metadata/namespace", "/metadata/name", "/spec/releaseRef/name"]
                         .map(|at| object.pointer(at).unwrap().as_str().unwrap().to_owned());
-                if self.sim.server.get_object("Release", &namespace, &release).is_none() {
+                let release = self.sim.server.get_object("Release", &namespace, &release);
+                if release.is_none_or(|it| !it["metadata"]["deletionTimestamp"].is_null()) {
                     self.sim.delete(&path(&[kind.to_owned(), namespace, name])).await;
                 }
             }
