@@ -50,6 +50,9 @@ impl Reconciler for ProfileKind {
         let Some(mut profile) = profile else { return Ok(Action::await_change()) };
         let app = ctx.app.clone();
         if profile.meta.terminating {
+            if profile::has_restored(&app.cache.read(), &profile) {
+                return Ok(Action::requeue(CHECK_AGAIN));
+            }
             // The actors of the bindings delete them, and each deletion wakes this actor.
             if !has_bindings(ctx, &profile).await? {
                 let updated = remove_own::<Profile>(&app, &profile.meta, PROFILE_FINALIZER).await?;

@@ -156,8 +156,9 @@ fn waiting(target: &CachedTarget, release: &ObjectName, is_named: bool) -> Vec<S
         layout::parse_release_repository(&layout::release_repository(&target.meta.name.namespace, release));
     let names = [Some(release.to_string()), shortened.map(|name| name.to_string())];
     let held = target.status.get().held.into_iter();
-    let held = held
-        .filter(|it| HoldReason::of(it).awaits_confirmation() && names.contains(&Some(it.release.clone())));
+    // An unbound workload is only `Blocked` by a wrong limit, whose Release may be gone.
+    let waits = |reason: HoldReason| reason.awaits_confirmation() || reason == HoldReason::Blocked;
+    let held = held.filter(|it| waits(HoldReason::of(it)) && names.contains(&Some(it.release.clone())));
     held.filter(|it| is_named || HoldReason::of(it) != HoldReason::MaybeBound)
         .filter_map(|it| it.identity)
         .collect()

@@ -335,3 +335,83 @@ fn suspended_targets_count_against_the_limit() {
         assert_eq!(having(&sim, "db"), TARGETS);
     });
 }
+
+#[test]
+fn an_anti_affinity_that_is_too_wide_only_holds_its_own_release() {
+    on_paused_time(|| async {
+        let sim = with_database(json!({})).await;
+        edit(&sim, json!({ "antiAffinity": { "matchExpressions": [{ "key": "tier", "operator": "DoesNotExist" }] } })).await;
+        sim.patch("releases", "fleet", "db", json!({ "spec": { "values": { "size": 2 } } })).await;
+        pass(2 * DELAY).await;
+        assert_eq!(workload(&sim, "r-1", "db"), Some(json!({ "size": 2 })));
+        assert_eq!(having(&sim, "web"), TARGETS);
+        let ready = said(&sim, "Release", "web", "Ready");
+        assert!(ready.starts_with("False/") && ready.contains("spec.antiAffinity"), "{ready}");
+    });
+}
+
+#[test]
+fn a_new_release_cannot_replace_the_namespace_labels_of_a_held_one() {
+    on_paused_time(|| async {
+        let labelled =
+            |level| json!({ "targetNamespace": "db", "helm": { "namespaceLabels": { "enforce": level } } });
+        let sim = with_database(labelled("privileged")).await;
+        let version = |name| json!({ "spec": { "componentVersionRef": { "name": name } } });
+        sim.patch("releases", "fleet", "db", version("web-9")).await;
+        pass(MOMENT).await;
+        add(&sim, "new", labelled("restricted"), &["r-1"]);
+        pass(MOMENT).await;
+        sim.patch("releases", "fleet", "db", version("web-1")).await;
+        pass(MOMENT).await;
+        assert!(said(&sim, "Release", "db", "Ready").starts_with("True/"));
+        assert!(said(&sim, "Release", "new", "Ready").contains("different values for the label enforce"));
+        assert_eq!(having(&sim, "new"), [""; 0]);
+    });
+}
+
+#[test]
+fn a_removal_with_a_wrong_limit_can_be_confirmed_after_its_release_is_gone() {
+    on_paused_time(|| async {
+        let sim = with_database(json!({ "maxUninstalls": -1 })).await;
+        unbind(&sim, "db", &TARGETS).await;
+        sim.delete(&format!("{HERE}/releases/db")).await;
+        pass(2 * DELAY).await;
+        assert_eq!(having(&sim, "db"), TARGETS);
+        confirm(&sim, &["fleet/db"]).await.unwrap();
+        assert_eq!(having(&sim, "db"), [""; 0]);
+    });
+}
+
+#[test]
+fn suspending_its_target_does_not_make_a_held_release_ready() {
+    on_paused_time(|| async {
+        let sim = fleet(&["r-1"]).await;
+        edit(&sim, json!({ "targetNamespace": "moved" })).await;
+        let suspended =
+            json!({ "metadata": { "annotations": { "solar.opendefense.cloud/suspend": "true" } } });
+        sim.patch("targets", "fleet", "r-1", suspended).await;
+        pass(MOMENT).await;
+        assert_eq!(reason(&sim, "Ready"), "Held");
+    });
+}
+
+#[test]
+fn a_staged_copy_of_a_release_is_refused_once() {
+    on_paused_time(|| async {
+        let sim = fleet(&["c-1", "r-1"]).await;
+        let mut copy = stages(json!({}), json!({}));
+        json_patch::merge(
+            &mut copy,
+            &json!({ "uniqueName": "web", "rollout": { "firstInstall": "Staged" } }),
+        );
+        add(&sim, "copy", copy, &["c-1", "r-1"]);
+        pass(Duration::from_mins(2)).await;
+        let writes = || {
+            sim.server.requests().iter().filter(|it| &*it.actor == "controller" && it.verb.is_write()).count()
+        };
+        let before = writes();
+        pass(Duration::from_mins(2)).await;
+        assert_eq!(writes(), before, "{}", sim.describe());
+        assert!(said(&sim, "ReleaseBinding", "c-1-copy", "Accepted").starts_with("False/UniqueNameTaken"));
+    });
+}

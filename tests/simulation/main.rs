@@ -17,6 +17,7 @@ mod keeping;
 mod kill;
 mod packages;
 mod pages;
+mod person;
 mod registries;
 mod reports;
 mod rollouts;
@@ -46,11 +47,11 @@ use trace::Keep;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The seeds that always run as tests. Seeds that once found a bug stay here.
-const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65];
+const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65, 100];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
 const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41, 2148];
 /// The same for the story of teams.
-const TEAM_SEEDS: &[u64] = &[0, 1, 18, 26, 30, 62];
+const TEAM_SEEDS: &[u64] = &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 
@@ -88,7 +89,7 @@ impl Story {
         match self {
             Self::Fleet => story::run(seed, keep).map(|report| format!("{:?}", report.summary)),
             Self::Rollouts => rollouts::run(seed),
-            Self::Teams => teams::run(seed),
+            Self::Teams => teams::run(seed, keep),
         }
     }
 }

@@ -36,6 +36,7 @@ use crate::keeping::Keeping;
 use crate::kill::{Kill, LATEST, Point, Remains};
 use crate::packages::{self, Packages};
 use crate::pages::Pages;
+use crate::person;
 use crate::registries::Registries;
 use crate::reports::Reporters;
 use crate::trace::{Keep, Summary, Trace};
@@ -770,10 +771,21 @@ impl Story {
                 "never: {what}: {missing}\n{}",
                 invariants::describe(&self.world)
             );
+            self.confirm_inherited_removals().await;
             self.wait(Duration::from_secs(1)).await;
             while !self.check(running) && Instant::now() < deadline {
                 self.wait(Duration::from_secs(1)).await;
             }
+        }
+    }
+
+    /// Confirms the removal of the workloads that Targets have only found in the registry, as a person would.
+    async fn confirm_inherited_removals(&self) {
+        let client = self.world.server.client("default");
+        let targets: Vec<_> = self.world.server.objects("Target").collect();
+        let held = targets.iter().filter_map(|target| target["status"]["held"].as_array()).flatten();
+        for held in held.filter(|held| held["reason"] == "UnbindingNotSeen") {
+            person::confirm_removal(&client, &[held["release"].as_str().unwrap()]).await;
         }
     }
 

@@ -122,7 +122,7 @@ pub enum FilterReason {
 ///
 /// Candidates are ordered by priority (highest first), then running releases before others, then by age of the binding
 /// (oldest first), then by `<namespace>/<name>` of the binding. So a new binding never replaces a running release by
-/// chance.
+/// chance. Among running releases, the ones with a selector come last, so that a selector that is too wide only stops its own.
 pub fn resolve<'a>(candidates: impl IntoIterator<Item = Candidate<'a>>) -> Resolution<'a> {
     let mut candidates: Vec<Candidate<'a>> = candidates.into_iter().collect();
     candidates.sort_by(order);
@@ -206,7 +206,10 @@ pub fn is_dns_label(name: &str) -> bool {
 }
 
 fn order(a: &Candidate<'_>, b: &Candidate<'_>) -> Ordering {
-    let rank = |it: &Candidate<'_>| (Reverse(it.release.priority), Reverse(it.is_running), it.created);
+    let rank = |it: &Candidate<'_>| {
+        let may_exclude = it.is_running && it.release.anti_affinity.is_some();
+        (Reverse(it.release.priority), Reverse(it.is_running), may_exclude, it.created)
+    };
     rank(a).cmp(&rank(b)).then_with(|| by_text(a.binding, b.binding))
 }
 

@@ -301,8 +301,13 @@ async fn first_stable(
     let specs: Vec<_> =
         tasks.iter().map(|(wanted, own, bootstrap)| (*wanted, &own.spec, &bootstrap.spec)).collect();
     let live = live(app, release, version).await?;
-    let spec = rollout::recover(&app.cache.read(), release, live, &specs)
-        .map_err(|why| Halt::Waits(INVALID, why))?;
+    let recovered = rollout::recover(&app.cache.read(), release, live, &specs);
+    let spec = match recovered {
+        Ok(spec) => spec,
+        // Each Target keeps what it runs until the rollout reaches it.
+        Err(_) if stages.stages_first_install => return Ok(String::new()),
+        Err(why) => return Err(Halt::Waits(INVALID, why)),
+    };
     let id = rollout::id_of_spec(&release.meta.name.namespace, &spec);
     if id != wanted {
         store(app, release, spec, None).await?;

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use solar_api::names::PROFILE_FINALIZER;
 use solar_api::{Component, ComponentVersion, Profile, Release, RenderBinding};
 use solar_core::object::{Meta, ObjectName};
 use solar_core::release::{CachedRelease, shorthand, versions};
@@ -12,6 +13,7 @@ use solar_core::target::TARGET;
 
 use crate::actors::app::{App, UNTIL_LISTED};
 use crate::actors::error::ReconcileError;
+use crate::actors::finalizers::ensure;
 use crate::actors::references::owned_by;
 use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, Problem};
 
@@ -30,7 +32,11 @@ pub(super) async fn keep_profile(app: &App, release: &CachedRelease) -> Result<(
         (Some(wanted), Some(stored)) if wanted.spec.target_selector != stored.selector => {
             replace::<Profile>(app, &stored.meta, [("/spec", json!(wanted.spec))]).await
         }
-        (None, Some(stored)) => delete::<Profile>(app, &stored.meta).await,
+        (None, Some(stored)) => {
+            // A restored Profile needs its finalizer, or it would leave its bindings behind.
+            ensure::<Profile>(app, &stored.meta, PROFILE_FINALIZER).await?;
+            delete::<Profile>(app, &stored.meta).await
+        }
         _ => Ok(()),
     }
 }

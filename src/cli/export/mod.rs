@@ -15,6 +15,7 @@ use oci_registry::{Digest, TransferError};
 use solar_api::conditions::ready;
 use solar_api::{Registry, RenderTask, Target};
 use solar_core::object::ObjectName;
+use solar_core::target::{self, HoldReason};
 use solar_core::{condition, host};
 use solar_explain::escape;
 
@@ -128,18 +129,27 @@ fn further_images(args: &ExportArgs) -> Result<Vec<Wanted>, String> {
     Ok(wanted)
 }
 
-/// Returns what a Ready Target needs, and whether its charts are signed.
+/// Returns what the current chart of a Target needs, and whether its charts are signed.
 async fn read_target(connection: &Connection, name: &ObjectName) -> Result<(Vec<Wanted>, bool), String> {
     let target: Target = bootstrap::get(connection, name).await?;
     let status =
         target.status.as_ref().filter(|it| Some(it.observed_generation) == target.metadata.generation);
     let ready = status.and_then(|status| condition::find(&status.conditions, ready::TYPE));
-    if ready.is_none_or(|ready| ready.status != "True") {
+    if !status.is_some_and(target::has_current_chart) {
         let why = ready.map_or("its last change was not reconciled yet", |ready| &ready.message);
         let program = super::program_name();
         return Err(format!(
             "Target {name} is not Ready: {why}. `{program} trace target/{name}` shows the cause"
         ));
+    }
+    for held in status.iter().flat_map(|status| &status.held) {
+        if HoldReason::of(held) != HoldReason::Leaving {
+            let why = target::message_of(held);
+            warning(&format!(
+                "Target {name} holds Release {}, so the file has nothing new for it: {why}",
+                held.release
+            ));
+        }
     }
     let api: Api<RenderTask> = Api::namespaced(connection.client.clone(), &name.namespace);
     let tasks = api.list(&ListParams::default().fields(&format!("spec.ownerName={}", name.name))).await;

@@ -138,6 +138,14 @@ pub(super) fn of_target(owner: &str, target: &Target, tasks: &[RenderTask]) -> R
             Some(config) => &config.input,
             // It only stays in the chart until the cluster has removed it, and needs nothing new for that.
             None if release.removal.is_some() => continue,
+            // A held entry may come from a chart that this Target object did not push.
+            None if target.status.as_ref().is_some_and(|status| !status.held.is_empty()) => {
+                super::warning(&format!(
+                    "{owner} has no RenderTask, so the file lacks its chart and its images: the site needs them from an \
+                     earlier file"
+                ));
+                continue;
+            }
             None => {
                 return Err(format!(
                     "{owner} has no RenderTask for its chart {}: try again later",

@@ -151,7 +151,7 @@ impl Comparison<'_> {
         changes
     }
 
-    /// Returns the holds that end or begin, and those that keep a new change from the Target.
+    /// Returns the holds that end or begin, or that keep a new change from the Target.
     fn of_holds(&mut self, old: Option<&TargetOutcome>, new: &TargetOutcome, is_edited: bool) -> Vec<Change> {
         let ended = old.iter().flat_map(|it| &it.held).filter(|(release, _)| !new.held.contains_key(release));
         let mut changes: Vec<_> =

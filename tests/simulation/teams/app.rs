@@ -74,7 +74,7 @@ pub struct App {
     pub keeps: bool,
     pub max_uninstalls: Option<usize>,
     pub mistake: Option<Mistake>,
-    /// Whether somebody has copied its Release, without giving the copy a unique name.
+    /// Whether its Release has a copy without a unique name of its own.
     pub is_copied: bool,
 }
 

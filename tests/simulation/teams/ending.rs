@@ -1,10 +1,13 @@
 //! The promises about delivery, and the end of a story: the faults are over, but the mistakes are still in git.
 
+use std::time::Duration;
+
 use super::app::{ALL, App, CART, DATABASE, Mistake, WEB};
 use super::git::{is_orphan, path};
 use super::judge::{DELAY, Verdict, commit, gives_way};
 use super::site::{Link, Site};
 use super::world::World;
+use crate::scene::pass;
 
 /// The seconds in which a calm controller delivers a commit, even if a removal has to go first.
 const REACTION: u64 = 2 * DELAY;
@@ -108,5 +111,19 @@ impl World {
         }
         self.require(self.difference());
         self.require(self.ready_is_true());
+        let rests = self.comes_to_rest().await;
+        self.require(rests);
+    }
+
+    /// Checks that held Releases cause no writes while nothing changes.
+    async fn comes_to_rest(&self) -> Verdict {
+        for _ in 0..10 {
+            let before = self.sim.server.resource_version();
+            pass(Duration::from_mins(1)).await;
+            if self.sim.server.resource_version() == before {
+                return Ok(());
+            }
+        }
+        Err("the controller writes without end".to_owned())
     }
 }

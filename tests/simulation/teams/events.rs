@@ -2,9 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use clap::Parser as _;
 use kube_embedded::FaultPlan;
-use solar_controller::cli::{Cli, Command, confirm_removal};
 
 use super::app::{ALL, App, Binding, CART, Mistake, SITES, Source, VERSIONS};
 use super::judge::gives_way;
@@ -12,6 +10,7 @@ use super::site::Link;
 use super::world::World;
 use crate::backup::Backup;
 use crate::fleet::{OWN_KINDS, USER_KINDS};
+use crate::person;
 use crate::story::api_rates;
 
 /// The seconds for which restored objects wait for the rest of the backup.
@@ -119,11 +118,7 @@ impl World {
 
     /// Runs `confirm-removal`. Returns whether it has succeeded.
     pub async fn confirm(&mut self, arguments: &[&str]) -> bool {
-        let line = [&["solar-controller", "confirm-removal"], arguments].concat();
-        let Command::ConfirmRemoval(args) = Cli::try_parse_from(line).unwrap().command else {
-            unreachable!()
-        };
-        let is_done = confirm_removal::execute(&args, &self.sim.client, |_| ()).await.is_ok();
+        let is_done = person::confirm_removal(&self.sim.client, arguments).await;
         if is_done {
             self.note(format!("confirm-removal {}", arguments.join(" ")));
         }

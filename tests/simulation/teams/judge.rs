@@ -74,9 +74,12 @@ impl Judge {
             if matches!(site.link, Link::Pinned(_)) {
                 continue;
             }
+            if app.keeps && matches!(event, Event::Uninstalled(..)) {
+                return Err(format!("{} has {event}, although its deletionPolicy is Keep", site.name));
+            }
             if intent.removable_until < Some(commit(workload)) {
                 return Err(format!(
-                    "{} has {event}, although nobody has unbound it for the whole delay: {intent:?}",
+                    "{} has {event}, although it was not unbound for the whole delay: {intent:?}",
                     site.name
                 ));
             }

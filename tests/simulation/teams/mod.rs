@@ -11,20 +11,22 @@ mod git;
 mod judge;
 mod platform;
 mod site;
+mod statuses;
 mod world;
 
 use crate::story::{in_system, on_own_thread, paused_runtime};
+use crate::trace::Keep;
 use world::World;
 
 /// The number of things that happen in a story before its ending.
 const STEPS: u32 = 10;
 
 /// Runs the story of `seed`. Returns what has happened, or the message of the failed check.
-pub fn run(seed: u64) -> Result<String, String> {
+pub fn run(seed: u64, keep: Keep) -> Result<String, String> {
     on_own_thread(seed, move || {
         let (runtime, mut steps_left) = (paused_runtime(), STEPS);
         let mut world = in_system(&runtime, async {
-            let mut world = World::new(seed).await;
+            let mut world = World::new(seed, keep).await;
             tell(&mut world, &mut steps_left).await;
             world
         });

@@ -13,9 +13,11 @@ use super::git::Git;
 use super::judge::{Apps, Judge, Verdict};
 use super::platform;
 use super::site::Site;
+use super::statuses::Statuses;
 use crate::scene::pass;
 use crate::story::install_crds;
 use crate::support::{self, Simulation};
+use crate::trace::Keep;
 use crate::weather::Weather;
 
 /// The seconds between two looks at git, the registry and the clusters.
@@ -38,6 +40,7 @@ pub struct World {
     pub lookups_fail: Arc<AtomicBool>,
     /// The second from which the controller has seen everything, and works without delay.
     pub calm_from: u64,
+    statuses: Statuses,
     seed: u64,
     clock: Arc<TokioClock>,
     commits: u64,
@@ -65,7 +68,7 @@ fn empty_server(clock: &Arc<TokioClock>, weather: &Arc<Mutex<Weather>>, seed: u6
 
 impl World {
     /// Starts a controller, and lets the clusters get the first commit.
-    pub async fn new(seed: u64) -> Self {
+    pub async fn new(seed: u64, keep: Keep) -> Self {
         let mut rng = fastrand::Rng::with_seed(seed);
         let clock = Arc::new(TokioClock::starting_at("2026-01-01T00:00:00Z".parse().unwrap()));
         let (weather, lookups_fail) = (Arc::default(), Arc::<AtomicBool>::default());
@@ -89,6 +92,7 @@ impl World {
             commits: 0,
             controller: "controller".to_owned(),
             looked: (0, 0),
+            statuses: Statuses::new(keep),
             rng,
             weather,
             lookups_fail,
@@ -102,6 +106,7 @@ impl World {
     }
 
     pub fn note(&mut self, what: impl std::fmt::Display) {
+        self.statuses.trace.line(format_args!("{what}"));
         self.log.push(format!("{:>5} s {what}", self.second));
     }
 
@@ -193,6 +198,7 @@ impl World {
             let version = self.sim.server.resource_version();
             if self.looked.0 != version || self.looked.1 + 60 <= self.second {
                 self.looked = (version, self.second);
+                self.statuses.look(&self.sim.server);
                 self.run_clusters();
             }
         }

@@ -38,6 +38,8 @@ pub struct Roster {
     handed: Arc<Handed>,
     /// Whether all Targets get the current content at once.
     is_for_all: bool,
+    /// Whether the Release has no stable revision yet.
+    is_first: bool,
     /// The Targets whose part in a batch has changed since the last update.
     moved: BTreeSet<ObjectName>,
     /// The Targets by stage, if the Release has valid stages.
@@ -149,6 +151,7 @@ impl Roster {
             .as_ref()
             .and_then(|it| it.state.as_ref())
             .filter(|it| it.phase == RolloutPhase::Staged);
+        self.is_first = open.is_some_and(|state| state.stable.is_empty());
         let basis = Basis {
             content: cache
                 .component_versions
@@ -218,7 +221,12 @@ impl Roster {
                 delivery.as_ref().and_then(|it| self.position(cache, target, it, stages.list[at].gate));
             (at, position.unwrap_or(Position::Unheard))
         });
-        self.place(&name, place);
+        if place.is_none() && self.is_first && !target.meta.terminating {
+            // It only refuses a first revision while it may take that. Otherwise it would join its stage again, without end.
+            self.stages.iter_mut().for_each(|members| members.set(&name, None));
+        } else {
+            self.place(&name, place);
+        }
         let wanted = self.basis.content.as_deref();
         let unheard = if has_report { Count::Installing } else { Count::Unknown };
         let count = is_member.then(|| delivery.as_ref().map_or(unheard, |it| it.count(wanted)));

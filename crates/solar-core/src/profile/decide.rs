@@ -103,6 +103,10 @@ pub fn decide(cache: &Cache, target: &ObjectName, watched: Option<&[Arc<str>]>) 
         let bindings = bound.take(profile, target);
         let cached = cache.targets.get(target);
         if profile.meta.terminating || !selects(profile, cached.map(AsRef::as_ref)) {
+            // A missing Target may be about to be restored.
+            if cached.is_some() {
+                steps.extend(adopt_restored(profile, &bindings));
+            }
             steps.extend(delete_owned(profile, bindings));
         } else {
             steps.extend(bind(cache, profile, target, bindings));
@@ -173,12 +177,40 @@ pub fn unbinds(profile: &CachedProfile) -> bool {
         })
 }
 
+/// Returns whether the status of `profile` has counted a binding. A restored Profile has no status, so until then nothing
+/// says whether its selector has ever matched.
+pub(super) fn has_counted(profile: &CachedProfile) -> bool {
+    profile.status.get().matched_targets > 0
+}
+
+/// Adopts the `bindings` without an owner, so that `profile` can delete them like its others. A Profile that was deleted
+/// after it had counted its bindings has given them up on purpose, as with `--cascade=orphan`.
+fn adopt_restored(profile: &CachedProfile, bindings: &[&Arc<CachedReleaseBinding>]) -> Vec<BindingStep> {
+    let restored = bindings.iter().filter(|it| it.controller.is_none() && !it.meta.terminating);
+    let restored = restored.filter(|_| !(profile.meta.terminating && has_counted(profile)));
+    restored
+        .map(|it| BindingStep::Adopt { profile: profile.meta.clone(), binding: it.meta.clone() })
+        .collect()
+}
+
+/// Returns whether the deleted `profile` has yet to adopt a restored binding. May scan all selectable Targets.
+pub fn has_restored(cache: &Cache, profile: &CachedProfile) -> bool {
+    let namespaces = scope(cache, &profile.meta.name.namespace).into_iter();
+    let mut targets = namespaces.flat_map(|namespace| cache.targets.by(&IndexKey::Namespace(namespace)));
+    !has_counted(profile)
+        && targets.any(|target| {
+            let name = &target.meta.name;
+            !adopt_restored(profile, &Bound::to(cache, name).take(profile, name)).is_empty()
+        })
+}
+
 /// Deletes the `bindings` that `profile` owns, unless its selector may be a mistake.
 fn delete_owned<'a>(
     profile: &'a CachedProfile,
     bindings: Vec<&'a Arc<CachedReleaseBinding>>,
 ) -> impl Iterator<Item = BindingStep> + use<'a> {
-    let may_delete = unbinds(profile);
+    let may_delete =
+        !bindings.is_empty() && unbinds(profile) && (profile.meta.terminating || has_counted(profile));
     let owned = bindings.into_iter().filter(move |binding| may_delete && binding.controller.is_some());
     owned.filter_map(|binding| delete(profile, binding))
 }

@@ -6,5 +6,5 @@ mod status;
 pub(crate) mod triggers;
 
 pub use cached::{CachedProfile, PROFILE, PROFILE_BINDINGS};
-pub use decide::{BindingStep, decide, may_adopt, over, scope, selects, unbinds};
+pub use decide::{BindingStep, decide, has_restored, may_adopt, over, scope, selects, unbinds};
 pub use status::{Refusals, follows_targets, status, unfinished};

@@ -9,7 +9,7 @@ use solar_api::conditions::{empty_selector, profile_ready as reason};
 use solar_api::names::RELEASE_REF_FINALIZER;
 
 use super::cached::CachedProfile;
-use super::decide::{Bound, bind, scope, selects, unbinds};
+use super::decide::{Bound, bind, has_counted, scope, selects, unbinds};
 use crate::cache::Cache;
 use crate::condition::{self, Wanted};
 use crate::delivery::cause::Cause;
@@ -183,10 +183,10 @@ fn wants_work(cache: &Cache, profile: &CachedProfile, target: &Arc<CachedTarget>
     selects(profile, Some(target)) && !bind(cache, profile, name, bindings()).is_empty()
 }
 
-/// Returns whether `profile` was edited and now selects none of the Targets, although some are bound.
+/// Returns whether `profile` was edited or restored, and now selects none of the Targets, although some are bound.
 fn selects_none(cache: &Cache, profile: &CachedProfile) -> bool {
     let name = &profile.meta.name;
-    let is_edited = !unbinds(profile);
+    let is_edited = !unbinds(profile) || !has_counted(profile);
     let is_bound = || cache.release_bindings.count(&IndexKey::Profile(name.clone())) > 0;
     let mut namespaces = scope(cache, &name.namespace).into_iter();
     let mut selects_in = |namespace| {

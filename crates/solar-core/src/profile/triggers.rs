@@ -2,6 +2,7 @@
 
 use solar_api::names::PROFILE_FINALIZER;
 
+use super::decide::has_counted;
 use crate::actor::ActorKind;
 use crate::cache::Cache;
 use crate::profile::{self, CachedProfile, PROFILE, PROFILE_BINDINGS};
@@ -33,6 +34,8 @@ impl Triggers for CachedProfile {
         }
         if is_edited || old.map(profile::unbinds) != new.map(profile::unbinds) {
             targets_of_profile(cache, profile, to);
+        } else if old.map(has_counted) != new.map(has_counted) {
+            bound_targets(cache, profile, to);
         }
     }
 }
@@ -51,6 +54,11 @@ pub(crate) fn targets_of_profile(cache: &Cache, profile: &CachedProfile, to: &mu
             add(to, PROFILE_BINDINGS, &target.meta.name);
         }
     }
+    bound_targets(cache, profile, to);
+}
+
+/// Adds the bindings of every Target that `profile` has bound.
+fn bound_targets(cache: &Cache, profile: &CachedProfile, to: &mut Affected) {
     for binding in cache.release_bindings.by(&IndexKey::Profile(profile.meta.name.clone())) {
         add(to, PROFILE_BINDINGS, &binding.target);
     }

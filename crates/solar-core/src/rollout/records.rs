@@ -27,15 +27,18 @@ pub struct Failures {
     pub(super) stages: BTreeMap<ObjectName, String>,
     /// The Targets that have waited for something else, with the end of that wait. Their deadlines run from then.
     pub(super) waits: BTreeMap<ObjectName, Option<Timestamp>>,
+    /// The Targets that were unfinished in the last decision; `None` before the first one.
+    pub(super) unfinished: Option<BTreeSet<ObjectName>>,
 }
 
 impl Failures {
     /// Adds the stored failures, and forgets those of another revision. Without stages, nothing depends on earlier ones.
     pub(super) fn load(&mut self, state: &RolloutStatus) {
         let of = (state.release_uid.clone(), state.revision.clone());
-        if self.of != of || state.phase != RolloutPhase::Staged {
-            let waits = if self.of == of { std::mem::take(&mut self.waits) } else { BTreeMap::new() };
-            *self = Self { of, waits, ..Self::default() };
+        if self.of != of {
+            *self = Self { of, ..Self::default() };
+        } else if state.phase != RolloutPhase::Staged {
+            self.stages.clear();
         }
         for record in &state.records {
             for name in &record.failed {

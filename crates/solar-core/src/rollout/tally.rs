@@ -25,7 +25,7 @@ pub(super) struct Tally<'a> {
     pub pending: BTreeSet<&'a ObjectName>,
     /// They include Targets that have left the stage since.
     pub failed: Vec<ObjectName>,
-    /// Those that cannot take the revision for a cause that says nothing about it. They count against `maxFailed`, but are
+    /// The Targets that cannot take the revision, through no fault of it. They count against `maxFailed`, but are
     /// not remembered, and never withdraw the revision.
     pub stopped: Vec<&'a ObjectName>,
     pub silent: Vec<(&'a ObjectName, &'static str)>,
@@ -75,6 +75,7 @@ impl<'a> Run<'a> {
             _ => true,
         });
         let batch_time = self.batch_time();
+        self.note_setbacks();
         for (stage, members) in stages.list.iter().zip(self.members) {
             for (name, position) in members.unfinished() {
                 let Position::Open(state, since) = position else { continue };
@@ -108,6 +109,18 @@ impl<'a> Run<'a> {
             }
         }
         self.failures.stages = failures;
+    }
+
+    /// Starts the deadline again for each Target that has just fallen behind. The Target's own time may be much earlier,
+    /// because of another Release.
+    fn note_setbacks(&mut self) {
+        let unfinished =
+            self.members.iter().flat_map(|members| &members.open).cloned().collect::<BTreeSet<_>>();
+        if let Some(before) = &self.failures.unfinished {
+            let behind = unfinished.difference(before).map(|name| (name.clone(), Some(self.now)));
+            self.failures.waits.extend(behind);
+        }
+        self.failures.unfinished = Some(unfinished);
     }
 
     /// Returns a sentence about a Target that counts as failed.

@@ -95,6 +95,23 @@ fn skipping(canary: Value, targets: &[&str]) -> Stages {
 }
 
 #[test]
+fn the_deadline_of_a_target_that_was_done_begins_when_it_falls_behind() {
+    let stages = plain(json!({ "deadline": "10m" }), json!({ "approval": "Manual" }));
+    let (mut state, mut failures) = (open(&stages), Failures::default());
+    for (second, fleet, expected) in [
+        (0, "w w", "Progressing"),
+        (1, "d w", "AwaitingApproval"),
+        (1_000, "p w", "AwaitingApproval"),
+        (1_599, "p w", "AwaitingApproval"),
+        (1_600, "p w", "BudgetExceeded"),
+    ] {
+        let decision = advance(&stages, state, &roster(fleet, at(second)), &mut failures, at(second));
+        assert_eq!(decision.condition.reason, expected, "{second} {fleet}");
+        state = decision.state.unwrap();
+    }
+}
+
+#[test]
 fn batches_follow_each_other_and_targets_that_are_done_take_no_place() {
     check(
         &plain(json!({}), json!({ "batchSize": "40%" })),

@@ -42,7 +42,7 @@ enum Progress {
 /// What keeps a workload, whatever its progress.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Obstacle {
-    /// A Release depends on it, or it gives way to one that is held.
+    /// A Release depends on it, or it gives way to a held Release.
     Needed,
     /// A binding may be meant for it.
     Doubt(Cause),
@@ -169,7 +169,7 @@ pub(super) fn delay_successors(
         let delay = || {
             let message =
                 format!("It replaces Release {}, unless a ReleaseBinding follows soon", last.release());
-            timers.delays(view, Missing::Release(last.name.clone())).then_some((Cause::Succeeds, message))
+            timers.delays(view, Missing::Predecessor(last.name.clone())).then_some((Cause::Succeeds, message))
         };
         // No binding can be meant for a Release that is gone, as after a rename.
         let exists = view.cache.releases.get(&last.release()).is_some_and(|it| !it.meta.terminating);
@@ -192,11 +192,11 @@ pub(super) fn delay_successors(
 /// Returns whether `successor` has been waiting for the name of the release `installed`. If it was bound in order to
 /// replace that one, its own binding is new, or has bound the installed release before.
 fn has_waited(view: &View<'_>, successor: &BoundRelease, installed: &InstalledRelease) -> bool {
-    // The binding may have bound the installed release until it was edited. One that has waited for the name was not
+    // The binding may have bound the installed release until it was edited. A binding that has waited for the name was not
     // accepted until now.
     let was_accepted = || {
         // While the delay runs, the condition is as young as the delay, whatever the clock says.
-        let is_delayed = view.memory.missing.contains_key(&Missing::Release(installed.name.clone()));
+        let is_delayed = view.memory.missing.contains_key(&Missing::Predecessor(installed.name.clone()));
         if successor.binding.meta.generation == 1 || is_delayed {
             return false;
         }
@@ -330,7 +330,9 @@ impl<'a> Departure<'a> {
                 Verdict::Unannounced => (!view.memory.is_preview).then_some(Cause::Leaving),
                 Verdict::Exceeded => Some(Cause::TooManyUninstalls),
                 Verdict::Wrong(why) => {
-                    message = Some(format!("{why}, so its workload stays: correct the field"));
+                    let confirm = format!("solar-controller confirm-removal {}", self.release);
+                    message =
+                        Some(format!("{why}, so its workload stays: correct the field, or run `{confirm}`"));
                     Some(Cause::WrongLimit)
                 }
             }
@@ -389,7 +391,7 @@ pub(super) fn leaving(release: &ObjectName) -> String {
     format!("Release {release} is being removed")
 }
 
-/// Holds each new workload that must not run beside one that stays for now.
+/// Holds each new workload that must not run beside a workload that stays for now.
 pub(super) fn exclude_rivals(view: &View<'_>, bound: &mut [Bound<'_>], departures: &Departures<'_>) {
     let unaccepted =
         bound.iter().filter(|it| it.accepted.is_none() && it.last.is_some()).map(|it| (it.release, None));

@@ -114,7 +114,7 @@ impl HoldReason {
         }
     }
 
-    /// Returns the reason of an item in the status. One that this version does not know counts as `Blocked`.
+    /// Returns the reason of an item in the status. An unknown reason counts as `Blocked`.
     pub fn of(held: &api::HeldRelease) -> Self {
         Self::ALL.into_iter().find(|reason| reason.as_str() == held.reason).unwrap_or(Self::Blocked)
     }
@@ -154,7 +154,7 @@ impl Cause {
 pub(super) struct Held {
     pub(super) release: ObjectName,
     pub(super) cause: Cause,
-    /// What is wrong, and what to do.
+    /// The cause and the remedy.
     pub(super) message: String,
     /// The identity of a workload that waits to be removed.
     pub(super) identity: Option<Arc<str>>,
@@ -173,7 +173,7 @@ pub(super) fn to_status(holds: &[Held]) -> Vec<api::HeldRelease> {
     holds.into_iter().enumerate().map(item).collect()
 }
 
-/// Returns the message of an item in the status, or one that follows from its reason.
+/// Returns the message of an item in the status, or else its reason.
 pub fn message_of(held: &api::HeldRelease) -> String {
     held.message.clone().unwrap_or_else(|| format!("{}; see the conditions of the Target", held.reason))
 }

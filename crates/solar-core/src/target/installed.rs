@@ -16,6 +16,7 @@ use super::held::{self, Cause, HoldReason};
 use super::next_chart::{NextChart, Wait};
 use super::owned::Owned;
 use super::releases::{BoundRelease, Releases};
+use super::status::is_about_one;
 use super::unaccepted::Standing;
 use super::view::View;
 use crate::condition::{self, Status, Wanted};
@@ -98,12 +99,9 @@ impl<'a> Comparison<'a> {
         if let Some(Wait::Names(hold)) = &self.next.wait {
             return Some(State::Stopped(hold.to_string().into()));
         }
-        // A workload that cannot leave also fails `BootstrapReady`, although the charts go on.
-        let is_about_one =
-            |message: &String| status.held.iter().any(|it| it.message.as_ref() == Some(message));
         let failed = status.conditions.iter().find(|it| match &*it.type_ {
             registry_resolved::TYPE => it.status != Status::True.as_str(),
-            bootstrap_ready::TYPE => it.reason == bootstrap_ready::FAILED && !is_about_one(&it.message),
+            bootstrap_ready::TYPE => it.reason == bootstrap_ready::FAILED && !is_about_one(status, it),
             _ => false,
         });
         failed.map(|it| State::Stopped(it.message.as_str().into()))

@@ -98,6 +98,6 @@ pub use predecessors::Predecessors;
 pub use preview::{Accepted, Preview, preview};
 pub use readiness::{Readiness, ReadinessCounts, since};
 pub use state::{REPEAT_AFTER, RecentAction, TargetState};
-pub use status::{failure, postponable};
+pub use status::{failure, has_current_chart, postponable};
 pub use task_spec::{OutdatedInput, bootstrap_task, release_task};
 pub use version::{known_version, latest_bootstrap, unused_version};

@@ -20,11 +20,23 @@ fn namespace_of(entry: &BootstrapRelease) -> Option<String> {
 }
 
 /// Returns a hold for each Release that contradicts another one. The value that the cluster has wins, or else the first.
+/// `held` are the entries of bound Releases that are not accepted.
 pub(super) fn contradictions(
     accepted: &[BoundRelease],
+    held: &[(&ObjectName, &InstalledRelease)],
     installed: &[InstalledRelease],
 ) -> Vec<(ObjectName, Hold)> {
+    let held = held.iter().map(|(release, installed)| (*release, installed.entry()));
+    let held: Vec<_> =
+        held.filter_map(|(release, entry)| Some((release, namespace_of(&entry)?, entry))).collect();
     let mut setters: BTreeMap<(&str, &String), Vec<(&ObjectName, &String)>> = BTreeMap::new();
+    for (release, namespace, entry) in &held {
+        for (key, value) in
+            entry.namespace_labels.iter().filter(|(key, _)| !entry.borrowed_labels.contains(key))
+        {
+            setters.entry((namespace, key)).or_default().push((release, value));
+        }
+    }
     for release in accepted.iter().map(|bound| &bound.release) {
         for (key, value) in &release.content.settings().helm.namespace_labels {
             setters
@@ -55,8 +67,7 @@ pub(super) fn contradictions(
     holds
 }
 
-/// Gives the `delivered` and the `held` entries of each namespace the same labels: those that the held ones had set, and over
-/// them those that the delivered ones set.
+/// Gives the `delivered` and the `held` entries of each namespace the same labels. The value of a delivered entry wins.
 pub(super) fn combine(delivered: &mut [&mut BootstrapRelease], held: &mut [&mut BootstrapRelease]) {
     for entry in &mut *held {
         for key in std::mem::take(&mut entry.borrowed_labels) {

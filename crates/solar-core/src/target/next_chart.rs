@@ -20,6 +20,7 @@ use crate::hash::PayloadHash;
 use crate::object::ObjectName;
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
+use crate::retry;
 
 /// What keeps a whole Target from making its next chart.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -106,7 +107,7 @@ pub(super) fn plan(
     let known = identities.iter().copied().chain(departures.all.iter().map(|it| &*it.entry.identity));
     new_records.extend(records::of_refusals(view, record, &known.collect()));
 
-    let holds = holds(view, stages, &bound, &departures.all, &unbound);
+    let holds = holds(view, stages, &bound, &departures.all, &unbound, &mut timers);
     let is_only_early = !bound.is_empty() && bound.iter().all(|it| it.outcome == Outcome::NotReached);
     let has_news = !(entries.delivered.is_empty() && going.is_empty() && new_records.is_empty());
     let wait = wait(view, owned, stages, (&bound, &staying), &entries, &mut timers)
@@ -159,6 +160,7 @@ fn holds(
     bound: &[Bound<'_>],
     departures: &[Departure<'_>],
     unbound: &[&InstalledRelease],
+    timers: &mut Timers,
 ) -> Vec<Held> {
     let of_bound = bound.iter().filter_map(|it| {
         let Outcome::Hold(cause, message) = &it.outcome else { return None };
@@ -172,6 +174,16 @@ fn holds(
         let (message, identity) = (departure::leaving(&release), Some(entry.identity.clone()));
         counts.then_some(Held { release, cause: Cause::Leaving, message, identity })
     });
+    // After a rebuild or a restore, no task shows the other Targets the records of the last chart.
+    let inherited = stages.record.removed().iter().filter(|_| !stages.record.is_own).filter_map(|it| {
+        let release = it.release().filter(|_| it.counts_at(view.now.as_second()))?;
+        if bound.iter().any(|other| *other.release == release) {
+            return None;
+        }
+        let message = format!("Release {release} was removed within the last hour");
+        timers.wake_after(retry::LONGEST);
+        Some(Held { release, cause: Cause::Leaving, message, identity: Some(it.identity().into()) })
+    });
     // The Release of a workload that a held one is to take over gets no changes either.
     let displaced = bound.iter().filter(|it| matches!(it.outcome, Outcome::Hold(..))).filter_map(|winner| {
         let mut others = stages.releases.unaccepted.iter().filter(|it| it.release != *winner.release);
@@ -179,11 +191,14 @@ fn holds(
         let message = departure::held_winner(winner.release);
         Some(Held { release: loser.release.clone(), cause: Cause::Needed, message, identity: None })
     });
-    of_bound
-        .chain(displaced)
-        .chain(departures.iter().filter_map(|it| it.held(view)))
-        .chain(unpushed)
-        .collect()
+    let of_departures = departures.iter().filter_map(|it| it.held(view));
+    let mut holds: Vec<Held> = of_bound.chain(displaced).chain(of_departures).chain(unpushed).collect();
+    for held in inherited {
+        if !holds.iter().any(|other| other.release == held.release) {
+            holds.push(held);
+        }
+    }
+    holds
 }
 
 /// Returns the workloads that leave or are replaced as soon as time has passed, each with whether it is kept.

@@ -26,7 +26,7 @@ pub(super) enum Outcome {
     Deliver(String),
     /// Its chart is on its way, and is worth waiting for.
     Await,
-    /// It keeps its last entry, or stays without one. With what is wrong and what to do.
+    /// It keeps its last entry, or stays without one. The text has the cause and the remedy.
     Hold(Cause, String),
     /// As `Hold`, because its first installation has not reached the Target.
     NotReached,
@@ -110,7 +110,8 @@ fn of(Facts { obstacle, chart, values, has_new_rules, is_patient }: Facts<'_>) -
 }
 
 fn held_back(hold: &Hold) -> (Cause, String) {
-    let is_own = !matches!(hold, Hold::Cycle(_) | Hold::Displaced { .. } | Hold::Annotation { .. });
+    // A conflict with another Release may be the fault of that one.
+    let is_own = matches!(hold, Hold::Namespace { .. } | Hold::Chart { .. } | Hold::HelmRelease { .. });
     (if is_own { Cause::HeldBack } else { Cause::Contradicts }, hold.to_string())
 }
 
@@ -201,7 +202,7 @@ pub(super) fn each<'a>(
     (all, left.into_iter().flatten().collect())
 }
 
-/// Holds the Releases that cannot go on without a held one: its dependents, and one that needs its unique name. `unbound`
+/// Holds the Releases that cannot go on without a held one: its dependents, and a Release that needs its unique name. `unbound`
 /// are the entries without a Release.
 pub(super) fn spread(
     view: &View<'_>,

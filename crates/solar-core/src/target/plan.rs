@@ -129,6 +129,8 @@ pub enum Question {
 pub enum Missing {
     /// The release with this unique name.
     Release(Arc<str>),
+    /// The binding of the release with this unique name, which another one is about to replace.
+    Predecessor(Arc<str>),
     /// The chart of this Release, which usually follows within seconds.
     Chart(ObjectName),
     /// The dependents of the unbound release with this unique name.

@@ -2,12 +2,13 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
-use solar_api::conditions::{installed, ready};
+use solar_api::conditions::{bootstrap_ready, installed, ready};
 
 use super::bootstrap_chart::{BootstrapState, Parts};
 use super::cached::CachedTarget;
 use super::chart::ChartProgress;
 use super::conditions::{self, ReleasesRendered};
+use super::held::HoldReason;
 use super::next_chart::NextChart;
 use super::owned::Owned;
 use super::plan::TargetStep;
@@ -58,6 +59,20 @@ pub fn failure(conditions: &[Condition]) -> Option<&Condition> {
         ready.status != Status::True.as_str() && !ready::HARMLESS.contains(&ready.reason.as_str())
     };
     condition::find(conditions, ready::TYPE).filter(is_failure)
+}
+
+/// Returns whether `chartURL` has all that the Target can deliver: it is ready, apart from the Releases that it holds.
+pub fn has_current_chart(status: &api::TargetStatus) -> bool {
+    let Some(ready) = condition::find(&status.conditions, ready::TYPE) else { return false };
+    let is_pushed = condition::find(&status.conditions, bootstrap_ready::TYPE)
+        .is_some_and(|it| it.status == Status::True.as_str() || is_about_one(status, it));
+    ready.status == Status::True.as_str()
+        || is_pushed && !status.held.is_empty() && ready.reason != ready::SUSPENDED
+}
+
+/// Returns whether `condition` only repeats why one workload cannot leave. The charts go on then.
+pub(super) fn is_about_one(status: &api::TargetStatus, condition: &Condition) -> bool {
+    status.held.iter().any(|it| it.message.as_ref() == Some(&condition.message))
 }
 
 /// Sets `Ready`, and what follows from it. `is_final`: a failed chart is not tried again by itself.
@@ -112,13 +127,45 @@ pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize>
 /// Returns the status of a suspended Target. Of its conditions, only `Ready` changes.
 pub(super) fn suspended(view: &View<'_>, next: &NextChart) -> api::TargetStatus {
     let mut status = view.target.status.get();
-    // The workloads that it will lose count against their limits on other Targets.
+    // The workloads that it will lose count against their limits on other Targets, and a fault stays a fault.
     status.held = held::to_status(&next.holds);
-    status.held.retain(|held| held.identity.is_some());
+    status.held.retain(|held| {
+        held.identity.is_some() || matches!(HoldReason::of(held), HoldReason::Faulty | HoldReason::Blocked)
+    });
     let message = format!(
         "The Target is suspended: remove the annotation {} to continue",
         api::names::SUSPEND_ANNOTATION
     );
     set_ready(view, &mut status, &Wanted::no(ready::TYPE, ready::SUSPENDED, message), false);
     status
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chart_is_current_if_only_held_releases_keep_its_target_from_being_ready() {
+        let (pushed, waits) = (Wanted::yes(bootstrap_ready::TYPE, "Ready", ""), |why| {
+            Wanted::no(bootstrap_ready::TYPE, "Waiting", why)
+        });
+        for (reason, bootstrap, holds, expected) in [
+            (ready::READY, pushed.clone(), false, true),
+            ("MissingDependencies", pushed.clone(), true, true),
+            ("MissingDependencies", pushed.clone(), false, false),
+            (ready::SUSPENDED, pushed, true, false),
+            ("MissingDependencies", waits("for charts"), true, false),
+            ("Failed", waits("held"), true, true),
+        ] {
+            let mut status = api::TargetStatus::default();
+            let own = if reason == ready::READY { Wanted::yes } else { Wanted::no };
+            for wanted in [own(ready::TYPE, reason, ""), bootstrap] {
+                condition::set(&mut status.conditions, &wanted, 1, jiff::Timestamp::UNIX_EPOCH);
+            }
+            status.held.extend(
+                holds.then(|| api::HeldRelease { message: Some("held".into()), ..Default::default() }),
+            );
+            assert_eq!(has_current_chart(&status), expected, "{status:?}");
+        }
+    }
 }

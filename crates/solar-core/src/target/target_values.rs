@@ -11,7 +11,7 @@ use crate::values;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Checked {
     Usable,
-    /// Says what is missing.
+    /// With the missing value.
     Unusable(String),
     /// The cache lacks the userdata, and the actor has not read it yet.
     Unknown,

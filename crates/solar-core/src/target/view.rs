@@ -34,7 +34,7 @@ impl View<'_> {
         self.options.watched.as_ref().is_none_or(|watched| watched.contains(namespace))
     }
 
-    /// Returns how much longer the next chart waits for `release`. It does not wait for one that it holds already.
+    /// Returns how much longer the next chart waits for `release`. It does not wait for a held Release.
     pub(super) fn patience(&self, release: &ObjectName) -> Option<Duration> {
         let left = PATIENCE.saturating_sub(self.missing_for(&Missing::Chart(release.clone())));
         Some(left).filter(|left| !left.is_zero() && self.target.hold_of(release).is_none())

@@ -53,7 +53,11 @@ pub(super) fn plan(view: &View<'_>, record: &Record, releases: &Releases) -> Wor
     for cycle in dependencies::cycles(accepted) {
         held_back.extend(cycle.iter().map(|release| (release.clone(), Hold::Cycle(cycle.clone()))));
     }
-    held_back.extend(namespace_labels::contradictions(accepted, record.entries()));
+    let held = releases.unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_)));
+    let held = held.filter_map(|it| {
+        Some((&it.release, record.entries().iter().find(|entry| *entry.repository == it.repository)?))
+    });
+    held_back.extend(namespace_labels::contradictions(accepted, &held.collect::<Vec<_>>(), record.entries()));
     let mut workloads = Workloads { assigned: Vec::new(), held_back, continued };
     for (bound, result) in accepted.iter().zip(assigned) {
         let release = &bound.release.meta.name;

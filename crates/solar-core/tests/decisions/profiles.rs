@@ -41,7 +41,7 @@ fn canary() -> api::Profile {
     condition::set(&mut conditions, &Wanted::yes("Ready", "Bound", ""), GENERATION, at(0));
     profile.status = Some(api::ProfileStatus {
         observed_generation: Some(GENERATION),
-        matched_targets: 0,
+        matched_targets: 1,
         conditions,
         cause: None,
     });
@@ -225,9 +225,51 @@ fn a_binding_without_an_owner_is_adopted_and_a_duplicate_deleted() {
     assert_eq!(orders(&cache, &berlin()), [format!("adopt {restored}")]);
     add(&mut cache, &made(&berlin(), "web"));
     assert_eq!(orders(&cache, &berlin()), [format!("delete {restored}")]);
-    // The binding is not adopted unless the Profile selects the Target. Nothing else connects them.
     cache.insert(a_target("edge", "berlin", "stable"));
-    assert_eq!(orders(&cache, &berlin()), [format!("delete {}", name_of(&berlin()))]);
+    assert_eq!(
+        orders(&cache, &berlin()),
+        [format!("adopt {restored}"), format!("delete {}", name_of(&berlin()))]
+    );
+}
+
+#[test]
+fn a_restored_profile_adopts_the_bindings_that_it_no_longer_wants() {
+    let restored = names::profile_binding("canary", "uid-before-the-restore", &berlin());
+    // Whether the Target exists, whether the Profile is being deleted, and the bindings that its status has counted.
+    for (exists, terminating, counted, adopts) in [
+        (true, false, 0, true),
+        (true, false, 1, true),
+        (true, true, 0, true),
+        (true, true, 1, false),
+        (false, false, 0, false),
+        (false, true, 0, false),
+    ] {
+        let (mut cache, mut profile) = (Cache::default(), CachedProfile::from(&canary()));
+        profile.meta.terminating = terminating;
+        edit(&mut profile.status, |status| status.matched_targets = counted);
+        cache.insert(profile.clone());
+        if exists {
+            cache.insert(a_target("edge", "berlin", "stable"));
+        }
+        add(&mut cache, &release_binding("edge", &restored, "berlin", "web"));
+        let expected = Vec::from_iter(adopts.then(|| format!("adopt {restored}")));
+        assert_eq!(orders(&cache, &berlin()), expected, "{exists} {terminating} {counted}");
+        if terminating {
+            assert_eq!(profile::has_restored(&cache, &profile), adopts, "{exists} {counted}");
+        }
+    }
+}
+
+#[test]
+fn a_restored_profile_with_a_typo_in_its_selector_unbinds_nothing() {
+    let (mut cache, mut profile) = (cache(), CachedProfile::from(&canary()));
+    edit(&mut profile.status, |status| status.matched_targets = 0);
+    cache.insert(profile.clone());
+    cache.insert(a_target("edge", "berlin", "stable"));
+    add(&mut cache, &made(&berlin(), "web"));
+    assert_eq!(orders(&cache, &berlin()), [""; 0]);
+    let status = profile::status(&cache, &profile, &Refusals::default(), at(1)).unwrap();
+    assert_eq!(condition::find(&status.conditions, "Ready").unwrap().reason, "NoTargetSelected");
 }
 
 #[test]
