@@ -15,6 +15,8 @@ use crate::story::api_rates;
 
 /// The seconds for which restored objects wait for the rest of the backup.
 const AFTER_RESTORE: u64 = 330;
+/// The seconds until a failed lookup is repeated.
+const NEXT_LOOKUP: u64 = 300;
 
 impl World {
     /// Lets one thing happen, and some time pass.
@@ -51,6 +53,9 @@ impl World {
             0 | 1 => {
                 let had_failed = self.lookups_fail.fetch_not(Ordering::Relaxed);
                 self.note(if had_failed { "lookups work" } else { "lookups fail" });
+                if had_failed {
+                    self.expect_delay(NEXT_LOOKUP);
+                }
             }
             2 => {
                 self.note("the API server fails");
