@@ -1,11 +1,10 @@
 //! The `index.yaml` of a Helm repository. It is read event by event, and only the entries of one chart are kept.
 
+mod json;
+
 use std::borrow::Cow;
-use std::collections::BTreeMap;
 
 use granit_parser::{Event, Parser};
-use serde::Deserialize;
-use serde_json::value::RawValue;
 
 use crate::{Invalid, MAX_DEPTH, invalid};
 
@@ -27,6 +26,12 @@ pub struct IndexEntry {
     pub url: String,
 }
 
+impl IndexEntry {
+    fn is_usable(&self) -> bool {
+        self.version.len() + self.digest.len() + self.url.len() <= MAX_ENTRY
+    }
+}
+
 /// Returns the versions of `chart` in an index, which is YAML or JSON.
 pub fn entries(index: &[u8], chart: &str) -> Result<Vec<IndexEntry>, Invalid> {
     let Ok(text) = str::from_utf8(index) else { return invalid("it is not UTF-8 text") };
@@ -35,41 +40,14 @@ pub fn entries(index: &[u8], chart: &str) -> Result<Vec<IndexEntry>, Invalid> {
         Some(b'<') => {
             return invalid("it is a web page, such as a login page: check the address and the credentials");
         }
-        Some(b'{') => of_json(text, chart)?,
+        Some(b'{') => json::entries(text, chart)?,
         _ => of_yaml(text, chart)?,
     };
     let Some(found) = found else { return invalid("it has no `entries`: check the address") };
     if found.len() > MAX_ENTRIES {
         return invalid(format!("it has more than {MAX_ENTRIES} versions of the chart"));
     }
-    let is_usable = |it: &IndexEntry| it.version.len() + it.digest.len() + it.url.len() <= MAX_ENTRY;
-    Ok(found.into_iter().filter(is_usable).collect())
-}
-
-fn of_json(text: &str, chart: &str) -> Result<Option<Vec<IndexEntry>>, Invalid> {
-    #[derive(Deserialize)]
-    struct Index<'a> {
-        #[serde(borrow)]
-        entries: Option<BTreeMap<String, &'a RawValue>>,
-    }
-    #[derive(Deserialize)]
-    struct Entry {
-        version: String,
-        digest: Option<String>,
-        urls: Option<Vec<String>>,
-    }
-    let broken = |error: serde_json::Error| Invalid(format!("it is not valid JSON in line {}", error.line()));
-    let Some(charts) = serde_json::from_str::<Index<'_>>(text).map_err(broken)?.entries else {
-        return Ok(None);
-    };
-    let listed: Vec<Entry> =
-        serde_json::from_str(charts.get(chart).map_or("[]", |it| it.get())).map_err(broken)?;
-    let entry = |Entry { version, digest, urls }| IndexEntry {
-        version,
-        digest: digest.unwrap_or_default(),
-        url: urls.into_iter().flatten().next().unwrap_or_default(),
-    };
-    Ok(Some(listed.into_iter().map(entry).collect()))
+    Ok(found.into_iter().filter(IndexEntry::is_usable).collect())
 }
 
 /// A collection that the parser is in.
@@ -149,6 +127,11 @@ mod tests {
             (r#"{"error":"denied"}"#, "no `entries`"),
             ("entries:\n  web: [{version: 1", "not valid YAML"),
             (&json[..40], "not valid JSON"),
+            (r#"{"entries":{"web":{}}}"#, "not valid JSON"),
+            (
+                &format!(r#"{{"entries":{{"web":[{}0]}}}}"#, r#"{"version":"1"},"#.repeat(20_001)),
+                "more than 20000",
+            ),
         ] {
             assert!(entries(text.as_bytes(), "web").unwrap_err().0.contains(said), "{text}");
         }

@@ -137,9 +137,12 @@ impl HelmChart<'_> {
                 shown(&url)
             )));
         }
-        let expected = format!("sha256:{}", entry.digest.trim_start_matches("sha256:").to_lowercase());
-        let expected: Digest =
-            expected.parse().map_err(|_| invalid("the index has no digest for its archive".to_owned()))?;
+        // An index need not have digests. The copy is pinned by its own in any case.
+        let listed = Some(entry.digest.trim_start_matches("sha256:")).filter(|digits| !digits.is_empty());
+        let expected = listed.map(|digits| format!("sha256:{}", digits.to_lowercase()).parse::<Digest>());
+        let expected = expected
+            .transpose()
+            .map_err(|_| invalid("the digest in the index is not a SHA-256".to_owned()))?;
 
         // Each host needs a Registry, and only gets the credentials of that one.
         let (host, path) = host::split_repository(&shown(&url));
@@ -156,7 +159,7 @@ impl HelmChart<'_> {
         let File::Content(archive, _) = download(&holder, &url, None, MAX_CHART).await? else {
             return Err(unavailable(format!("{} has no content", shown(&url))));
         };
-        if !expected.is_of(&archive) {
+        if let Some(expected) = expected.filter(|expected| !expected.is_of(&archive)) {
             let found = Digest::of(&archive);
             // An upload may still be in progress, so this is tried again.
             return Err(unavailable(format!(

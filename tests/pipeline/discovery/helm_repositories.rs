@@ -68,17 +68,48 @@ impl Web {
     }
 }
 
+/// Returns a controller that can reach the files of the `Web`, with one Target.
+fn scene() -> (Simulation, Arc<Web>) {
+    let ((server, store), web) = (test_servers(), Arc::new(Web::default()));
+    let mut sim = Simulation::over(server, store, options());
+    sim.server.fence("controller");
+    let registry = sim.store.client("second").wrap_transport(|inner| Arc::new(Hosts(web.clone(), inner)));
+    let epoch = sim.running.app.clock.wall();
+    sim.running = start_with(&sim.server, registry, options(), "second", Default::default(), epoch);
+    install_platform(&sim);
+    install_target(&sim, "edge", "charts");
+    (sim, web)
+}
+
+#[test]
+fn a_release_gets_the_version_that_helm_would_take_from_an_index_without_digests() {
+    for (range, listed, expected) in [
+        ("1.x", ["1.0.0", "1.0.1", "1.0.1"], "1.0.1"),
+        ("1.0.1", ["1.0.1", "1.0.1", "1.0.2"], "1.0.1"),
+        ("1.4.0+build.7", ["1.4.0+build.6", "1.4.0+build.7", "1.4.0+build.8"], "1.4.0+build.7"),
+    ] {
+        on_paused_time(move || async move {
+            let (sim, web) = scene();
+            sim.server
+                .install(object("Registry", "fleet", "helm", json!({ "hostname": "helm.example" })))
+                .unwrap();
+            let entries =
+                listed.map(|version| json!({ "version": version, "urls": [web.publish(version, "")] }));
+            web.put(INDEX, json!({ "entries": { "web": entries } }).to_string());
+            let chart = json!({ "url": "https://helm.example/Stable", "name": "web", "version": range });
+            let spec = json!({ "spec": { "chart": chart, "componentVersionRef": null } });
+            sim.patch("releases", "fleet", "web", spec).await;
+            pass(2 * SCAN).await;
+            let release = sim.server.get_object("Release", "fleet", "web").unwrap();
+            assert_eq!(release["status"]["chart"]["version"], expected, "{}", sim.describe());
+        });
+    }
+}
+
 #[test]
 fn the_highest_version_is_checked_copied_restored_and_deleted_when_nothing_needs_it() {
     on_paused_time(|| async {
-        let ((server, store), web) = (test_servers(), Arc::new(Web::default()));
-        let mut sim = Simulation::over(server, store, options());
-        sim.server.fence("controller");
-        let registry = sim.store.client("second").wrap_transport(|inner| Arc::new(Hosts(web.clone(), inner)));
-        let epoch = sim.running.app.clock.wall();
-        sim.running = start_with(&sim.server, registry, options(), "second", Default::default(), epoch);
-        install_platform(&sim);
-        install_target(&sim, "edge", "charts");
+        let (sim, web) = scene();
         let login = json!({
             "apiVersion": "v1", "kind": "Secret", "metadata": { "name": "helm", "namespace": "fleet" },
             "type": "kubernetes.io/basic-auth", "stringData": { "username": "a", "password": "b" },

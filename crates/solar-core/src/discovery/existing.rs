@@ -94,13 +94,13 @@ pub fn worth_reading(cache: &Cache, scope: &Scope, repository: &str, mut tags: V
     let is_followed =
         owner.is_none_or(|it| it.chart.as_ref().is_some_and(|chart| chart.component == *component));
     let existing = versions_at(cache, scope, repository, |_| true);
-    let known = existing.keys().map(|version| version.replace('+', "_"));
-    let (matching, _) = scope.select(repository, tags.iter().cloned().chain(known));
-    let lower: BTreeSet<_> = matching
-        .iter()
-        .skip(is_followed.into())
-        .filter(|tag| !existing.contains_key(&scope.version(tag)))
-        .collect();
+    let (inside, _) = scope.select(repository, tags.iter().cloned());
+    let listed: Vec<String> = inside.iter().map(|tag| scope.version(tag)).collect();
+    let all = listed.iter().chain(existing.keys()).map(String::as_str);
+    let best =
+        scope.range.as_ref().filter(|_| is_followed).and_then(|it| it.candidates(all).first().copied());
+    let is_needed = |version: &str| Some(version) == best || existing.contains_key(version);
+    let lower: BTreeSet<_> = inside.iter().filter(|tag| !is_needed(&scope.version(tag))).collect();
     tags.retain(|tag| !lower.contains(tag));
     tags
 }

@@ -1,6 +1,7 @@
 //! Versions in tags, and ranges of them, as Helm reads both.
 
 use std::cmp::Ordering;
+use std::collections::BTreeSet;
 
 use semver::{BuildMetadata, Prerelease, Version};
 
@@ -29,7 +30,11 @@ fn partial(text: &str, wildcards: &[&str]) -> Option<(Version, usize)> {
 
 /// A range of versions.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Range(Vec<Vec<Bound>>);
+pub struct Range {
+    alternatives: Vec<Vec<Bound>>,
+    /// The range as it was written.
+    text: String,
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Operator {
@@ -119,21 +124,53 @@ impl Range {
     pub fn parse(text: &str) -> Result<Self, String> {
         let wrong =
             || format!("{text:?} is not a range of versions: write it like 6.x, ^1.2.3 or >=1.2.0 <2.0.0");
-        text.split("||").map(bounds).collect::<Option<_>>().map(Self).ok_or_else(wrong)
+        let alternatives = text.split("||").map(bounds).collect::<Option<_>>().ok_or_else(wrong)?;
+        Ok(Self { alternatives, text: text.to_owned() })
     }
 
     /// Returns whether `version` is in the range. A pre-release needs a bound with a pre-release, such as `>=1.0.0-0`.
     pub fn contains(&self, version: &Version) -> bool {
-        self.0.iter().any(|bounds| {
+        self.alternatives.iter().any(|bounds| {
             (version.pre.is_empty() || bounds.iter().any(|bound| !bound.base.pre.is_empty()))
                 && bounds.iter().all(|bound| bound.allows(version))
         })
+    }
+
+    /// Returns the `listed` versions that Helm would take, the best first, and each once. A version that is listed exactly as
+    /// the range is written has no rivals, so `1.4.0+build.7` never moves to `1.4.0+build.8`.
+    pub fn candidates<'a>(&self, listed: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
+        let parsed = listed.into_iter().filter_map(|text| Some((version(text)?, text)));
+        let inside: BTreeSet<_> = parsed.filter(|(version, _)| self.contains(version)).collect();
+        let has_exact = inside.iter().any(|(_, text)| *text == self.text);
+        inside
+            .into_iter()
+            .rev()
+            .map(|(_, text)| text)
+            .filter(|text| !has_exact || *text == self.text)
+            .collect()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_exact_version_wins_and_a_duplicate_counts_once() {
+        for (range, listed, expected) in [
+            ("1.x", "1.0.0 1.0.1 2.0.0 1.0.1 latest", "1.0.1 1.0.0"),
+            ("1.0.1", "1.0.1 1.0.1", "1.0.1"),
+            ("1.4.0+build.7", "1.4.0+build.7 1.4.0+build.8", "1.4.0+build.7"),
+            ("1.4.0", "1.4.0+build.7 1.4.0 v1.4.0", "1.4.0"),
+            ("1.4.0", "1.4.0+build.7 1.4.0+build.8", "1.4.0+build.8 1.4.0+build.7"),
+            ("1.2", "1.2 1.2.5", "1.2"),
+            ("1.2", "1.2.0 1.2.5", "1.2.5 1.2.0"),
+            ("3.x", "1.0.0", ""),
+        ] {
+            let found = Range::parse(range).unwrap().candidates(listed.split(' '));
+            assert_eq!(found.join(" "), expected, "{range} in {listed}");
+        }
+    }
 
     /// `tests/consumers/helm.rs` compares many more with Helm itself.
     #[test]

@@ -166,7 +166,7 @@ pub struct Scope {
     pub source: Source,
     /// The time between scans; `None` if only webhooks cause them.
     pub interval: Option<Duration>,
-    range: Option<Range>,
+    pub(super) range: Option<Range>,
     /// Changes with the specs.
     pub(super) mark: String,
 }

@@ -1,5 +1,6 @@
 //! Chooses the version that `spec.chart` stands for, and finds the versions that nothing needs.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -18,15 +19,12 @@ use crate::protection::Protected;
 use crate::rollout;
 use crate::table::IndexKey;
 
-/// Returns the versions of `chart` in its range, the highest first.
+/// Returns the versions of `chart` that its range allows, the best first.
 pub fn matching<'a>(cache: &'a Cache, chart: &Chart) -> Vec<&'a Arc<CachedComponentVersion>> {
     let Ok(range) = Range::parse(&chart.source.version) else { return Vec::new() };
     let versions = cache.component_versions.by(&IndexKey::Component(chart.component.clone()));
-    let mut versions: Vec<_> = versions
-        .filter_map(|it| Some((discovery::version(&it.tag).filter(|it| range.contains(it))?, it)))
-        .collect();
-    versions.sort_by(|one, other| other.0.cmp(&one.0));
-    versions.into_iter().map(|(_, version)| version).collect()
+    let versions: BTreeMap<&str, _> = versions.map(|it| (&*it.tag, it)).collect();
+    range.candidates(versions.keys().copied()).into_iter().map(|tag| versions[tag]).collect()
 }
 
 /// Returns the state of the rollout after its last request. An undo edits the spec, too, and both must count together.
