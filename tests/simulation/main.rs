@@ -51,7 +51,7 @@ const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65, 100];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
 const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41, 2148];
 /// The same for the story of teams.
-const TEAM_SEEDS: &[u64] = &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248];
+const TEAM_SEEDS: &[u64] = &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248, 5290, 5937];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 

@@ -266,7 +266,10 @@ fn with_userdata(
     };
     let mut skipped = Vec::new();
     let (version, state) = free_version(view, owned, registry, &repository, input, version, &mut skipped);
-    if !record.precedes(version) && view.memory.given != Some(AssignedVersion { version, input }) {
+    // The registry may have later charts than the backup from which the tasks were restored.
+    let may_be_outdated = state.create && record.is_restored && view.memory.history.is_none();
+    let is_given = view.memory.given == Some(AssignedVersion { version, input });
+    if (may_be_outdated || !record.precedes(version)) && !is_given {
         return unknown(version - 1);
     }
     BootstrapState::Wanted(Box::new(Bootstrap {

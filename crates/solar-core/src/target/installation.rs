@@ -138,6 +138,8 @@ pub(super) struct Record {
     is_later: bool,
     /// Whether this Target object has made the newest chart. Otherwise it has not seen which Releases were unbound.
     pub(super) is_own: bool,
+    /// Whether it only comes from tasks that this Target object has not created.
+    pub(super) is_restored: bool,
 }
 
 impl Record {
@@ -149,15 +151,16 @@ impl Record {
         let complete = of_tasks.as_ref().filter(|installation| installation.is_complete());
         let up_to = complete.map(|it| it.version).max(known.map(|known| known.up_to)).unwrap_or(-1);
         let originals = tasks.iter().filter(|task| task.bootstrap.as_ref().is_some_and(|it| it.is_original));
-        let made = originals.filter_map(|task| version_of(task));
+        let made = originals.filter_map(|task| version_of(task)).max();
+        let is_restored = of_tasks.is_some() && made.is_none() && known.is_none();
         let expected = known.filter(|known| known.is_own).map(|known| known.up_to);
         // The status only names a chart once this object has decided about all its entries, unless it came from a backup.
         let status = view.target.status.get();
-        let is_restored =
+        let is_from_backup =
             status.conditions.iter().any(|it| it.last_transition_time.0.as_second() < view.target.created);
-        let url = status.chart_url.filter(|_| !is_restored);
+        let url = status.chart_url.filter(|_| !is_from_backup);
         let published = url.and_then(|url| layout::parse_bootstrap_tag(url.rsplit(':').next()?));
-        let own_up_to = made.chain(expected).chain(published).max().unwrap_or_default();
+        let own_up_to = made.max(expected).max(published).unwrap_or_default();
         let known = known.and_then(|known| known.installation.as_deref());
         let is_later = known.map(|it| it.version) > of_tasks.as_ref().map(|it| it.version);
         let installation = match (known, of_tasks) {
@@ -167,7 +170,7 @@ impl Record {
             (known, of_tasks) => of_tasks.or_else(|| known.cloned()),
         };
         let is_own = installation.as_ref().is_some_and(|it| (1..=own_up_to).contains(&it.version));
-        Self { installation, up_to, is_later, is_own }
+        Self { installation, up_to, is_later, is_own, is_restored }
     }
 
     /// Returns the workloads that the cluster may run.
