@@ -1,5 +1,5 @@
 //! Releases with `chart`, with CNCF Distribution and kube-apiserver: from a webhook to the canary's bootstrap chart, and
-//! the cost of a Helm repository with an index of 50 MB. Asserts nothing.
+//! the cost of a Helm repository with an index of 50 MB, or with one past a limit. Asserts nothing.
 #![allow(clippy::disallowed_methods, clippy::print_stdout, reason = "a measurement")]
 
 #[path = "../tests/support/components.rs"]
@@ -66,6 +66,29 @@ fn helm_repository() -> String {
             if stream.write_all(head.as_bytes()).and_then(|()| stream.write_all(body)).is_ok() {
                 SENT.fetch_add(body.len(), Relaxed);
             }
+        }
+    });
+    host
+}
+
+/// Serves an index that begins with `start` and repeats `item` up to `size` bytes, without announcing its length. Returns
+/// the host.
+fn long_index(start: &'static str, item: &'static str, size: usize) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let host = listener.local_addr().unwrap().to_string();
+    std::thread::spawn(move || {
+        let chunk = item.repeat((1 << 20) / item.len());
+        for mut stream in listener.incoming().flatten() {
+            BufReader::new(&stream)
+                .lines()
+                .map_while(Result::ok)
+                .take_while(|it| !it.is_empty())
+                .for_each(drop);
+            let parts = ["HTTP/1.1 200 -\r\nconnection: close\r\n\r\n", start].into_iter();
+            // The controller hangs up at its limit.
+            let _ = parts
+                .chain(std::iter::repeat_n(&*chunk, size >> 20))
+                .try_for_each(|it| stream.write_all(it.as_bytes()));
         }
     });
     host
@@ -161,4 +184,19 @@ fn main() {
     cluster.patch(&cluster.fleet(&format!("components/{}", component.as_str().unwrap())), &request);
     wait(|| UNCHANGED.load(Relaxed) > 0 || SENT.load(Relaxed) > sent);
     println!("the unchanged index: {} bytes", SENT.load(Relaxed) - sent);
+
+    for (name, size) in [("many-versions", 100 << 20), ("endless", usize::MAX)] {
+        let (host, began) = (long_index("entries:\n  big:\n", "  - version: 1.0.0\n", size), Instant::now());
+        create("Registry", "registries", name, json!({ "hostname": host, "plainHTTP": true }));
+        let chart = json!({ "url": format!("http://{host}"), "name": "big", "version": "1.x" });
+        create("Release", "releases", name, json!({ "chart": chart }));
+        let resolved = || cluster.condition(&format!("releases/{name}"), "ComponentVersionResolved");
+        wait(|| resolved().is_some_and(|it| it[1] == "LookupFailed" && it[2].contains("index.yaml")));
+        println!(
+            "{name}: refused after {:.1?}, with a peak of {} MiB: {}",
+            began.elapsed(),
+            peak(),
+            resolved().unwrap()[2]
+        );
+    }
 }

@@ -835,12 +835,44 @@ spec:
                   digest:
                     description: The digest by which clusters fetch it.
                     type: string
+                  lastLookupTime:
+                    description: >-
+                      When the last lookup ended. For an unchanged result, it is only renewed after
+                      an hour, or on request.
+                    format: date-time
+                    nullable: true
+                    type: string
                   range:
                     description: The value of `spec.chart.version` for which the version was chosen.
                     type: string
                   version:
                     description: The version of the chart.
                     type: string
+                  withdrawnVersions:
+                    description: >-
+                      The versions that were withdrawn. They stay withdrawn if `spec.rollout` is
+                      removed.
+                    items:
+                      description: >-
+                        A version of a chart that was withdrawn together with the revision that
+                        introduced it.
+                      properties:
+                        chart:
+                          description: Name of the chart.
+                          maxLength: 256
+                          type: string
+                        resumed:
+                          description: Whether a person has allowed it again.
+                          type: boolean
+                        version:
+                          description: The version.
+                          maxLength: 256
+                          type: string
+                      required:
+                      - chart
+                      - version
+                      type: object
+                    type: array
                 required:
                 - component
                 - componentVersion
@@ -852,7 +884,7 @@ spec:
                 default: []
                 description: |-
                   The conditions `Ready`, `ComponentVersionResolved`, `ValuesValid`, `SettingsValid`, `TargetsBound`, `RolledOut`,
-                  `Deliverable` and `Installed`.
+                  `Deliverable`, `Installed` and `Following`.
                 items:
                   properties:
                     lastTransitionTime:
@@ -928,6 +960,28 @@ spec:
                       handled.
                     nullable: true
                     type: string
+                  next:
+                    description: The revision of the spec, while it is being stored.
+                    nullable: true
+                    type: string
+                  passed:
+                    description: The stages that the last unfinished revisions have passed, the newest first.
+                    items:
+                      description: How far a revision had come when another one replaced it.
+                      properties:
+                        revision:
+                          description: The revision.
+                          type: string
+                        stages:
+                          description: The names of the stages that it has passed.
+                          items:
+                            type: string
+                          type: array
+                      required:
+                      - revision
+                      - stages
+                      type: object
+                    type: array
                   phase:
                     description: "`Staged`, `AtOnce` for the first revision and a return to the stable one, or `Complete`."
                     enum:
@@ -936,7 +990,7 @@ spec:
                     - Complete
                     type: string
                   previous:
-                    description: The stable revision before that.
+                    description: The revision that was stable before the stable one.
                     nullable: true
                     type: string
                   previousCursor:
@@ -1015,6 +1069,13 @@ spec:
                     items:
                       description: The number of Targets with one revision.
                       properties:
+                        pending:
+                          description: How many of these are still getting it.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          nullable: true
+                          type: integer
                         revision:
                           description: The revision.
                           type: string
@@ -1101,6 +1162,11 @@ spec:
                     format: date-time
                     nullable: true
                     type: string
+                  unproven:
+                    description: >-
+                      Whether the stable revision is the first one, and has passed no stages. It
+                      replaces no running workload.
+                    type: boolean
                   withdrawn:
                     description: The last revisions that were undone, the newest first.
                     items:
@@ -1108,6 +1174,21 @@ spec:
                         A revision that was undone. No Target keeps it, and it is only rolled out again
                         after `rollout resume`.
                       properties:
+                        blame:
+                          description: What the revision had changed.
+                          nullable: true
+                          properties:
+                            settings:
+                              default: false
+                              description: >-
+                                Whether it had values or settings that have passed no stage. No new version is
+                                rolled out with them.
+                              type: boolean
+                            version:
+                              default: false
+                              description: Whether it introduced the version of its chart. A range then skips that version.
+                              type: boolean
+                          type: object
                         cause:
                           description: Why it was withdrawn. Absent once the Release has had another content.
                           nullable: true
@@ -1116,11 +1197,38 @@ spec:
                           description: The revision.
                           type: string
                         to:
-                          description: The revision that its Targets get instead, if that is not the stable one.
+                          description: >-
+                            The revision that its Targets get instead, if it was stable or has passed their
+                            stage. By default the stable one.
                           nullable: true
                           type: string
                       required:
                       - revision
+                      type: object
+                    type: array
+                  withdrawnVersions:
+                    description: >-
+                      The versions of `spec.chart` that were withdrawn with a revision, the newest
+                      first.
+                    items:
+                      description: >-
+                        A version of a chart that was withdrawn together with the revision that
+                        introduced it.
+                      properties:
+                        chart:
+                          description: Name of the chart.
+                          maxLength: 256
+                          type: string
+                        resumed:
+                          description: Whether a person has allowed it again.
+                          type: boolean
+                        version:
+                          description: The version.
+                          maxLength: 256
+                          type: string
+                      required:
+                      - chart
+                      - version
                       type: object
                     type: array
                   withoutHealth:

@@ -92,6 +92,10 @@ spec:
                               items:
                                 type: string
                               type: array
+                            chart:
+                              description: "`NAME:VERSION` of the workload's chart, if its Release has `spec.chart`. No Release steps back from it by itself."
+                              nullable: true
+                              type: string
                             dependsOn:
                               description: The unique names of its dependencies.
                               items:
@@ -282,6 +286,31 @@ spec:
                               - release
                               - rules
                               type: object
+                            withdrawnVersions:
+                              description: >-
+                                The versions that were withdrawn from this workload. A Release that continues
+                                it does not choose them.
+                              items:
+                                description: >-
+                                  A version of a chart that was withdrawn together with the revision that
+                                  introduced it.
+                                properties:
+                                  chart:
+                                    description: Name of the chart.
+                                    maxLength: 256
+                                    type: string
+                                  resumed:
+                                    description: Whether a person has allowed it again.
+                                    type: boolean
+                                  version:
+                                    description: The version.
+                                    maxLength: 256
+                                    type: string
+                                required:
+                                - chart
+                                - version
+                                type: object
+                              type: array
                           required:
                           - digest
                           - repository

@@ -287,6 +287,27 @@ tests:
               runbook: solar-controller docs troubleshoot#a-pushed-version-does-not-appear
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-pushed-version-does-not-appear
 
+  - name: SolarReleaseNotFollowing
+    interval: 1m
+    input_series:
+      - series: solar_releases_not_following{namespace="solar-system", job="solar", pod="a", reason="VersionGone"}
+        values: 2x90
+      # A short outage.
+      - series: solar_releases_not_following{namespace="solar-system", job="solar", pod="a", reason="LookupFailing"}
+        values: 0x40 1x30 0x20
+    alert_rule_test:
+      - alertname: SolarReleaseNotFollowing
+        eval_time: 59m
+      - alertname: SolarReleaseNotFollowing
+        eval_time: 65m
+        exp_alerts:
+          - exp_labels: { severity: warning, namespace: solar-system, job: solar, reason: VersionGone }
+            exp_annotations:
+              summary: 'Releases have stopped following their ranges: VersionGone.'
+              description: 2 Releases do not get the highest version in their range. Their condition Following says why.
+              runbook: solar-controller docs troubleshoot#a-pushed-version-does-not-appear
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-pushed-version-does-not-appear
+
   - name: SolarCrdOutdated
     interval: 1m
     input_series:

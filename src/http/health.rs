@@ -10,10 +10,11 @@ use http_server::StatusCode;
 use metrics::gauge;
 use metrics_exporter_prometheus::PrometheusHandle;
 use solar_api::conditions::rolled_out;
-use solar_api::conditions::{discovered, ready};
+use solar_api::conditions::{discovered, following, ready};
 use solar_core::condition;
 use solar_core::condition::Status;
 use solar_core::discovery::COMPONENT_DISCOVERY;
+use solar_core::release::RELEASE;
 use solar_core::table::IndexKey;
 use solar_core::target::{Readiness, TARGET};
 use tokio::net::TcpListener;
@@ -74,6 +75,9 @@ pub fn update_gauges(app: &App) {
     if app.options.runs(COMPONENT_DISCOVERY) {
         count_failing_scans(app);
     }
+    if app.options.runs(RELEASE) {
+        count_stopped_releases(app);
+    }
     if let Some(schemas) = app.api.schemas() {
         gauge!("solar_outdated_crds").set(number(schemas.count_outdated()));
     }
@@ -106,6 +110,17 @@ fn count_failing_scans(app: &App) {
                 .is_some_and(|it| it.status == Status::False.as_str())
         });
         gauge!("solar_discovery_failures", "kind" => kind).set(number(failing.count()));
+    }
+}
+
+/// Sets the gauge of Releases that have stopped following their ranges.
+fn count_stopped_releases(app: &App) {
+    let cache = app.cache.read();
+    let problems = cache.releases.by(&IndexKey::Problem).flat_map(|release| release.status.get().conditions);
+    let reasons: Vec<_> = problems.filter(|it| it.type_ == following::TYPE).map(|it| it.reason).collect();
+    for reason in following::PROBLEMS {
+        let count = reasons.iter().filter(|it| it == reason).count();
+        gauge!("solar_releases_not_following", "reason" => *reason).set(number(count));
     }
 }
 

@@ -119,6 +119,7 @@ pub const FAMILIES: &[Family] = &[
         &["kind"],
         "Registries and Components whose Discovered condition is False. Processes with --discovery report it, also on standby.",
     ),
+    gauge("solar_releases_not_following", &["reason"], "Releases whose Following condition is False."),
     counter(
         "solar_discovery_versions_total",
         &["result"],

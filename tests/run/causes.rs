@@ -105,7 +105,7 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
 }
 
 /// The modules of `solar_api::conditions`, with an object that has the condition.
-const CONDITIONS: [(&str, &str, &str); 22] = [
+const CONDITIONS: [(&str, &str, &str); 23] = [
     ("accepted", "ReleaseBinding", "Accepted"),
     ("available", "ComponentVersion", "Available"),
     ("bootstrap_ready", "Target", "BootstrapReady"),
@@ -113,6 +113,7 @@ const CONDITIONS: [(&str, &str, &str); 22] = [
     ("component_version_resolved", "Release", "ComponentVersionResolved"),
     ("deliverable", "Release", "Deliverable"),
     ("discovered", "Component", "Discovered"),
+    ("following", "Release", "Following"),
     ("installed", "Target", "Installed"),
     ("oci_cleanup", "RenderArtifact", "OCICleanup"),
     ("profile_ready", "Profile", "Ready"),

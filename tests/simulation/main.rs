@@ -51,7 +51,10 @@ const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65, 100];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
 const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41, 2148];
 /// The same for the story of teams.
-const TEAM_SEEDS: &[u64] = &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248, 5290, 5937];
+const TEAM_SEEDS: &[u64] =
+    &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248, 5290, 5937, 8312, 8976, 9145, 9992];
+/// The same for the story of versions.
+const VERSION_SEEDS: &[u64] = &[0, 1];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 
@@ -64,6 +67,8 @@ enum Story {
     Fleet,
     Rollouts,
     Teams,
+    /// The story of teams, with ranges, publishers and undos.
+    Versions,
 }
 
 impl Story {
@@ -72,15 +77,19 @@ impl Story {
             Self::Fleet => "fleet",
             Self::Rollouts => "rollouts",
             Self::Teams => "teams",
+            Self::Versions => "versions",
         }
     }
 
     /// Returns the story in `STORY`, or all.
     fn selected() -> Vec<Self> {
         let wanted = std::env::var("STORY").unwrap_or_default();
-        let mut stories = vec![Self::Fleet, Self::Rollouts, Self::Teams];
+        let mut stories = vec![Self::Fleet, Self::Rollouts, Self::Teams, Self::Versions];
         stories.retain(|story| wanted.is_empty() || story.name() == wanted);
-        assert!(!stories.is_empty(), "there is no story {wanted}: set STORY to fleet, rollouts or teams");
+        assert!(
+            !stories.is_empty(),
+            "there is no story {wanted}: set STORY to fleet, rollouts, teams or versions"
+        );
         stories
     }
 
@@ -89,7 +98,7 @@ impl Story {
         match self {
             Self::Fleet => story::run(seed, keep).map(|report| format!("{:?}", report.summary)),
             Self::Rollouts => rollouts::run(seed),
-            Self::Teams => teams::run(seed, keep),
+            Self::Teams | Self::Versions => teams::run(seed, keep, self == Self::Versions),
         }
     }
 }
@@ -109,6 +118,12 @@ fn known_seeds_keep_the_promises_of_rollouts() {
 #[test]
 fn known_seeds_keep_the_mistakes_of_teams_small() {
     let failed = all(&[Story::Teams], TEAM_SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_follow_versions_and_undo_only_what_failed() {
+    let failed = all(&[Story::Versions], VERSION_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 

@@ -1,11 +1,33 @@
 //! The commands that a person runs during a story.
 
 use clap::Parser as _;
-use solar_controller::cli::{Cli, Command, confirm_removal};
+use serde_json::{Value, json};
+use solar_controller::cli::{Cli, Command, confirm_removal, plan, rollout};
+
+use crate::support::Simulation;
 
 /// Runs `confirm-removal`. Returns whether it has succeeded.
 pub async fn confirm_removal(client: &kube::Client, arguments: &[&str]) -> bool {
     let line = [&["solar-controller", "confirm-removal"], arguments].concat();
     let Command::ConfirmRemoval(args) = Cli::try_parse_from(line).unwrap().command else { unreachable!() };
     confirm_removal::execute(&args, client, |_| ()).await.is_ok()
+}
+
+/// Runs `rollout`. Returns what it has printed, or its error.
+pub async fn rollout(sim: &Simulation, arguments: &[&str]) -> Result<String, String> {
+    let line = [&["solar-controller", "rollout"], arguments].concat();
+    let Command::Rollout(command) = Cli::try_parse_from(line).unwrap().command else { unreachable!() };
+    let mut answer = String::new();
+    rollout::execute_with(&command, &sim.client, &sim.running.app.clock, |it| answer.push_str(it)).await?;
+    Ok(answer)
+}
+
+/// Runs `plan` for `objects`.
+pub async fn plan(sim: &Simulation, objects: &[Value]) -> plan::Plan {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, json!({ "apiVersion": "v1", "kind": "List", "items": objects }).to_string())
+        .unwrap();
+    let line = ["solar-controller", "plan", "-f", file.path().to_str().unwrap()];
+    let Command::Plan(args) = Cli::try_parse_from(line).unwrap().command else { unreachable!() };
+    plan::show(&args, &sim.client, &sim.running.app.clock).await.unwrap()
 }

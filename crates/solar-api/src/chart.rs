@@ -1,8 +1,10 @@
 //! The chart that a Release names by its address.
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::schema;
 use crate::shared::LocalReference;
 
 /// A Helm chart in an OCI registry or a Helm repository.
@@ -38,6 +40,27 @@ pub struct ChartStatus {
     pub version: String,
     /// The digest by which clusters fetch it.
     pub digest: String,
+    /// When the last lookup ended. For an unchanged result, it is only renewed after an hour, or on request.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub last_lookup_time: Option<Time>,
+    /// The versions that were withdrawn. They stay withdrawn if `spec.rollout` is removed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub withdrawn_versions: Vec<WithdrawnVersion>,
+}
+
+/// A version of a chart that was withdrawn together with the revision that introduced it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, KubeSchema)]
+pub struct WithdrawnVersion {
+    /// Name of the chart.
+    #[schemars(length(max = 256))]
+    pub chart: String,
+    /// The version.
+    #[schemars(length(max = 256))]
+    pub version: String,
+    /// Whether a person has allowed it again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub resumed: bool,
 }
 
 /// A chart in a Helm repository with an `index.yaml`.

@@ -414,6 +414,24 @@ pub mod component_version_resolved {
     pub const LOOKUP_FAILED: &str = "LookupFailed";
 }
 
+/// `Following` of a Release with `spec.chart` that has a version. It does not affect `Ready`.
+pub mod following {
+    /// The condition's type.
+    pub const TYPE: &str = "Following";
+    /// The Release has the highest version in its range.
+    pub const HIGHEST_MATCH: &str = "HighestMatch";
+    /// The last lookup has failed.
+    pub const LOOKUP_FAILING: &str = "LookupFailing";
+    /// The highest match cannot be used.
+    pub const VERSION_UNUSABLE: &str = "VersionUnusable";
+    /// The repository no longer lists the version of the Release.
+    pub const VERSION_GONE: &str = "VersionGone";
+    /// The highest match is withdrawn, or would be rolled out with withdrawn values.
+    pub const VERSION_SKIPPED: &str = "VersionSkipped";
+    /// The reasons for which it is False.
+    pub const PROBLEMS: &[&str] = &[LOOKUP_FAILING, VERSION_UNUSABLE, VERSION_GONE, VERSION_SKIPPED];
+}
+
 /// `TargetsBound` of a Release with `spec.targetSelector`. It also has the reasons of [`profile_ready`].
 pub mod targets_bound {
     /// The condition's type.

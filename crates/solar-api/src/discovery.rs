@@ -51,6 +51,15 @@ pub struct DiscoveryStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 20))]
     pub skipped_versions: Vec<SkippedVersion>,
+    /// For the chart of a Release: the versions in the range that have a ComponentVersion, and are no longer listed.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gone_versions: Vec<String>,
+    /// If no tag is in the range: a sentence about the other tags.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub other_tags: Option<String>,
+    /// For the chart of a Release: the last value of the annotation `reconcile` that a scan has answered.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last_request: Option<String>,
 }
 
 /// A version that has no ComponentVersion.

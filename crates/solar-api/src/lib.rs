@@ -36,7 +36,7 @@ mod yaml;
 pub mod conditions;
 pub mod names;
 
-pub use chart::{ChartSource, ChartStatus, HelmRepository};
+pub use chart::{ChartSource, ChartStatus, HelmRepository, WithdrawnVersion};
 pub use component::{Component, ComponentPackage, ComponentSpec, ComponentStatus};
 pub use component_version::{
     ComponentVersion, ComponentVersionSpec, ComponentVersionStatus, Entrypoint, EntrypointType, HelmResource,
@@ -68,7 +68,8 @@ pub use render_task::{
 };
 pub use rollout::{Approval, FirstInstall, Gate, Rollout, Stage, StageApproval, TargetSkip, Window};
 pub use rollout_status::{
-    RevisionCount, RolloutPhase, RolloutStatus, StagePhase, StageRecord, StageStatus, Withdrawal,
+    Blame, PassedStages, RevisionCount, RolloutPhase, RolloutStatus, StagePhase, StageRecord, StageStatus,
+    Withdrawal,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 pub use target::{HeldRelease, Target, TargetSpec, TargetStatus};

@@ -354,6 +354,12 @@ pub struct BootstrapRelease {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32))]
     pub max_uninstalls: Option<String>,
+    /// `NAME:VERSION` of the workload's chart, if its Release has `spec.chart`. No Release steps back from it by itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chart: Option<String>,
+    /// The versions that were withdrawn from this workload. A Release that continues it does not choose them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub withdrawn_versions: Vec<crate::WithdrawnVersion>,
     /// Whether the entry comes from a chart that this Target object did not push, and its Release has not been bound since.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inherited: bool,

@@ -5,6 +5,7 @@ use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::chart::WithdrawnVersion;
 use crate::schema;
 
 /// How the Targets get the current revision.
@@ -30,7 +31,13 @@ pub struct RolloutStatus {
     /// The last revision that has passed all stages. New Targets get it until their batch starts. Empty during a staged
     /// first installation.
     pub stable: String,
-    /// The stable revision before that.
+    /// Whether the stable revision is the first one, and has passed no stages. It replaces no running workload.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unproven: bool,
+    /// The revision of the spec, while it is being stored.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub next: Option<String>,
+    /// The revision that was stable before the stable one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub previous: Option<String>,
     /// The last few stable revisions before that, the newest first.
@@ -89,6 +96,12 @@ pub struct RolloutStatus {
     /// The last revisions that were undone, the newest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub withdrawn: Vec<Withdrawal>,
+    /// The versions of `spec.chart` that were withdrawn with a revision, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub withdrawn_versions: Vec<WithdrawnVersion>,
+    /// The stages that the last unfinished revisions have passed, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub passed: Vec<PassedStages>,
     /// The id of the last request from `rollout undo` or `rollout resume` that was handled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_request: Option<String>,
@@ -141,12 +154,35 @@ pub enum StagePhase {
 pub struct Withdrawal {
     /// The revision.
     pub revision: String,
-    /// The revision that its Targets get instead, if that is not the stable one.
+    /// The revision that its Targets get instead, if it was stable or has passed their stage. By default the stable one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
     /// Why it was withdrawn. Absent once the Release has had another content.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cause: Option<String>,
+    /// What the revision had changed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blame: Option<Blame>,
+}
+
+/// What a withdrawn revision had changed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct Blame {
+    /// Whether it introduced the version of its chart. A range then skips that version.
+    #[serde(default)]
+    pub version: bool,
+    /// Whether it had values or settings that have passed no stage. No new version is rolled out with them.
+    #[serde(default)]
+    pub settings: bool,
+}
+
+/// How far a revision had come when another one replaced it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct PassedStages {
+    /// The revision.
+    pub revision: String,
+    /// The names of the stages that it has passed.
+    pub stages: Vec<String>,
 }
 
 /// The number of Targets with one revision.
@@ -156,6 +192,9 @@ pub struct RevisionCount {
     pub revision: String,
     /// The Targets that have it, or are getting it.
     pub targets: i32,
+    /// How many of these are still getting it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pending: Option<i32>,
 }
 
 /// The Targets of a stage. Those that are skipped, or wait for their batch, only count in `total`.

@@ -238,6 +238,16 @@ impl<T: Pack> Pack for Option<T> {
     }
 }
 
+impl Pack for bool {
+    fn write(&self, to: &mut Vec<u8>) {
+        u64::from(*self).write(to);
+    }
+
+    fn read(from: &mut &[u8]) -> Option<Self> {
+        u64::read(from).map(|number| number != 0)
+    }
+}
+
 impl<T: Pack> Pack for Vec<T> {
     fn write(&self, to: &mut Vec<u8>) {
         (self.len() as u64).write(to);
@@ -286,15 +296,18 @@ pack_fields! {
     api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held }
     api::HeldRelease { release, reason, message, identity }
     api::ReleaseStatus { observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout }
-    api::ChartStatus { component, range, component_version, version, digest }
+    api::ChartStatus { component, range, component_version, version, digest, last_lookup_time, withdrawn_versions }
+    api::WithdrawnVersion { chart, version, resumed }
     api::RolloutStatus {
         phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
         report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,
-        withdrawn, last_request, revisions, without_health
+        withdrawn, withdrawn_versions, passed, last_request, revisions, without_health, unproven, next
     }
     api::StageRecord { name, phase, targets, failed, start_time, pass_time }
-    api::Withdrawal { revision, to, cause }
-    api::RevisionCount { revision, targets }
+    api::Withdrawal { revision, to, cause, blame }
+    api::Blame { version, settings }
+    api::PassedStages { revision, stages }
+    api::RevisionCount { revision, targets, pending }
     api::StageStatus { name, total, done, pending, failed, silent }
     api::TargetCounts { installed, installing, failed, unknown }
     api::ComponentVersionStatus { observed_generation, conditions, descriptor_missing_since, observed_recheck }

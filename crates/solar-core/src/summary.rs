@@ -8,7 +8,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use solar_api::conditions::{
     FAILED, HARMLESS, REQUIRED, STALLED, accepted, available, chart_available, deletion_blocked, deliverable,
-    discovered, oci_cleanup, ready, release_resolved, render_task, summary,
+    discovered, following, oci_cleanup, ready, release_resolved, render_task, summary,
 };
 
 use crate::condition::{self, Status, Wanted};
@@ -84,7 +84,9 @@ pub fn has_problem(conditions: &[Condition]) -> bool {
         || [oci_cleanup::TYPE, chart_available::TYPE]
             .iter()
             .any(|it| condition::find(conditions, it).is_some())
-        || condition::find(conditions, discovered::TYPE).is_some_and(|it| it.status == Status::False.as_str())
+        || [discovered::TYPE, following::TYPE]
+            .iter()
+            .any(|it| condition::find(conditions, it).is_some_and(|it| it.status == Status::False.as_str()))
 }
 
 /// Returns the generation that `Ready` describes.

@@ -92,6 +92,8 @@ pub enum IndexKey {
     AwaitsConfirmation,
     /// RenderTasks of bootstrap charts with a recent record that this Release was uninstalled without a confirmation.
     Uninstalled(ObjectName),
+    /// Releases that depend on the workload with this unique name.
+    DependsOn(Arc<str>),
     /// Releases with `spec.rollout`.
     Staged,
     /// Objects whose conditions report a problem. Every kind has this key.

@@ -2,9 +2,9 @@
 
 use serde::Serialize;
 use solar_api::conditions::{
-    accepted, available, bootstrap_ready, component_version_resolved, deliverable, discovered, installed,
-    oci_cleanup, ready, registry_resolved, release_resolved, releases_rendered, releases_resolved, removing,
-    render_task, report_problem, rolled_out, target_resolved, values_valid,
+    accepted, available, bootstrap_ready, component_version_resolved, deliverable, discovered, following,
+    installed, oci_cleanup, ready, registry_resolved, release_resolved, releases_rendered, releases_resolved,
+    removing, render_task, report_problem, rolled_out, target_resolved, values_valid,
 };
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::object::ObjectName;
@@ -229,6 +229,7 @@ fn page(kind: &str, type_: &str) -> &'static str {
         (_, release_resolved::TYPE) => "bindings#releaseresolved-of-a-releasebinding",
         (_, accepted::TYPE) => "bindings#accepted-of-a-releasebinding",
         (_, deliverable::TYPE) => "release#deliverable",
+        (_, following::TYPE) => "release#following",
         (_, values_valid::TYPE) => "release#valuesvalid",
         (_, component_version_resolved::TYPE) | ("Release", _) => "release#conditions",
         (_, available::TYPE) | ("ComponentVersion", _) => "componentversion#conditions",

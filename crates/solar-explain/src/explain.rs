@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{
-    STALLED, chart_available, deletion_blocked, discovered, installed, oci_cleanup, registry_resolved,
-    releases_rendered, removing, render_task as task_reason, report_problem, summary,
+    STALLED, chart_available, deletion_blocked, discovered, following, installed, oci_cleanup,
+    registry_resolved, releases_rendered, removing, render_task as task_reason, report_problem, summary,
 };
 use solar_core::cache::Cache;
 use solar_core::condition;
@@ -19,7 +19,7 @@ use solar_core::target::CachedTarget;
 
 use crate::cause::{Cause, Explanation, Object, Step};
 use crate::fleet::Phase;
-use crate::references::{needs, registry_bindings};
+use crate::references::{discoverers, needs, registry_bindings};
 
 /// The reason of the event about an [`Unwritten`] status.
 pub const STATUS_NOT_WRITTEN: &str = "StatusNotWritten";
@@ -104,9 +104,11 @@ fn reported(object: &Object, state: &str, cause: Cause, condition: &Condition) -
 fn unready(conditions: &[Condition]) -> Option<&Condition> {
     let mut wrong = conditions.iter().filter(|it| it.status != "True" && it.type_ != summary::READY);
     match condition::find(conditions, summary::READY) {
-        // A Registry is ready for charts although its scans fail, and a version although its copy is lost.
+        // A Registry is ready for charts although its scans fail, a version although its copy is lost, and a Release although
+        // it gets no updates.
         Some(ready) if ready.status == "True" => wrong.find(|it| {
-            [discovered::TYPE, chart_available::TYPE].contains(&&*it.type_) && it.status == "False"
+            [discovered::TYPE, chart_available::TYPE, following::TYPE].contains(&&*it.type_)
+                && it.status == "False"
         }),
         Some(ready) => wrong.find(|it| it.reason == ready.reason).or(Some(ready)),
         None => wrong.find(|it| it.type_ != installed::TYPE),
@@ -317,7 +319,22 @@ impl<'a> Facts<'a> {
             return None;
         }
         let conditions = self.get(&object)?.conditions();
-        Some(reported(&object, "is not ready", cause, unready(&conditions).unwrap_or(ready)))
+        let scan = self.failed_discovery(&cause);
+        Some(reported(&object, "is not ready", cause, unready(&conditions).unwrap_or(ready)).then(scan))
+    }
+
+    /// Explains the Component that should have discovered a missing ComponentVersion.
+    fn failed_discovery(self, cause: &Cause) -> Option<Explanation> {
+        let Cause::Missing(version) = cause else { return None };
+        let fails = |it: &Object| {
+            let conditions = self.get(it).map(CachedObject::conditions);
+            conditions.is_some_and(|all| {
+                condition::find(&all, discovered::TYPE).is_some_and(|it| it.status == "False")
+            })
+        };
+        // Asking whether an object is missing also has it read.
+        let mut components = discoverers(version).into_iter().filter(|it| !(self.is_missing)(it));
+        explain(self, &components.find(fails)?)
     }
 
     /// Returns the object or grant that a reference of `object` lacks.
@@ -356,13 +373,18 @@ impl<'a> Facts<'a> {
         let conditions = cached.conditions();
         let ready = unready(&conditions)?;
         let cause = match plain(Phase::of(object.kind, ready)) {
-            Cause::Condition if ready.type_ == discovered::TYPE => Cause::Condition,
+            Cause::Condition if [discovered::TYPE, following::TYPE].contains(&&*ready.type_) => {
+                Cause::Condition
+            }
             Cause::Condition => self.lack(object).or_else(|| self.stored(object)).unwrap_or(Cause::Condition),
             cause => cause,
         };
         let own = reported(object, &format!("is not ready: {}", ready.reason), cause, ready);
         if let Some(unreadable) = self.unreadable_among([object.clone()]) {
             return Some(own.then(Some(unreadable)));
+        }
+        if let Some(scan) = self.failed_discovery(&own.cause) {
+            return Some(own.then(Some(scan)));
         }
         if own.cause.shared().is_some() || STALLED.contains(&&*ready.reason) {
             return Some(own);

@@ -4,6 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::source;
+use solar_core::release::shorthand;
 use solar_core::table::IndexKey;
 use solar_core::{names, registry, registry_binding};
 
@@ -28,9 +29,8 @@ pub(crate) fn needs(cache: &Cache, Object { kind, name }: &Object) -> Vec<Object
         IndexKey::Target(_) if *kind == "Target" => None,
         // A Component does not need its owner, and a Release says itself why its chart has no version.
         IndexKey::Release(_) if *kind == "Component" => None,
-        IndexKey::ComponentVersion(version)
-            if *kind == "Release"
-                && cache.releases.get(name)?.chart.as_ref().is_some_and(|it| it.component == *version) =>
+        IndexKey::ComponentVersion(_)
+            if *kind == "Release" && cache.releases.get(name)?.version().is_none() =>
         {
             None
         }
@@ -50,6 +50,29 @@ pub(crate) fn needs(cache: &Cache, Object { kind, name }: &Object) -> Vec<Object
         key => referred(key),
     };
     keys.iter().filter_map(needed).collect()
+}
+
+/// Returns the Components whose discovery would give a ComponentVersion the name of `version`.
+pub(crate) fn discoverers(Object { kind, name }: &Object) -> Vec<Object> {
+    let is_version =
+        |rest: &str| rest.trim_start_matches('v').starts_with(|first: char| first.is_ascii_digit());
+    let ends = name.name.match_indices('-').map(|(at, _)| at).filter(|at| is_version(&name.name[at + 1..]));
+    let components = ends.map(|at| Object::new("Component", &name.sibling(&name.name[..at])));
+    components.filter(|_| *kind == "ComponentVersion").take(3).collect()
+}
+
+/// Returns whether a Release stands for `object`, and reports its problems in the terms of its own fields.
+pub(crate) fn is_generated(cache: &Cache, Object { kind, name }: &Object) -> bool {
+    let owner = match *kind {
+        "Component" => cache.components.get(name).and_then(|it| Some(&it.release.as_ref()?.0)),
+        "Profile" => {
+            cache.profiles.get(name).map(|it| &it.release).filter(|it| shorthand::profile_name(it) == *name)
+        }
+        _ => None,
+    };
+    let is_deleted =
+        cache.table(kind).and_then(|table| table.get(name)).is_some_and(|it| it.meta().terminating);
+    !is_deleted && owner.is_some_and(|release| cache.releases.get(release).is_some())
 }
 
 /// Returns the RegistryBindings that name or may select `target`.

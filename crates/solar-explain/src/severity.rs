@@ -2,8 +2,8 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::conditions::{
-    accepted, available, deletion_blocked, discovered, installed, ready, releases_resolved, removing,
-    render_task, rolled_out, summary,
+    accepted, available, deletion_blocked, discovered, following, installed, ready, releases_resolved,
+    removing, render_task, rolled_out, summary,
 };
 
 use crate::fleet::Phase;
@@ -26,7 +26,7 @@ impl Phase {
             // It sums up Targets, which have conditions of their own.
             (installed::TYPE, ..) if kind == "Release" => Self::Ready,
             (.., installed::SILENT) => Self::Silent,
-            (.., ready::SUSPENDED | releases_resolved::NO_RELEASE_BINDINGS)
+            (.., ready::SUSPENDED | releases_resolved::NO_RELEASE_BINDINGS | following::VERSION_SKIPPED)
             | (.., rolled_out::AWAITING_APPROVAL | rolled_out::PAUSED | rolled_out::OUTSIDE_WINDOW) => {
                 Self::Idle
             }

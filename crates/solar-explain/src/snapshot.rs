@@ -188,7 +188,8 @@ impl Snapshot {
             let found =
                 table.by(&IndexKey::Problem).chain(table.by(&IndexKey::Staged)).map(|it| &it.meta().name);
             let names: BTreeSet<_> = found.chain(self.cache.unreadable.names(kind)).collect();
-            objects.extend(names.into_iter().map(|name| Object::new(kind, name)));
+            let found = names.into_iter().map(|name| Object::new(kind, name));
+            objects.extend(found.filter(|it| !crate::references::is_generated(&self.cache, it)));
         }
         // Without reports, a person has to confirm a removal.
         let unconfirmed = self

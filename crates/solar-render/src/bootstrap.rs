@@ -23,8 +23,9 @@ const TEMPLATES: [(&str, &str); 5] = [
 ];
 
 /// The fields of an entry that the chart contains as JSON text. The templates read some, and later charts copy all.
-const SETTINGS: [&str; 9] = [
+const SETTINGS: [&str; 11] = [
     "borrowedLabels",
+    "chart",
     "dependsOn",
     "formerDependents",
     "inherited",
@@ -33,6 +34,7 @@ const SETTINGS: [&str; 9] = [
     "namespaceLabels",
     "removal",
     "targetValues",
+    "withdrawnVersions",
 ];
 
 /// Renders the chart that installs the release charts of a Target.

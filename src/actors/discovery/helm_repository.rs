@@ -3,22 +3,25 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 
+use bytes::Bytes;
 use component_model::index::{self, IndexEntry, MAX_INDEX};
 use component_model::{ChartMetadata, MAX_CHART, PackagedChart};
-use oci_registry::{Artifact, Digest, File, OciErrorKind};
-use solar_api::HelmRepository;
+use oci_registry::{Artifact, Digest, File, OciErrorKind, Reference, chart_layer};
+use serde_json::json;
+use solar_api::{ComponentVersion, HelmRepository};
 use solar_core::component::package::Destination;
 use solar_core::component_version::{CachedComponentVersion, ChartCopy};
 use solar_core::discovery::SkipReason::{InvalidChart, Unavailable};
 use solar_core::discovery::{self, Outcome, Skip};
 use solar_core::object::ObjectName;
-use solar_core::registry::serving;
+use solar_core::registry::{CachedRegistry, serving};
 use solar_core::{host, layout};
 use url::Url;
 
 use super::objects::{self, Found};
 use super::source::{Repository, unavailable};
 use super::{copies, package};
+use crate::adapters::kubernetes::Expect;
 
 /// The entries of one chart, as the last download has shown them.
 #[derive(Debug)]
@@ -77,8 +80,7 @@ impl HelmChart<'_> {
         let Some(existing) = existing else {
             let registry =
                 discovery::copy_target(&app.cache.read(), source.registry, self.spec).map_err(unavailable)?;
-            let path = layout::component_repository(&self.component.namespace, &self.component.name);
-            let to = &Destination { repository: registry.repository(&path), registry };
+            let to = &self.destination(registry);
             let create = source.within_budget(version, |source| async move {
                 let (artifact, metadata) = self.fetch(&source, version).await?;
                 let target = self.push(to, &artifact).await?;
@@ -96,6 +98,10 @@ impl HelmChart<'_> {
         let (Some(copy), Some(at)) = (&existing.copy, &existing.descriptor.registry) else {
             return Ok(Outcome::Known);
         };
+        let new_target = discovery::new_copy_target(&app.cache.read(), source.registry, self.spec, existing);
+        if let Some(registry) = new_target {
+            return self.move_copy(existing, copy, registry).await.map(|()| Outcome::Known);
+        }
         let registry =
             serving(&app.cache.read(), &self.component.namespace, &at.host, &copy.repository).cloned();
         let registry = registry
@@ -105,6 +111,31 @@ impl HelmChart<'_> {
         let restore = source
             .within_budget(version, |source| async move { self.restore(&source, version, copy, to).await });
         copies::look_after_with(&holder, existing, copy, restore).await.map(|()| Outcome::Known)
+    }
+
+    fn destination(&self, registry: Arc<CachedRegistry>) -> Destination {
+        let path = layout::component_repository(&self.component.namespace, &self.component.name);
+        Destination { repository: registry.repository(&path), registry }
+    }
+
+    /// Copies the chart of `existing` to `registry`, from which the Targets pull now.
+    async fn move_copy(
+        &self,
+        existing: &CachedComponentVersion,
+        copy: &ChartCopy,
+        registry: Arc<CachedRegistry>,
+    ) -> Result<(), Skip> {
+        let (app, version, to) = (self.source.app, &*existing.tag, &self.destination(registry));
+        self.source
+            .within_budget(version, |source| async move { self.restore(&source, version, copy, to).await })
+            .await?;
+        let repository = format!("{}/{}", to.registry.hostname.host, to.repository);
+        let chart = json!({ "repository": repository, "insecure": to.registry.plain_http });
+        let change = json!({ "spec": { "resources": { &existing.entrypoint.resource_name: chart } } });
+        let expect = Expect { uid: &existing.meta.uid, resource_version: None };
+        objects::write(app, app.api.merge::<ComponentVersion>(&existing.meta.name, expect, change))
+            .await
+            .map(drop)
     }
 
     async fn restore(
@@ -131,9 +162,9 @@ impl HelmChart<'_> {
         let invalid = |why: String| Skip::new(InvalidChart, why);
         let url = base.join(&entry.url).ok().filter(|it| !entry.url.is_empty() && it.has_host());
         let url = url.ok_or_else(|| invalid("the index has no valid address for its archive".to_owned()))?;
-        if !["http", "https"].contains(&url.scheme()) {
+        if !["http", "https", "oci"].contains(&url.scheme()) {
             return Err(invalid(format!(
-                "the index points at {}: use that as the chart's url, without its tag",
+                "the index points at {}, which is neither HTTP nor OCI",
                 shown(&url)
             )));
         }
@@ -145,7 +176,11 @@ impl HelmChart<'_> {
             .map_err(|_| invalid("the digest in the index is not a SHA-256".to_owned()))?;
 
         // Each host needs a Registry, and only gets the credentials of that one.
-        let (host, path) = host::split_repository(&shown(&url));
+        let is_oci = url.scheme() == "oci";
+        let address = shown(&url);
+        let tagged = address.rsplit_once(':').filter(|(_, tag)| is_oci && !tag.contains('/'));
+        let (address, tag) = tagged.unwrap_or((&address, version));
+        let (host, path) = host::split_repository(address);
         let path = path.to_lowercase();
         let registry = serving(&source.app.cache.read(), &self.component.namespace, &host, &path).cloned();
         let registry = registry.ok_or_else(|| {
@@ -156,10 +191,14 @@ impl HelmChart<'_> {
         })?;
         let holder = Repository::open(source.app, &registry, &path).await?;
         let holder = Repository { reservation: source.reservation.clone(), ..holder };
-        let File::Content(archive, _) = download(&holder, &url, None, MAX_CHART).await? else {
+        let (archive, manifest) = if is_oci {
+            pull(&holder, tag).await.map(|(archive, manifest)| (archive, Some(manifest)))?
+        } else if let File::Content(archive, _) = download(&holder, &url, None, MAX_CHART).await? {
+            (archive, None)
+        } else {
             return Err(unavailable(format!("{} has no content", shown(&url))));
         };
-        if let Some(expected) = expected.filter(|expected| !expected.is_of(&archive)) {
+        if let Some(expected) = expected.filter(|it| !it.is_of(&archive) && Some(it) != manifest.as_ref()) {
             let found = Digest::of(&archive);
             // An upload may still be in progress, so this is tried again.
             return Err(unavailable(format!(
@@ -187,6 +226,16 @@ impl HelmChart<'_> {
         package::record_push(app, &record, artifact.digest()).await?;
         Ok(target)
     }
+}
+
+/// Returns the archive of the chart with `tag`, and the digest of its manifest.
+async fn pull(source: &Repository<'_>, tag: &str) -> Result<(Bytes, Digest), Skip> {
+    let tag =
+        tag.replace('+', "_").parse().map_err(|_| Skip::new(InvalidChart, "the index has an invalid tag"))?;
+    let manifest = source.manifest(&Reference::Tag(tag)).await?;
+    let layer =
+        chart_layer(&manifest.bytes).ok_or_else(|| Skip::new(InvalidChart, "its tag is not a Helm chart"))?;
+    Ok((source.blob(&layer.0, MAX_CHART, InvalidChart).await?, manifest.digest))
 }
 
 /// Returns `url` without a login or a query, which may contain a token.

@@ -1,27 +1,28 @@
-//! The actor of a Release: reports whether its ComponentVersion resolves and on how many Targets it is installed,
-//! protects the version from deletion, and advances the rollout.
+//! The actor of a Release. It carries out what [`release::plan`] decides.
 
-mod rollout;
-mod shorthand;
+mod revisions;
+mod steps;
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use object_actors::{Action, Context, Reconciler};
-use solar_api::names::{COMPONENT_VERSION_REF_FINALIZER, RELEASE_FINALIZER};
-use solar_api::{ComponentVersion, Release};
+use object_actors::{Action, Context, ReconcileReason, Reconciler};
+use serde_json::json;
+use solar_api::Release;
+use solar_api::names::{RELEASE_FINALIZER, ROLLOUT_ANNOTATION};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
-use solar_core::delivery::Roster;
 use solar_core::object::ObjectName;
-use solar_core::release::{self, CachedRelease, RELEASE, Resolved};
-use solar_core::rollout::Failures;
+use solar_core::release::{
+    self, Answers, CachedRelease, Memory, Next, Plan, RELEASE, Situation, TargetActors,
+};
+use solar_core::rollout::{Decision, Handout};
 use solar_core::target::TARGET;
 
 use super::app::App;
 use super::error::{ReconcileError, or_keep};
 use super::explain::{Explain, status_change};
-use super::finalizers::{protect, remove_own};
+use super::finalizers::remove_own;
 use super::pending_writes::{ObjectMemory, catch_up, has_caught_up, keep, observe, write_status};
 use super::unreadable;
 use crate::adapters::kubernetes::{Expect, Regarding};
@@ -30,19 +31,11 @@ use crate::messages::release::ReleaseMessage;
 /// The actors of Releases.
 pub struct ReleaseKind;
 
-/// What the actor of a Release knows about its Targets.
-#[derive(Debug, Default)]
-pub struct ReleaseMemory {
-    roster: Roster,
-    failures: Failures,
-    unused: shorthand::Unused,
-}
-
 impl Reconciler for ReleaseKind {
     const KIND: &'static str = RELEASE.0;
     type App = App;
     type Message = ReleaseMessage;
-    type Memory = ObjectMemory<CachedRelease, ReleaseMemory>;
+    type Memory = ObjectMemory<CachedRelease, Memory>;
     type BackgroundResult = ();
     type Error = ReconcileError;
 
@@ -55,76 +48,26 @@ impl Reconciler for ReleaseKind {
         if unreadable::report::<_, Release>(ctx).await? {
             return Ok(Action::await_change());
         }
-        let Some(mut release) = observe(ctx) else {
-            rollout::hand_out(ctx, None);
+        let Some(mut stored) = observe(ctx) else {
+            hand_out(ctx, None);
             return Ok(Action::await_change());
         };
         let app = ctx.app.clone();
-        // The status is written even if a finalizer cannot be added now. The error causes a retry.
-        let mut failed = Ok(());
-        if release.meta.terminating {
+        if stored.meta.terminating {
             // Earlier versions added this finalizer. It protects nothing: bindings and Profiles use `release-ref`.
-            let updated = remove_own::<Release>(&app, &release.meta, RELEASE_FINALIZER).await?;
-            if let Some(updated) = updated {
-                release = keep(ctx, &updated);
+            if let Some(updated) = remove_own::<Release>(&app, &stored.meta, RELEASE_FINALIZER).await? {
+                stored = keep(ctx, &updated);
             }
         }
-        or_keep(shorthand::keep_component(&app, &release).await, &mut failed)?;
-        let release = with_chosen_version(&app, release);
-        let watched = app.options.target.watched.as_deref();
-        let (resolved, version) = {
-            let cache = app.cache.read();
-            let version = cache.component_versions.get(&release.content.component_version);
-            (release::resolve(&cache, &release, watched), version.map(|version| version.meta.clone()))
-        };
-        if !release.meta.terminating
-            && resolved == (Resolved::Found { unprotected: true })
-            && let Some(version) = version
-        {
-            let held = protect::<ComponentVersion>(&app, &version, COMPONENT_VERSION_REF_FINALIZER).await;
-            or_keep(held, &mut failed)?;
+        // The status is written even if another write fails. The error causes a retry.
+        let mut failed = Ok(());
+        let plan = prepare(ctx, &stored, &mut failed).await?;
+        record(ctx, stored.clone(), &plan).await?;
+        hand_out(ctx, plan.decision.as_ref());
+        for step in plan.cleanup {
+            steps::carry_out(&app, &stored, step).await?;
         }
-        or_keep(shorthand::keep_profile(&app, &release).await, &mut failed)?;
-        let (is_counted, count_again) = count_targets(ctx, &release);
-        let mut memory = std::mem::take(&mut ctx.memory().core);
-        let (decision, decide_again) =
-            rollout::decide(&app, &release, &resolved, &mut memory, &mut failed).await;
-        ctx.memory().core = memory;
-        let chosen = release.content.component_version.clone();
-        let mut release = rollout::copy_cursor(ctx, release, decision.as_ref()).await?;
-        if release.content.component_version != chosen {
-            release = Arc::new(release.with_version(&chosen));
-        }
-        let status = release::status(
-            &app.cache.read(),
-            &release,
-            &resolved,
-            is_counted.then_some(&ctx.memory().core.roster),
-            decision.as_ref(),
-            app.clock.wall(),
-        );
-        // A terminating Release without finalizers is already gone.
-        if let Some(status) =
-            status.filter(|_| !release.meta.terminating || !release.meta.finalizers.is_empty())
-        {
-            let expect =
-                Expect { uid: &release.meta.uid, resource_version: Some(&release.meta.resource_version) };
-            let stored = release.status.get();
-            if let Some(written) = write_status::<_, Release, _>(ctx, expect, &stored, &status).await? {
-                keep(ctx, &written);
-            }
-            let empty_stages = decision.as_ref().map_or(&[][..], |decision| &decision.empty_stages);
-            for event in solar_core::rollout::events(&stored, &status, empty_stages) {
-                app.events.emit(Regarding::new(Self::KIND, &release.meta), event);
-            }
-        }
-        rollout::hand_out(ctx, decision.as_ref());
-        rollout::delete_unused(&app, &release).await?;
-        let mut unused = std::mem::take(&mut ctx.memory().core.unused);
-        let deleted = shorthand::delete_unused(&app, &release, &mut unused).await;
-        ctx.memory().core.unused = unused;
-        let delete_again = deleted?;
-        failed.map(|()| count_again.into_iter().chain(decide_again).chain(delete_again).min().into())
+        failed.map(|()| plan.wake_after.into())
     }
 
     fn debounce(app: &App, key: &ActorKey) -> Duration {
@@ -133,39 +76,103 @@ impl Reconciler for ReleaseKind {
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Self::Memory) -> bool {
         let is_gone = app.cache.read().releases.get(&key.object).is_none();
-        is_gone
-            || has_caught_up(app, &key.object, &mut memory.pending)
-                && memory.core.roster.is_empty()
-                && memory.core.unused.is_empty()
+        is_gone || has_caught_up(app, &key.object, &mut memory.pending) && memory.core.is_empty()
     }
 }
 
-/// Returns the Release with the version that its `spec.chart` stands for now. The next status names it.
-fn with_chosen_version(app: &App, release: Arc<CachedRelease>) -> Arc<CachedRelease> {
-    let chart = release.chart.as_deref().filter(|_| !release.meta.terminating);
-    let chosen = chart.and_then(|chart| release::versions::choose(&app.cache.read(), &release, chart).ok());
-    chosen.map(|version| Arc::new(release.with_version(&version.meta.name))).unwrap_or(release)
+fn situation<'a>(app: &'a App, answers: &'a Answers) -> Situation<'a> {
+    let targets = match (app.options.runs(TARGET), app.actors.is_open(TARGET.0)) {
+        (_, true) => TargetActors::Running,
+        (true, false) => TargetActors::Starting,
+        (false, false) => TargetActors::Absent,
+    };
+    Situation {
+        watched: app.options.target.watched.as_deref(),
+        targets,
+        warm_in: (app.began() + release::WARM_UP).duration_since(app.now()),
+        answers,
+        now: app.clock.wall(),
+    }
 }
 
-/// Updates the roster, and returns whether its counts can be written. Soon after a start, the stored numbers stay until all
-/// Targets have sent their deliveries; then it also returns when to count again.
-fn count_targets(ctx: &Context<ReleaseKind>, release: &CachedRelease) -> (bool, Option<Duration>) {
-    if !ctx.app.options.runs(TARGET) {
-        return (false, None);
+/// Carries out the preparations, and answers questions until there is a plan. Each question is only asked once.
+async fn prepare(
+    ctx: &Context<ReleaseKind>,
+    stored: &Arc<CachedRelease>,
+    failed: &mut Result<(), ReconcileError>,
+) -> Result<Plan, ReconcileError> {
+    let (app, mut answers) = (&ctx.app, Answers::default());
+    let decide = |answers: &Answers| {
+        release::plan(&app.cache.read(), stored, &situation(app, answers), &mut ctx.memory().core)
+    };
+    let Next { mut release, preparations, mut plan } = decide(&answers);
+    for step in preparations {
+        or_keep(steps::carry_out(app, stored, step).await, failed)?;
     }
-    let roster = &mut ctx.memory().core.roster;
-    roster.update(&ctx.app.cache.read(), release);
-    let warm_in = (ctx.app.began() + release::WARM_UP).duration_since(ctx.app.now());
-    let is_counted = roster.is_complete() || warm_in.is_zero() || release.status.get().targets.is_none();
-    (is_counted, (!is_counted).then_some(warm_in))
+    loop {
+        match plan {
+            Ok(plan) => return Ok(plan),
+            Err(question) => revisions::answer(app, &release, question, &mut answers, failed).await,
+        }
+        Next { release, plan, .. } = decide(&answers);
+    }
+}
+
+/// Writes the annotation with the state of the rollout, the status, and the events.
+async fn record(
+    ctx: &Context<ReleaseKind>,
+    mut release: Arc<CachedRelease>,
+    plan: &Plan,
+) -> Result<(), ReconcileError> {
+    let app = &ctx.app;
+    if plan.cursor_copy.as_deref() != release.cursor_copy.as_deref() {
+        let change = json!({ "metadata": { "annotations": { ROLLOUT_ANNOTATION: plan.cursor_copy } } });
+        release =
+            keep(ctx, &app.api.merge::<Release>(&release.meta.name, unchanged(&release), change).await?);
+    }
+    let Some(status) = &plan.status else { return Ok(()) };
+    if let Some(written) =
+        write_status::<_, Release, _>(ctx, unchanged(&release), &release.status.get(), status).await?
+    {
+        keep(ctx, &written);
+    }
+    for event in &plan.events {
+        app.events.emit(Regarding::new(ReleaseKind::KIND, &release.meta), event.clone());
+    }
+    Ok(())
+}
+
+fn unchanged(release: &CachedRelease) -> Expect<'_> {
+    Expect { uid: &release.meta.uid, resource_version: Some(&release.meta.resource_version) }
+}
+
+/// Lets Targets take the revision as `decision` says. Its status must be stored, so that a restart finds the batch.
+fn hand_out(ctx: &Context<ReleaseKind>, decision: Option<&Decision>) {
+    let (app, name) = (&ctx.app, &ctx.key.object);
+    let handed = {
+        let (cache, roster) = (app.cache.read(), &mut ctx.memory().core.roster);
+        match decision.and_then(|decision| Some((decision.state.as_ref()?, &decision.handout))) {
+            Some((state, handout)) => roster.hand_out(&cache, &state.revision, handout),
+            None => roster.hand_out(&cache, "", &Handout::Only(Vec::new())),
+        }
+        roster.handed().clone()
+    };
+    let affected = app.cache.hand_out(name, &handed);
+    let cause = solar_core::triggers::cause_of_work("Release", name, affected.len());
+    for key in &affected {
+        app.actors.wake_for(key, ReconcileReason::RelatedChange, cause.clone());
+    }
 }
 
 impl Explain for ReleaseKind {
     fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
-        let release = cache.releases.get(name)?;
-        let resolved = release::resolve(cache, release, app.options.target.watched.as_deref());
-        let status = release::status(cache, release, &resolved, None, None, app.clock.wall());
-        let stored = release.status.get().conditions;
-        Some(status.iter().map(|status| status_change(&stored, &status.conditions)).collect())
+        let (release, answers) = (cache.releases.get(name)?, Answers::default());
+        // Only the actor knows the deliveries, so the rollout is left out.
+        let situation = Situation { targets: TargetActors::Absent, ..situation(app, &answers) };
+        let Next { preparations, plan, .. } =
+            release::plan(cache, release, &situation, &mut Memory::default());
+        let change = plan.ok().and_then(|plan| plan.status);
+        let change = change.map(|status| status_change(&release.status.get().conditions, &status.conditions));
+        Some(preparations.iter().map(steps::describe).chain(change).collect())
     }
 }

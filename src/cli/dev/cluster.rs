@@ -36,12 +36,29 @@ impl StoredCharts<'_> {
             store.blob(repository, &chart_layer(&manifest)?.0)
         })
     }
+
+    /// Returns a field of Chart.yaml, for a chart that is pinned by its digest.
+    pub fn metadata(&self, url: &str, reference: &Reference, field: &str) -> Option<String> {
+        let (repository, digest) =
+            (Address::parse(url)?.repository, reference.digest.as_ref()?.parse().ok()?);
+        let reference = oci_registry::Reference::Digest(digest);
+        self.0.iter().find_map(|store| {
+            let manifest: Value = serde_json::from_slice(&store.manifest(&repository, &reference)?).ok()?;
+            let config = store.blob(&repository, &manifest["config"]["digest"].as_str()?.parse().ok()?)?;
+            serde_json::from_slice::<Value>(&config).ok()?[field].as_str().map(str::to_owned)
+        })
+    }
 }
 
 impl Charts for StoredCharts<'_> {
     fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes> {
         let (_, repository) = url.strip_prefix("oci://")?.split_once('/')?;
         self.chart(repository, &reference.digest.as_ref()?.parse().ok()?)
+    }
+
+    fn workload_chart(&self, url: &str, reference: &Reference) -> Option<String> {
+        // The address of a copy does not end in the name of its chart.
+        self.metadata(url, reference, "name").or_else(|| url.rsplit('/').next().map(str::to_owned))
     }
 
     fn is_ready(&self, workload: &Workload) -> bool {
@@ -59,6 +76,10 @@ struct Pulling<'a> {
 impl Charts for Pulling<'_> {
     fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes> {
         self.charts.pull(url, reference)
+    }
+
+    fn workload_chart(&self, url: &str, reference: &Reference) -> Option<String> {
+        self.charts.workload_chart(url, reference)
     }
 
     fn fetch(&self, url: &str, reference: &Reference, pull_secret: Option<&str>) -> Result<(), String> {

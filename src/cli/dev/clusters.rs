@@ -18,6 +18,7 @@ use solar_core::{retry, target_report};
 use tokio::time::Instant;
 
 use super::cluster::{SimulatedCluster, StoredCharts};
+use super::versions::Versions;
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Seen, Whole};
 use crate::agent;
@@ -78,6 +79,7 @@ pub async fn simulate(client: Client, store: RegistryStore, clock: Clock) {
     let targets = Api::<Seen<Target, Whole<Target>>>::all(client.clone());
     let mut events = pin!(watcher::watcher(targets, watcher::Config::default().labels(SIMULATE_LABEL)));
     let mut edges: BTreeMap<ObjectName, Edge> = BTreeMap::new();
+    let mut versions = Versions::default();
     loop {
         let next = edges.values().filter_map(|edge| edge.next).min();
         tokio::select! {
@@ -87,7 +89,9 @@ pub async fn simulate(client: Client, store: RegistryStore, clock: Clock) {
                     if let Some(target) = edge.retry.take() {
                         edge.follow(&target, &store);
                     }
-                    if let Err(problem) = agent::store(&client, name, edge.observe(clock.wall())).await {
+                    let mut report = edge.observe(clock.wall());
+                    versions.add_to(&mut report, edge.cluster.model(), &client).await;
+                    if let Err(problem) = agent::store(&client, name, report).await {
                         edge.next = edge.next.min(Some(Instant::now() + retry::AGENT.longest));
                         tracing::debug!(%name, %problem, "a simulated cluster cannot report");
                     }

@@ -8,6 +8,7 @@ mod examples;
 mod folder;
 mod private;
 mod progress;
+mod versions;
 
 pub use command::{DevArgs, measure_start, run};
 pub use examples::{Example, descriptor_examples, examples, push_descriptor};

@@ -53,7 +53,7 @@ pub struct PlanArgs {
 pub struct Plan {
     /// The output.
     pub text: String,
-    /// Whether anything would change.
+    /// Whether anything would change, or may.
     pub has_changes: bool,
     /// What may be a mistake.
     pub warnings: Vec<String>,
@@ -105,9 +105,14 @@ pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Pla
     warnings.extend(manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)));
     warnings.extend(after.open_rollouts(&before, &manifests));
     let groups = changes::between(&before, &after);
+    let doubts: Vec<_> = manifests.iter().filter_map(|manifest| world.doubt(manifest)).collect();
     let text = match args.output {
+        Output::Text if groups.is_empty() && !doubts.is_empty() => {
+            "Workloads may change: see the warnings.".to_owned()
+        }
         Output::Text => print::text(&groups, Terminal::of_stdout()),
-        Output::Json => print::json(&groups),
+        Output::Json => print::json(&groups, &doubts),
     };
-    Ok(Plan { text, has_changes: !groups.is_empty(), warnings })
+    let has_changes = !(groups.is_empty() && doubts.is_empty());
+    Ok(Plan { text, has_changes, warnings: [warnings, doubts].concat() })
 }

@@ -40,7 +40,7 @@ impl Summary {
     }
 }
 
-pub(super) fn json(groups: &Groups) -> String {
+pub(super) fn json(groups: &Groups, doubts: &[String]) -> String {
     #[derive(Serialize)]
     struct Group<'a> {
         #[serde(flatten)]
@@ -48,7 +48,11 @@ pub(super) fn json(groups: &Groups) -> String {
         targets: &'a [String],
     }
     let changes: Vec<_> = groups.iter().map(|(change, targets)| Group { change, targets }).collect();
-    escape::lines(&format!("{:#}", serde_json::json!({ "summary": Summary::of(groups), "changes": changes })))
+    let mut plan = serde_json::json!({ "summary": Summary::of(groups), "changes": changes });
+    if !doubts.is_empty() {
+        plan["doubts"] = doubts.into();
+    }
+    escape::lines(&format!("{plan:#}"))
 }
 
 pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {

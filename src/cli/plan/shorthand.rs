@@ -2,13 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
 use solar_api as api;
 use solar_core::cache::Cache;
 use solar_core::component_version::CachedComponentVersion;
+use solar_core::delivery::Roster;
 use solar_core::object::ObjectName;
 use solar_core::profile;
 use solar_core::release::shorthand::{self, Chart};
-use solar_core::release::{CachedRelease, versions};
+use solar_core::release::{self, CachedRelease, Lookup, versions};
 
 /// Refuses a spec that the API server or the controller would refuse.
 pub(super) fn check(name: &ObjectName, spec: &api::ReleaseSpec) -> Result<(), String> {
@@ -25,6 +27,7 @@ pub(super) fn expand(
     cache: &mut Cache,
     profiles: &mut BTreeMap<ObjectName, api::Profile>,
     release: CachedRelease,
+    now: Timestamp,
 ) -> CachedRelease {
     let name = shorthand::profile_name(&release.meta.name);
     match (shorthand::profile(&release), profiles.get_mut(&name)) {
@@ -41,12 +44,30 @@ pub(super) fn expand(
         }
         _ => {}
     }
-    let Some(chart) = release.chart.as_deref().filter(|it| it.component == release.content.component_version)
-    else {
-        return release;
-    };
-    let known = versions::matching(cache, chart).first().map(|it| it.meta.name.clone());
-    release.with_version(&known.unwrap_or_else(|| assume(cache, chart)))
+    let release = release::as_requested(cache, &release, &Roster::default(), now).unwrap_or(release);
+    let Some(chart) = release.chart.as_deref() else { return release };
+    let chosen = versions::choose(cache, &release, chart).map_or_else(|why| why.likely, Some);
+    let chosen = chosen.map(|it| it.meta.name.clone()).or_else(|| release.version().cloned());
+    release.with_version(&chosen.unwrap_or_else(|| assume(cache, chart)))
+}
+
+/// Returns why the version of `release` may be another one than the plan shows.
+pub(super) fn doubt(cache: &Cache, release: &CachedRelease) -> Option<String> {
+    let (name, chart) = (&release.meta.name, release.chart.as_deref()?);
+    let range = &chart.source.version;
+    let is_named = cache.component_versions.get(release.version()?).is_some_and(|it| *it.tag == **range);
+    match Lookup::of(cache, chart) {
+        _ if is_named => None,
+        Lookup::Pending => Some(format!(
+            "Release {name}: {range} has not been looked up at {}, so its Targets may get a version that this plan \
+             does not show",
+            chart.source.url
+        )),
+        Lookup::Failed(cause) => Some(format!(
+            "Release {name}: a newer version may exist, because the last lookup has failed: {cause}"
+        )),
+        Lookup::Done | Lookup::Unusable { .. } | Lookup::NoMatch { .. } => None,
+    }
 }
 
 /// Adds a version for a chart that the controller has yet to look up, and returns its name.

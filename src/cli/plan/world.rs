@@ -29,6 +29,9 @@ use super::manifests::{EDITABLE, Manifest};
 use super::workloads::{Charts, Workload, Workloads};
 use crate::actors::profile::binding;
 
+/// The kinds that say which version a range stands for. Without them, a plan has doubts.
+const FOR_VERSIONS: [&str; 2] = ["Component", "ReleaseRevision"];
+
 pub(super) struct World {
     snapshot: Snapshot,
     objects: Objects,
@@ -113,7 +116,7 @@ impl World {
         };
         // The tasks say what the clusters run.
         let (source, kinds) = (Source::new(client.clone(), None), [&EDITABLE[..], &["RenderTask"]].concat());
-        source.list(&kinds, keep).await;
+        source.list(&[&kinds[..], &FOR_VERSIONS].concat(), keep).await;
         let snapshot = source.into_snapshot();
         if let Some((kind, gap)) =
             kinds.iter().find_map(|kind| Some((kind, snapshot.listing(kind)?.as_ref().err()?)))
@@ -166,10 +169,9 @@ impl World {
         for release in objects.releases.values() {
             let mut release = api::Release::clone(release);
             release.metadata.finalizers = Some(vec![RELEASE_REF_FINALIZER.to_owned()]);
+            let release = super::shorthand::expand(cache, &mut profiles, CachedRelease::from(&release), now);
             // A plan shows where a rollout ends.
-            release.spec.rollout = None;
-            let release = super::shorthand::expand(cache, &mut profiles, CachedRelease::from(&release));
-            cache.insert(release);
+            cache.insert(CachedRelease { rollout: None, is_undecided: false, ..release });
         }
         for mut profile in profiles.into_values() {
             profile.metadata.finalizers = Some(vec![PROFILE_FINALIZER.to_owned()]);
@@ -222,6 +224,18 @@ impl World {
             );
         }
         Outcome { targets, releases: objects.releases.clone() }
+    }
+
+    /// Returns why a manifest may change more than the last outcome shows.
+    pub(super) fn doubt(&self, Manifest { kind, name, .. }: &Manifest) -> Option<String> {
+        let cache = &self.snapshot.cache;
+        let release = cache.releases.get(name).filter(|it| *kind == "Release" && it.chart.is_some())?;
+        let hidden =
+            FOR_VERSIONS.into_iter().find(|kind| self.snapshot.listing(kind).is_some_and(Result::is_err));
+        let hidden = hidden.map(|kind| {
+            format!("Release {name}: its version is uncertain without a list of the kind {kind}")
+        });
+        hidden.or_else(|| super::shorthand::doubt(cache, release))
     }
 
     /// Returns what may be a mistake in a manifest, although it changes no workload.

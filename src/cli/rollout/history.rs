@@ -62,21 +62,31 @@ struct Entry<'a> {
     revision: &'a str,
     role: Role,
     component_version: &'a str,
+    /// The version that `spec.chart` stood for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    version: Option<&'a str>,
     created: Option<Timestamp>,
     change_cause: Option<String>,
+    /// The Targets that have it.
     targets: i32,
+    /// The Targets that are still getting it.
+    pending: i32,
 }
 
 impl<'a> Entry<'a> {
     fn of(revision: &'a ReleaseRevision, state: &RolloutStatus) -> Self {
         let id = rollout::id_in(revision.metadata.name.as_deref().unwrap_or_default());
+        let count = state.revisions.iter().find(|it| it.revision == id);
+        let pending = count.and_then(|it| it.pending).unwrap_or_default();
         Self {
             revision: id,
             role: Role::of(state, id),
             component_version: &revision.spec.component_version_ref.name,
             created: revision.creation_timestamp().map(|time| time.0),
             change_cause: rollout::change_cause(&revision.metadata),
-            targets: state.revisions.iter().find(|it| it.revision == id).map_or(0, |it| it.targets),
+            version: revision.spec.chart.as_ref().map(|chart| &*chart.version),
+            targets: count.map_or(0, |it| it.targets) - pending,
+            pending,
         }
     }
 }
@@ -91,14 +101,17 @@ impl Subject<'_> {
         if output == Output::Json {
             return Ok(as_json(&entries));
         }
-        let mut rows =
-            vec![["REVISION", "ROLE", "COMPONENTVERSION", "AGE", "TARGETS", "CHANGE-CAUSE"].map(Cell::from)];
+        let version = if self.release.spec.chart.is_some() { "VERSION" } else { "COMPONENTVERSION" };
+        let mut rows = vec![["REVISION", "ROLE", version, "AGE", "TARGETS", "CHANGE-CAUSE"].map(Cell::from)];
         for it in entries {
             let age = it.created.map(|time| age(time, now)).unwrap_or_default();
-            let (targets, cause) = (it.targets.to_string(), it.change_cause.unwrap_or_default());
-            rows.push(
-                [it.revision, it.role.word(), it.component_version, &age, &targets, &cause].map(Cell::from),
-            );
+            let targets = match it.pending {
+                0 => it.targets.to_string(),
+                pending => format!("{} (+{pending} pending)", it.targets),
+            };
+            let (version, cause) =
+                (it.version.unwrap_or(it.component_version), it.change_cause.unwrap_or_default());
+            rows.push([it.revision, it.role.word(), version, &age, &targets, &cause].map(Cell::from));
         }
         Ok(table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() }))
     }

@@ -34,9 +34,7 @@ fn destination<'a>(
 ) -> Result<&'a str, String> {
     let earlier = if is_complete { state.previous.as_deref() } else { Some(&*state.stable) };
     let id = to.or(earlier).ok_or("it has no earlier revision")?;
-    let was_stable =
-        [&state.stable].into_iter().chain(&state.previous).chain(&state.earlier).any(|it| it == id);
-    if now && !was_stable {
+    if now && !rollout::was_stable(state, id) {
         return Err(format!("--now needs a revision that has been stable, and {id} is not known as one"));
     }
     let is_untouched = |revision: &str| revision != id && revision != state.revision;
@@ -130,7 +128,14 @@ impl Subject<'_> {
         if withdraws && rollout::withdrawal(state, undone).is_none() {
             said.push(format!("Revision {undone} is withdrawn from {}.", count(&|it| it == undone)));
         }
-        let others = count(&|it| it != id && !(withdraws && it == undone));
+        let is_proven = rollout::was_stable(state, id);
+        if withdraws && !is_proven {
+            let stable = &state.stable;
+            said.push(format!(
+                "They get revision {id} where it has passed their stage, and otherwise revision {stable}."
+            ));
+        }
+        let others = count(&|it| it != id && !(withdraws && is_proven && it == undone));
         said.push(match manager {
             Some(manager) => format!("{manager} applies Release {name}, so its content stays: revert the commit."),
             None if has_other_version && spec.chart == self.release.spec.chart && !now => {

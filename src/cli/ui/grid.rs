@@ -178,6 +178,7 @@ mod tests {
                 is_pushed,
                 since: None,
                 contact: Contact::Live,
+                baseline: Default::default(),
                 has_health: true,
                 report: None,
             };

@@ -151,6 +151,7 @@ fn the_highest_version_is_checked_copied_restored_and_deleted_when_nothing_needs
             "the copy is restored"
         );
 
+        let said = || sim.condition("Release", "fleet", "web", "Following").unwrap().2;
         let archive = web.publish("1.1.0", "https://files.example/");
         web.put(&archive, "damaged");
         pass(SCAN).await;
@@ -174,5 +175,48 @@ fn the_highest_version_is_checked_copied_restored_and_deleted_when_nothing_needs
         sim.delete(&format!("{}/releases/web", crate::scene::HERE)).await;
         pass(Duration::from_hours(1)).await;
         assert_eq!(copies(), 0);
+    });
+}
+
+#[test]
+fn the_copy_moves_to_the_registry_that_the_targets_move_to() {
+    on_paused_time(|| async {
+        let (sim, web) = scene();
+        sim.server
+            .install(object("Registry", "fleet", "helm", json!({ "hostname": "helm.example" })))
+            .unwrap();
+        web.publish("1.0.0", "");
+        let chart = json!({ "url": "https://helm.example/Stable", "name": "web", "version": "1.x" });
+        sim.patch(
+            "releases",
+            "fleet",
+            "web",
+            json!({ "spec": { "chart": chart, "componentVersionRef": null } }),
+        )
+        .await;
+        pass(SCAN).await;
+
+        let mut second = crate::scene::registry("fleet", "second", "push");
+        second["spec"]["hostname"] = format!("{}/second", crate::support::REGISTRY).into();
+        sim.server.install(second).unwrap();
+        sim.patch(
+            "targets",
+            "fleet",
+            "edge",
+            json!({ "spec": { "renderRegistryRef": { "name": "second" } } }),
+        )
+        .await;
+        pass(Duration::from_mins(1)).await;
+        let mut charts = sim
+            .server
+            .objects("RenderTask")
+            .map(|it| it["spec"]["release"]["input"]["resources"]["chart"].clone());
+        let is_moved =
+            |chart: serde_json::Value| chart["repository"].as_str().is_some_and(|it| it.contains("/second/"));
+        assert!(charts.any(is_moved) && sim.all_ready(), "{}", sim.describe());
+        let is_copy = |(repository, tag): &(String, String)| {
+            repository.starts_with("second/") && tag.starts_with("helm-")
+        };
+        assert!(sim.store.all_tags().keys().any(is_copy));
     });
 }

@@ -13,10 +13,10 @@ use crate::components::Publisher;
 use crate::scene::{HERE, object, pass};
 use crate::support::{REGISTRY, Simulation, on_paused_time};
 
-const SCAN: Duration = Duration::from_mins(11);
-const TARGETS: [&str; 2] = ["c-1", "r-1"];
+pub(super) const SCAN: Duration = Duration::from_mins(11);
+pub(super) const TARGETS: [&str; 2] = ["c-1", "r-1"];
 
-fn user(sim: &Simulation) -> Publisher {
+pub(super) fn user(sim: &Simulation) -> Publisher {
     let login = Credentials::Basic { username: "solar".into(), password: "solar-dev".into() };
     Publisher {
         client: sim.store.client("user"),
@@ -24,7 +24,7 @@ fn user(sim: &Simulation) -> Publisher {
     }
 }
 
-fn chart(version: &str) -> Value {
+pub(super) fn chart(version: &str) -> Value {
     json!({ "chart": { "url": format!("oci://{REGISTRY}/charts/web"), "version": version }, "componentVersionRef": null })
 }
 
@@ -43,7 +43,7 @@ fn delivered(sim: &Simulation, target: &str, name: &str) -> (Value, Value) {
     (entry, task(&address)["release"].clone())
 }
 
-fn versions(sim: &Simulation) -> [Value; 2] {
+pub(super) fn versions(sim: &Simulation) -> [Value; 2] {
     TARGETS.map(|it| delivered(sim, it, "web").1["input"]["resources"]["chart"]["helm"]["version"].clone())
 }
 
@@ -100,7 +100,7 @@ fn a_range_follows_good_versions_and_leaves_a_bad_one_at_the_canary() {
             pass(MOMENT).await;
         }
         assert_eq!((versions(&sim), counts(&sim)), (["1.2.0", "1.2.0"].map(Value::from), vec![8, 8]));
-        assert!(resolved(&sim).1.ends_with("Version 1.3.0 is withdrawn"), "{:?}", resolved(&sim));
+        assert_eq!(reason(&sim, "Following"), "VersionSkipped");
         user.chart("1.4.0", "").await;
         pass(SCAN).await;
         assert_eq!(versions(&sim), ["1.4.0", "1.4.0"]);

@@ -7,3 +7,4 @@ mod plan;
 mod predictions;
 mod stages;
 mod values;
+mod versions;

@@ -1,8 +1,6 @@
 //! What users do to the Release: edits, `rollout` commands, copies and restores.
 
-use clap::Parser as _;
 use serde_json::json;
-use solar_controller::cli::{Cli, Command, rollout};
 
 use super::cluster::{Quality, Revision};
 use super::judge::Judge;
@@ -29,13 +27,9 @@ pub enum Undo {
 impl World {
     /// Runs `rollout VERB fleet/web ARGUMENTS`. Returns whether it has succeeded.
     async fn command(&mut self, verb: &str, arguments: &[&str]) -> bool {
-        let line = [&["solar-controller", "rollout", verb, "fleet/web"], arguments].concat();
-        let Command::Rollout(command) = Cli::try_parse_from(line).unwrap().command else { unreachable!() };
-        let (mut answer, sim) = (String::new(), &self.sim);
-        let done =
-            rollout::execute_with(&command, &sim.client, &sim.running.app.clock, |it| answer.push_str(it))
-                .await;
-        self.note(format!("rollout {verb} {arguments:?}: {}", done.as_ref().err().unwrap_or(&answer)));
+        let done = crate::person::rollout(&self.sim, &[&[verb, "fleet/web"], arguments].concat()).await;
+        let (Ok(answer) | Err(answer)) = &done;
+        self.note(format!("rollout {verb} {arguments:?}: {answer}"));
         done.is_ok()
     }
 

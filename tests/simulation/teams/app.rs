@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
+use super::versions::{Following, INDEX};
 use crate::support::{REGISTRY, object};
 
 /// The Targets. The first is the canary.
@@ -48,6 +49,8 @@ impl Mistake {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Source {
     Chart,
+    /// A Helm repository.
+    Index,
     ComponentVersion,
 }
 
@@ -76,6 +79,8 @@ pub struct App {
     pub mistake: Option<Mistake>,
     /// Whether its Release has a copy without a unique name of its own.
     pub is_copied: bool,
+    /// What it has in addition if it follows a range. Then `version` is that range.
+    pub following: Option<Following>,
 }
 
 impl App {
@@ -97,6 +102,7 @@ impl App {
             max_uninstalls: rng.choice([None, Some(0), Some(1), Some(2)]).unwrap(),
             mistake: None,
             is_copied: false,
+            following: None,
         }
     }
 
@@ -158,6 +164,7 @@ impl App {
                 spec["chart"] =
                     json!({ "url": format!("oci://{REGISTRY}/charts/{}", self.chart), "version": version });
             }
+            Source::Index => spec["chart"] = json!({ "url": INDEX, "name": self.chart, "version": version }),
             Source::ComponentVersion => {
                 spec["componentVersionRef"] = json!({ "name": format!("{}-{version}", self.chart) });
             }
@@ -186,6 +193,9 @@ impl App {
                 spec["antiAffinity"] = json!({ "matchLabels": { "chart": CACHE } });
             }
             _ => {}
+        }
+        if let Some(following) = &self.following {
+            following.add_to(&mut spec);
         }
         match self.mistake {
             Some(Mistake::UnknownDependency) => spec["dependsOn"] = json!([{ "name": "database" }]),

@@ -46,7 +46,8 @@ impl World {
     /// Returns whether `site` should run the last commit of `app`, and does not.
     fn lacks(&self, site: &Site, app: &App) -> bool {
         let is_wanted = app.sites.contains(site.name) && !gives_way(&self.apps, app, site.name);
-        is_wanted && site.workload(app.chart).map(commit) != Some(app.commit)
+        let is_current = |workload| commit(workload) == app.commit && self.has_last_version(app, workload);
+        is_wanted && !site.workload(app.chart).is_some_and(is_current)
     }
 
     /// Returns whether nothing is wrong with `app` or with what it needs on `site`.
@@ -63,7 +64,7 @@ impl World {
     /// Returns what keeps the fleet from being what git says.
     fn difference(&self) -> Verdict {
         for site in &self.sites {
-            if site.versions() > MOST_VERSIONS {
+            if site.versions() > MOST_VERSIONS * if self.versions.is_some() { 2 } else { 1 } {
                 return Err(format!("{} gets charts without end", site.name));
             }
             if let Some(refusal) = site.cluster.refusal() {
@@ -96,18 +97,40 @@ impl World {
         }
     }
 
+    /// A Release that was deleted and added again is kept by its new bindings, and has no rollouts any more. A person deletes
+    /// them, as its condition says, and git creates everything again.
+    async fn finish_deletion(&mut self) {
+        let name = self.apps[CART].release_name();
+        let release = self.sim.server.get_object("Release", "shop", &name).unwrap_or_default();
+        if release["metadata"]["deletionTimestamp"].is_null() {
+            return;
+        }
+        for kind in ["Profile", "ReleaseBinding"] {
+            let users = self.sim.server.objects(kind).filter(|it| it["spec"]["releaseRef"]["name"] == name);
+            for user in users.collect::<Vec<_>>() {
+                let name = user["metadata"]["name"].as_str().unwrap();
+                self.sim.delete(&path(&[kind, "shop", name].map(str::to_owned))).await;
+            }
+        }
+        self.git.pause(15);
+        self.git.doubt();
+    }
+
     /// Every team commits once more, and each valid Release must reach its Targets.
     pub async fn end(&mut self) {
         for site in &mut self.sites {
             site.set_link(Link::Follows);
         }
         self.run_clusters();
+        self.publish_last_versions().await;
         self.commit(&ALL, "the faults are over");
         let limit = self.second + PATIENCE;
         while self.second < limit && (self.second < self.calm_from + REACTION || self.difference().is_err()) {
             self.pass(60).await;
             self.confirm_removals().await;
+            self.approve().await;
             self.delete_orphans().await;
+            self.finish_deletion().await;
         }
         self.require(self.difference());
         self.require(self.ready_is_true());

@@ -7,6 +7,7 @@ use kube_embedded::FaultPlan;
 use super::app::{ALL, App, Binding, CART, Mistake, SITES, Source, VERSIONS};
 use super::judge::gives_way;
 use super::site::Link;
+use super::versions::Versions;
 use super::world::World;
 use crate::backup::Backup;
 use crate::fleet::{OWN_KINDS, USER_KINDS};
@@ -21,7 +22,9 @@ const NEXT_LOOKUP: u64 = 300;
 impl World {
     /// Lets one thing happen, and some time pass.
     pub async fn step(&mut self) {
-        match self.rng.u32(0..20) {
+        let kinds = if self.versions.is_some() { 50 } else { 20 };
+        match self.rng.u32(0..kinds) {
+            20.. => self.step_of_versions().await,
             0..11 => self.edit(),
             11..14 => self.disturb(),
             14..16 => self.change_link(),
@@ -93,6 +96,7 @@ impl World {
         }
         self.lose_management_cluster();
         self.note("the backup is restored");
+        self.versions.iter_mut().for_each(Versions::restored);
         backup.restore(&self.sim.server, usize::MAX);
         let pause = self.rng.choice([0, 30, 400]).unwrap();
         self.git.pause(pause);
@@ -160,7 +164,11 @@ fn change(app: &mut App, rng: &mut fastrand::Rng) -> &'static str {
             "a Release is renamed"
         }
         8 => {
-            app.source = if app.source == Source::Chart { Source::ComponentVersion } else { Source::Chart };
+            app.source = match (app.source, &app.following) {
+                (Source::Chart, None) => Source::ComponentVersion,
+                (Source::Chart, Some(_)) => Source::Index,
+                _ => Source::Chart,
+            };
             app.binding = Binding::random(rng);
             app.mistake = app.mistake.filter(|it| *it != Mistake::MisspeltReference);
             "a migration"

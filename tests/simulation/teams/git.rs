@@ -59,6 +59,18 @@ impl Git {
         (self.is_applied, self.is_synced) = (false, false);
     }
 
+    /// Makes it apply the file of a Release again, which reverts what a person has edited.
+    pub async fn revert(&mut self, sim: &Simulation, namespace: &str, name: &str) {
+        sim.patch(
+            "releases",
+            namespace,
+            name,
+            json!({ "metadata": { "annotations": { APPLIED: "edited" } } }),
+        )
+        .await;
+        self.doubt();
+    }
+
     pub fn pause(&mut self, seconds: u64) {
         self.paused_until = Some(Instant::now() + Duration::from_secs(seconds));
     }

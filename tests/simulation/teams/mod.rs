@@ -12,6 +12,7 @@ mod judge;
 mod platform;
 mod site;
 mod statuses;
+mod versions;
 mod world;
 
 use crate::story::{in_system, on_own_thread, paused_runtime};
@@ -21,12 +22,12 @@ use world::World;
 /// The number of things that happen in a story before its ending.
 const STEPS: u32 = 10;
 
-/// Runs the story of `seed`. Returns what has happened, or the message of the failed check.
-pub fn run(seed: u64, keep: Keep) -> Result<String, String> {
+/// Runs the story of `seed`. If it `follows_ranges`, the events of [versions] happen, too. Returns what has happened, or the message of the failed check.
+pub fn run(seed: u64, keep: Keep, follows_ranges: bool) -> Result<String, String> {
     on_own_thread(seed, move || {
-        let (runtime, mut steps_left) = (paused_runtime(), STEPS);
+        let (runtime, mut steps_left) = (paused_runtime(), if follows_ranges { 2 * STEPS } else { STEPS });
         let mut world = in_system(&runtime, async {
-            let mut world = World::new(seed, keep).await;
+            let mut world = World::new(seed, keep, follows_ranges).await;
             tell(&mut world, &mut steps_left).await;
             world
         });

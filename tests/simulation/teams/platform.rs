@@ -61,13 +61,18 @@ fn catalog(chart: &str) -> Vec<Value> {
 
 /// Pushes the charts of the applications.
 pub async fn publish(store: &RegistryStore) {
-    let (client, endpoint) = (store.client("publisher"), Endpoint::anonymous(REGISTRY, true));
     for name in ALL {
         for version in VERSIONS {
-            let config = json!({ "apiVersion": "v2", "name": name, "version": version }).to_string();
-            let package = tgz(&[(&format!("{name}/Chart.yaml"), config.as_bytes())]);
-            let chart = Artifact::chart(config, package, &Default::default());
-            client.push(&endpoint, &format!("charts/{name}"), version, &chart).await.unwrap();
+            push(store, name, version).await;
         }
     }
+}
+
+/// Pushes one version of a chart.
+pub async fn push(store: &RegistryStore, name: &str, version: &str) {
+    let (client, endpoint) = (store.client("publisher"), Endpoint::anonymous(REGISTRY, true));
+    let config = json!({ "apiVersion": "v2", "name": name, "version": version }).to_string();
+    let package = tgz(&[(&format!("{name}/Chart.yaml"), config.as_bytes())]);
+    let chart = Artifact::chart(config, package, &Default::default());
+    client.push(&endpoint, &format!("charts/{name}"), version, &chart).await.unwrap();
 }

@@ -1,7 +1,7 @@
 //! The cluster of a Target: the model of Flux, with an agent that reports.
 
 use bytes::Bytes;
-use flux_model::{Cluster, Event, Workload};
+use flux_model::{Charts, Cluster, Event, Reference, Workload};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use oci_embedded::RegistryStore;
@@ -46,6 +46,23 @@ pub struct News {
     pub events: Vec<Event>,
     /// Whether it was caused by a chart that has just been pushed, and the cluster ran the one before.
     pub is_prompt: bool,
+}
+
+/// Charts that are missing cannot be pulled, even those of workloads.
+struct OnlyStored<'a>(StoredCharts<'a>);
+
+impl Charts for OnlyStored<'_> {
+    fn pull(&self, url: &str, reference: &Reference) -> Option<Bytes> {
+        self.0.pull(url, reference)
+    }
+
+    fn workload_chart(&self, url: &str, reference: &Reference) -> Option<String> {
+        if reference.digest.is_some() {
+            self.0.metadata(url, reference, "name")
+        } else {
+            self.0.workload_chart(url, reference)
+        }
+    }
 }
 
 impl Site {
@@ -97,7 +114,7 @@ impl Site {
         let mut events = Vec::new();
         if let Some(at) = wanted.filter(|_| wanted != self.tried) {
             self.cluster.pin(matches!(self.link, Link::Pinned(_)));
-            events = self.cluster.install(&self.charts[at].1, &charts);
+            events = self.cluster.install(&self.charts[at].1, &OnlyStored(charts));
             self.tried = wanted;
             if self.cluster.refusal().is_none() {
                 self.installed = wanted;
@@ -111,7 +128,13 @@ impl Site {
     }
 
     /// Returns the TargetReport for `target`, if one is due. With `is_lost`, the management cluster has none.
-    pub fn report(&mut self, target: &Value, is_lost: bool, now: Timestamp) -> Option<Value> {
+    pub fn report(
+        &mut self,
+        target: &Value,
+        is_lost: bool,
+        now: Timestamp,
+        fails: impl Fn(&Workload) -> bool,
+    ) -> Option<Value> {
         let installed = self.installed.filter(|_| self.link != Link::Offline)?;
         let digest = |at: usize| self.charts[at].0.as_str().to_owned();
         let refused = self.tried.filter(|tried| *tried != installed);
@@ -125,7 +148,11 @@ impl Site {
         let report = TargetReportSpec {
             bootstrap_version: self.cluster.version()?.try_into().unwrap(),
             bootstrap: Some(bootstrap),
-            releases: self.cluster.releases().map(|release| entry(release, false)).collect(),
+            releases: self
+                .cluster
+                .releases()
+                .map(|release| entry(release, release.workload.is_some_and(&fails)))
+                .collect(),
             requested_at: serde_json::from_value(target["status"]["reportRequestTime"].clone()).unwrap(),
             target_uid: target["metadata"]["uid"].as_str().map(Into::into),
             ..TargetReportSpec::default()

@@ -4,9 +4,11 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use flux_model::Workload;
 use kube_embedded::{FaultPlan, Server, TokioClock};
 use oci_embedded::{Access, Behaviour, Fault, RegistryStore};
 use solar_controller::actors::app::Options;
+use solar_controller::actors::root::Running;
 
 use super::app::{ALL, App, SITES};
 use super::git::Git;
@@ -14,6 +16,7 @@ use super::judge::{Apps, Judge, Verdict};
 use super::platform;
 use super::site::Site;
 use super::statuses::Statuses;
+use super::versions::{self, Versions};
 use crate::scene::pass;
 use crate::story::install_crds;
 use crate::support::{self, Simulation};
@@ -40,6 +43,8 @@ pub struct World {
     pub lookups_fail: Arc<AtomicBool>,
     /// The second from which the controller has seen everything, and works without delay.
     pub calm_from: u64,
+    /// The publishers and their judge, if the story is about versions.
+    pub versions: Option<Versions>,
     statuses: Statuses,
     seed: u64,
     clock: Arc<TokioClock>,
@@ -52,6 +57,12 @@ pub struct World {
 fn options(seed: u64) -> Options {
     let passivate_after = Duration::from_secs([1, 60, 60][(seed % 3) as usize]);
     Options { seed, target: Options::default().target, passivate_after, ..support::options() }
+}
+
+/// Starts a controller that also reaches the Helm repository.
+fn start(server: &Server, store: &RegistryStore, seed: u64, name: &str) -> Running {
+    let registry = store.client(name).wrap_transport(|inner| versions::with_index(inner, store.clone()));
+    support::start_with(server, registry, options(seed), name, Default::default(), server.now())
 }
 
 /// Returns a management cluster without the objects from git.
@@ -68,7 +79,7 @@ fn empty_server(clock: &Arc<TokioClock>, weather: &Arc<Mutex<Weather>>, seed: u6
 
 impl World {
     /// Starts a controller, and lets the clusters get the first commit.
-    pub async fn new(seed: u64, keep: Keep) -> Self {
+    pub async fn new(seed: u64, keep: Keep, follows_ranges: bool) -> Self {
         let mut rng = fastrand::Rng::with_seed(seed);
         let clock = Arc::new(TokioClock::starting_at("2026-01-01T00:00:00Z".parse().unwrap()));
         let (weather, lookups_fail) = (Arc::default(), Arc::<AtomicBool>::default());
@@ -79,9 +90,13 @@ impl World {
             let fails = fail.load(Ordering::Relaxed) && request.repository.starts_with("charts/");
             if fails { Fault::status(503, "") } else { Fault::None }
         });
+        let server = empty_server(&clock, &weather, seed);
+        let running = start(&server, &store, seed, "controller");
+        let mut apps = ALL.into_iter().map(|chart| (chart, App::random(chart, &mut rng))).collect();
         let mut world = Self {
-            sim: Simulation::over(empty_server(&clock, &weather, seed), store, options(seed)),
-            apps: ALL.into_iter().map(|chart| (chart, App::random(chart, &mut rng))).collect(),
+            sim: Simulation { client: server.client("default"), server, store, running },
+            versions: follows_ranges.then(|| Versions::new(&mut apps, &mut rng)),
+            apps,
             git: Git::default(),
             sites: SITES.map(Site::new).into(),
             judge: Judge::default(),
@@ -125,8 +140,18 @@ impl World {
             self.apps.get_mut(chart).unwrap().commit = self.commits;
             self.note(format!("  {:?}", self.apps[chart]));
         }
-        let objects = self.apps.values().flat_map(App::objects);
+        self.push();
+    }
+
+    /// Commits the applications as they are.
+    pub fn push(&mut self) {
+        let objects = self
+            .apps
+            .values()
+            .flat_map(App::objects)
+            .chain(self.versions.iter().flat_map(|_| versions::registries()));
         self.git.commit(objects.chain(platform::objects(self.seed.is_multiple_of(2))).collect());
+        self.versions.iter_mut().for_each(|versions| versions.judge.watch(&self.apps, false));
         self.expect_delay(TICK);
         self.judge.watch(&self.apps, self.second, false);
     }
@@ -165,8 +190,7 @@ impl World {
         self.note("the controller starts");
         self.weather.lock().unwrap().writes_left = None;
         (self.controller, self.is_down) = (format!("controller-{}", self.log.len()), false);
-        self.sim.running =
-            support::start(&self.sim.server, &self.sim.store, options(self.seed), &self.controller);
+        self.sim.running = start(&self.sim.server, &self.sim.store, self.seed, &self.controller);
     }
 
     /// Replaces the management cluster with an empty one. The registry and the clusters stay.
@@ -175,6 +199,7 @@ impl World {
         self.sim.server = empty_server(&self.clock, &self.weather, self.rng.u64(..));
         self.sim.client = self.sim.server.client("default");
         self.git.doubt();
+        self.versions.iter_mut().for_each(|versions| versions.judge.doubt());
     }
 
     /// Lets time pass, while git is applied, the clusters work and the judge watches.
@@ -195,6 +220,9 @@ impl World {
                 self.expect_delay(2 * TICK);
             }
             self.judge.watch(&self.apps, self.second, self.second >= self.calm_from);
+            if let Some(versions) = &mut self.versions {
+                versions.judge.watch(&self.apps, self.second >= self.calm_from + RECOVERY);
+            }
             let version = self.sim.server.resource_version();
             if self.looked.0 != version || self.looked.1 + 60 <= self.second {
                 self.looked = (version, self.second);
@@ -219,10 +247,16 @@ impl World {
             }
             let verdict = self.judge.hear(&self.apps, &self.sites[at], &news, self.second);
             self.require(verdict);
+            if let Some(versions) = &mut self.versions {
+                let verdict = versions.judge.hear(&self.sim, &self.sites, at, &news);
+                self.require(verdict);
+            }
             let server = &self.sim.server;
             let Some(target) = server.get_object("Target", "fleet", name) else { continue };
             let is_lost = server.get_object("TargetReport", "fleet", name).is_none();
-            if let Some(report) = self.sites[at].report(&target, is_lost, server.now()) {
+            let fails =
+                |workload: &Workload| self.versions.as_ref().is_some_and(|it| it.judge.fails(workload));
+            if let Some(report) = self.sites[at].report(&target, is_lost, server.now(), fails) {
                 server.install(report).unwrap();
             }
         }

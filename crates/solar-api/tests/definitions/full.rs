@@ -147,9 +147,15 @@ fn rollout_status() -> Value {
             "name": "canary", "phase": "Passed", "targets": ["a/b"], "failed": ["a/b"],
             "startTime": "2026-01-02T03:04:05Z", "passTime": "2026-01-02T03:04:06Z",
         }],
-        "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why" }],
-        "revisions": [{ "revision": "r2", "targets": 4 }], "withoutHealth": 1,
+        "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why", "blame": { "version": true, "settings": true } }],
+        "revisions": [{ "revision": "r2", "targets": 4, "pending": 1 }], "withoutHealth": 1,
+        "unproven": true, "next": "r4", "withdrawnVersions": withdrawn_versions(),
+        "passed": [{ "revision": "r8", "stages": ["canary"] }],
     })
+}
+
+fn withdrawn_versions() -> Value {
+    json!([{ "chart": "web", "version": "1.1.0", "resumed": true }])
 }
 
 fn chart_source() -> Value {
@@ -207,6 +213,8 @@ fn bootstrap_input() -> Value {
         json!({ "release": "default/web", "rules": rules(), "metadata": { "name": "t" }, "lists": any() });
     release["heldValues"] = json!("{}");
     release["maxUninstalls"] = json!("10%");
+    release["chart"] = json!("web:1.0.0");
+    release["withdrawnVersions"] = withdrawn_versions();
     release["borrowedLabels"] = json!(["team"]);
     release["inherited"] = json!(true);
     let removed = json!([{
@@ -246,6 +254,7 @@ fn scanned() -> Value {
     json!({
         "lastScanTime": "2026-01-02T03:04:05Z", "repositories": 1, "versions": 2, "moved": 3, "skipped": 4,
         "skippedVersions": [{ "repository": "a/b", "tag": "1", "reason": "InvalidChart", "message": "why" }],
+        "goneVersions": ["1.0.0"], "otherTags": "Not versions: latest", "lastRequest": "1",
     })
 }
 
@@ -345,7 +354,10 @@ fn catalog() -> Vec<Full> {
             spec: json!({ "chart": chart_source(), "targetSelector": selector(), "priority": 0 }),
             status: json!({
                 "conditions": [],
-                "chart": { "component": "web", "range": "1.x", "componentVersion": "web-1", "version": "1.0.0", "digest": "d" },
+                "chart": {
+                    "component": "web", "range": "1.x", "componentVersion": "web-1", "version": "1.0.0", "digest": "d",
+                    "lastLookupTime": "2026-01-02T03:04:05Z", "withdrawnVersions": withdrawn_versions(),
+                },
             }),
             cells: json!([null, null, null, null, null, null, null, null, null, "1.0.0"]),
         },

@@ -80,6 +80,12 @@ impl CachedObject for CachedComponent {
             discovery::location_key(namespace, host, &self.repository_on_host()),
         ];
         let owner = self.release.clone().map(|(release, _)| IndexKey::Release(release));
-        places.into_iter().chain(self.package.clone().map(IndexKey::Package)).chain(owner).collect()
+        let copier = self.helm_repository.as_ref().map(|_| IndexKey::Namespace(namespace.clone()));
+        places
+            .into_iter()
+            .chain(self.package.clone().map(IndexKey::Package))
+            .chain(owner)
+            .chain(copier)
+            .collect()
     }
 }

@@ -125,6 +125,12 @@ impl Content {
         fields
     }
 
+    /// Returns whether both are equal, apart from their versions.
+    pub fn has_settings_of(&self, other: &Self) -> bool {
+        let (component_version, has_chart) = (other.component_version.clone(), other.has_chart);
+        *other == Self { component_version, has_chart, ..self.clone() }
+    }
+
     /// Returns the unique name of a Release without one.
     pub fn default_name<'a>(&self, version: &'a CachedComponentVersion) -> &'a str {
         if self.has_chart { &version.chart } else { &version.component.name }

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_api::{Gate, RevisionCount, RolloutPhase, TargetCounts};
+use solar_api::{Gate, RevisionCount, RolloutPhase, TargetCounts, WithdrawnVersion};
 
 use super::state::{Contact, Count, Delivery, State};
 use crate::cache::Cache;
@@ -31,8 +31,12 @@ pub struct Roster {
     counts: TargetCounts,
     /// The number of counted Targets with a report, and of those with a delivery, too.
     reports: (i32, i32),
-    /// The number of Targets for each content; `None` stands for those without a delivery.
-    contents: BTreeMap<Option<Box<str>>, i32>,
+    /// The number of Targets for each content, and how many of them are behind; `None` stands for Targets without a delivery.
+    contents: BTreeMap<Option<Box<str>>, (i32, i32)>,
+    /// The number of Targets that keep the workload of an earlier Release until the first revision passes the stages.
+    takeovers: i32,
+    /// The withdrawn versions that Targets know from earlier Releases.
+    inherited: Vec<WithdrawnVersion>,
     /// The number of Targets that run the current content, and do not report its health.
     without_health: i32,
     handed: Arc<Handed>,
@@ -70,7 +74,18 @@ struct Entry {
 impl Roster {
     /// Keeps the delivery to `target` for the next update.
     pub fn insert(&mut self, target: ObjectName, delivery: Delivery) {
+        rollout::blame::merge(&mut self.inherited, &delivery.baseline.withdrawn);
         self.received.insert(target, delivery);
+    }
+
+    /// Returns the withdrawn versions that Targets know from earlier Releases.
+    pub fn inherited(&self) -> &[WithdrawnVersion] {
+        &self.inherited
+    }
+
+    /// Returns whether the first revision would replace a running workload.
+    pub fn takes_over(&self) -> bool {
+        self.takeovers > 0
     }
 
     /// Returns whether it has nothing that the cache lacks.
@@ -96,8 +111,9 @@ impl Roster {
 
     /// Returns the most common revisions and the number of Targets without health, once all Targets have sent a delivery.
     pub(crate) fn summary(&self) -> Option<(Vec<RevisionCount>, Option<i32>)> {
-        let count = |(id, targets): (&Option<Box<str>>, &i32)| {
-            Some(RevisionCount { revision: id.as_deref()?.to_owned(), targets: *targets })
+        let count = |(id, &(targets, behind)): (&Option<Box<str>>, &(i32, i32))| {
+            let pending = Some(behind).filter(|behind| *behind > 0);
+            Some(RevisionCount { revision: id.as_deref()?.to_owned(), targets, pending })
         };
         let mut revisions: Vec<_> = self.contents.iter().map(count).collect::<Option<_>>()?;
         revisions.sort_by_key(|it| Reverse(it.targets));
@@ -301,9 +317,12 @@ impl Roster {
             Some(Count::Unknown) => &mut self.counts.unknown,
         } += sign;
         if let Some(content) = entry.delivery.as_ref().map_or(Some(None), |it| it.content.clone().map(Some)) {
-            let count = self.contents.remove(&content).unwrap_or_default() + sign;
-            self.contents.extend((count > 0).then_some((content, count)));
+            let (count, behind) = self.contents.remove(&content).unwrap_or_default();
+            let behind = behind + sign * i32::from(entry.delivery.as_ref().is_some_and(Delivery::is_behind));
+            self.contents.extend((count + sign > 0).then_some((content, (count + sign, behind))));
         }
+        self.takeovers +=
+            sign * i32::from(entry.delivery.as_ref().is_some_and(|it| it.baseline.awaits_stages));
         let lacks_health =
             entry.count == Some(Count::Installed) && entry.delivery.as_ref().is_some_and(|it| !it.has_health);
         self.without_health += sign * i32::from(lacks_health);

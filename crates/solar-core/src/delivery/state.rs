@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use solar_api::{ChartState, Gate};
+use solar_api::{ChartState, Gate, WithdrawnVersion};
 
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
@@ -32,6 +32,17 @@ pub struct Delivery {
     pub has_health: bool,
     /// The [version](crate::target_report::CachedReport::version) of the report that the state is based on.
     pub report: Option<i64>,
+    /// What the Target knows from earlier Releases of the workload.
+    pub baseline: Baseline,
+}
+
+/// What a Target runs is the baseline of a Release, whichever Release has put it there.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Baseline {
+    /// Whether the Target keeps a running workload, because the first revision has passed no stages.
+    pub awaits_stages: bool,
+    /// The withdrawn versions in the workload's entry that the Release has no record of.
+    pub withdrawn: Vec<WithdrawnVersion>,
 }
 
 /// How far a Release has come on a Target.
@@ -101,6 +112,11 @@ impl Delivery {
             state if self.content.as_deref() == wanted => state.clone(),
             _ => State::Rendering,
         }
+    }
+
+    /// Returns whether the Target is known not to have its content yet.
+    pub fn is_behind(&self) -> bool {
+        !self.is_pushed || matches!(self.state, State::Installing | State::Waiting(_) | State::Obstructed(_))
     }
 
     /// Returns how the Release counts this Target, if its current content has the id `wanted`.
@@ -399,6 +415,7 @@ mod tests {
                 contact: Contact::Live,
                 has_health: true,
                 report: Some(1),
+                baseline: Baseline::default(),
             };
             let found = [Gate::Rendered, Gate::Installed].map(|gate| delivery.before(gate, wanted).is_none());
             assert_eq!((found, delivery.count(Some(wanted))), (passes, count), "{delivery:?} {wanted}");

@@ -2,11 +2,16 @@
 
 use std::sync::Arc;
 
-use solar_api::HelmRepository;
+use solar_api::{HelmRepository, RolloutStatus};
 
 use crate::cache::Cache;
+use crate::component_version::CachedComponentVersion;
+use crate::layout;
+use crate::object::ObjectName;
 use crate::registry::CachedRegistry;
+use crate::rollout;
 use crate::table::IndexKey;
+use crate::triggers::{Affected, add};
 
 /// Returns the Registry in `copyTo`, or else the only one with credentials beside `source`. Of several, it is the only
 /// one that Targets use.
@@ -38,5 +43,36 @@ pub fn copy_target(
                 if names.is_empty() { "there is none".to_owned() } else { names.join(", ") }
             ))
         }
+    }
+}
+
+/// Returns the Registry to which the copy of `version` has to move, if it is not where new copies go.
+///
+/// The other versions of a Release stay, because an undo needs them as their revisions have them. So does that of a
+/// withdrawn revision, which would otherwise count as a new one.
+pub fn new_copy_target(
+    cache: &Cache,
+    source: &CachedRegistry,
+    repository: &HelmRepository,
+    version: &CachedComponentVersion,
+) -> Option<Arc<CachedRegistry>> {
+    let (copy, host) = (version.copy.as_ref()?, &version.descriptor.registry.as_ref()?.host);
+    let component = &version.component;
+    let owner = cache.components.get(component).and_then(|it| cache.releases.get(&it.release.as_ref()?.0));
+    let has_failed = |state: &RolloutStatus| rollout::withdrawal(state, &state.revision).is_some();
+    if owner.is_some_and(|it| {
+        it.version() != Some(&version.meta.name) || it.rollout_state().is_some_and(has_failed)
+    }) {
+        return None;
+    }
+    let target = copy_target(cache, source, repository).ok()?;
+    let path = target.repository(&layout::component_repository(&component.namespace, &component.name));
+    (target.hostname.host != *host || path != copy.repository).then_some(target)
+}
+
+/// Adds the Components that may have to move their copies, because `registry` has got its first Target or lost its last one.
+pub(crate) fn wake_copiers(cache: &Cache, registry: &ObjectName, to: &mut Affected) {
+    for component in cache.components.by(&IndexKey::Namespace(registry.namespace.clone())) {
+        add(to, super::COMPONENT_DISCOVERY, &component.meta.name);
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use solar_api::WithdrawnVersion;
 use solar_api::conditions::tag_moved;
 use solar_api::names::{COMPONENT_LABEL, DIGEST_LABEL, PACKAGE_CHART_ANNOTATION};
 
@@ -86,7 +87,7 @@ pub fn versions_at(
 }
 
 /// Returns the `tags` without those in the range that need no ComponentVersion. If only the highest version is wanted, the
-/// others are only read while they have one.
+/// others are only read while they have one, or if all higher ones are withdrawn.
 pub fn worth_reading(cache: &Cache, scope: &Scope, repository: &str, mut tags: Vec<String>) -> Vec<String> {
     let Source::Chart { component, is_highest_only: true, .. } = &scope.source else { return tags };
     // A Release that has left this address would only delete a new version again.
@@ -96,13 +97,20 @@ pub fn worth_reading(cache: &Cache, scope: &Scope, repository: &str, mut tags: V
     let existing = versions_at(cache, scope, repository, |_| true);
     let (inside, _) = scope.select(repository, tags.iter().cloned());
     let listed: Vec<String> = inside.iter().map(|tag| scope.version(tag)).collect();
-    let all = listed.iter().chain(existing.keys()).map(String::as_str);
-    let best =
-        scope.range.as_ref().filter(|_| is_followed).and_then(|it| it.candidates(all).first().copied());
-    let is_needed = |version: &str| Some(version) == best || existing.contains_key(version);
+    let range = scope.range.as_ref().filter(|_| is_followed);
+    let candidates = range.map(|it| it.candidates(listed.iter().map(String::as_str))).unwrap_or_default();
+    let best = best_two(&candidates, owner.map_or(&[], |it| it.withdrawn_versions()));
+    let is_needed = |version: &str| best.contains(&Some(version)) || existing.contains_key(version);
     let lower: BTreeSet<_> = inside.iter().filter(|tag| !is_needed(&scope.version(tag))).collect();
     tags.retain(|tag| !lower.contains(tag));
     tags
+}
+
+/// Returns the first of the `candidates`, and the first that is not `withdrawn`. A scan gives both a ComponentVersion.
+pub fn best_two<'a>(candidates: &[&'a str], withdrawn: &[WithdrawnVersion]) -> [Option<&'a str>; 2] {
+    // The name of the chart is unknown until a version is read.
+    let is_allowed = |version: &&&str| !withdrawn.iter().any(|it| it.version == **version && !it.resumed);
+    [candidates.first().copied(), candidates.iter().find(is_allowed).copied()]
 }
 
 /// Returns the versions that may have been deleted, and are not known to be missing: their tag is gone, or has moved.

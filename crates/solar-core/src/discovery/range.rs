@@ -136,6 +136,12 @@ impl Range {
         })
     }
 
+    /// Returns whether the range names `version`, and leaves no choice.
+    pub fn names(&self, version: &str) -> bool {
+        let is_exact = |bounds: &[Bound]| matches!(bounds, [Bound { operator: Operator::Is, given: 3, .. }]);
+        self.text == version || matches!(&self.alternatives[..], [only] if is_exact(only))
+    }
+
     /// Returns the `listed` versions that Helm would take, the best first, and each once. A version that is listed exactly as
     /// the range is written has no rivals, so `1.4.0+build.7` never moves to `1.4.0+build.8`.
     pub fn candidates<'a>(&self, listed: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {

@@ -176,7 +176,7 @@ pub struct Scan {
     turns: UniqueQueue<Turn, Lane>,
     running: Option<Job>,
     /// Whether a user or a flood of webhooks has asked for a full scan.
-    is_requested: bool,
+    pub(super) is_requested: bool,
     /// Whether the running full scan was requested. It then looks for deletions, too.
     has_deletions: bool,
     /// When the next full scan starts.

@@ -18,6 +18,7 @@ use crate::condition::Wanted;
 use crate::hostname::is_within;
 use crate::object::{Meta, ObjectName, annotation};
 use crate::registry::{CachedRegistry, serving};
+use crate::table::IndexKey;
 
 /// How often the tags of a chart are listed if its Registry has no `scanInterval`.
 const CHART_INTERVAL: Duration = Duration::from_mins(10);
@@ -94,6 +95,8 @@ pub struct Owner {
     pub state: State,
     /// What it discovers, or the condition that says why it cannot. `None` if it asks for nothing.
     pub scope: Option<Result<Scope, Wanted>>,
+    /// The versions that have a ComponentVersion, if it stands for the chart of a Release.
+    pub versions: Option<Vec<String>>,
 }
 
 impl Owner {
@@ -101,7 +104,8 @@ impl Owner {
     pub fn registry(cache: &Cache, name: &ObjectName) -> Option<Self> {
         let registry = cache.registries.get(name)?;
         let (meta, state) = (registry.meta.clone(), registry.discovered.clone());
-        Some(Self { meta, state, conditions: registry.conditions.get(), scope: Scope::of_registry(registry) })
+        let (conditions, scope) = (registry.conditions.get(), Scope::of_registry(registry));
+        Some(Self { meta, state, conditions, scope, versions: None })
     }
 
     /// Returns the Component `name`.
@@ -114,6 +118,10 @@ impl Owner {
             state,
             conditions: component.conditions.get(),
             scope: Scope::of_component(cache, component),
+            versions: component.release.as_ref().map(|_| {
+                let versions = cache.component_versions.by(&IndexKey::Component(name.clone()));
+                versions.map(|version| version.tag.to_string()).collect()
+            }),
         })
     }
 }
@@ -230,8 +238,14 @@ impl Scope {
                 let message = format!("No Registry in namespace {} serves {host}/{repository}: create one with the hostname {host}", name.namespace);
                 Wanted::no(TYPE, REGISTRY_NOT_CONFIGURED, message)
             })?;
+            // Both decide which versions a scan reads or copies.
+            let owner = component.release.as_ref().and_then(|(release, _)| cache.releases.get(release));
+            let withdrawn = owner.map_or(&[][..], |release| release.withdrawn_versions());
+            let copies = index.as_ref().and_then(|index| super::copy_target(cache, registry, index).ok());
+            let copies = copies.map(|it| it.hostname.to_string());
+            let (own, edits) = (&registry.meta.uid, registry.meta.generation);
             Ok(Self {
-                mark: format!("{uid} {generation} {} {}", registry.meta.uid, registry.meta.generation),
+                mark: format!("{uid} {generation} {own} {edits} {withdrawn:?} {copies:?}"),
                 interval: Some(registry.discovery.interval.unwrap_or(CHART_INTERVAL)),
                 registry: registry.clone(),
                 source: Source::Chart { component: name.clone(), repository, index, is_highest_only },

@@ -32,7 +32,7 @@ pub fn status(
         Some(Err(problem)) => (Some(problem.clone()), None),
         Some(Ok(_)) if !scan.is_idle() => return None,
         Some(Ok(scope)) if scan.results != Results::None => {
-            let result = count(scope, scan, stored, now);
+            let result = count(owner, scope, scan, now);
             (Some(verdict(scope, scan, &result)), Some(result))
         }
         Some(Ok(scope)) if scope.interval.is_some() => return None,
@@ -54,7 +54,26 @@ pub fn status(
         .then_some((conditions, result))
 }
 
-fn count(scope: &Scope, scan: &Scan, stored: Option<&DiscoveryStatus>, now: Timestamp) -> DiscoveryStatus {
+/// Returns the versions of `owner` in the range that the repository no longer lists, or `None` if the listing has failed.
+fn gone(owner: &Owner, scope: &Scope, scan: &Scan) -> Option<Vec<String>> {
+    let tags = scan.repositories.values().flat_map(|it| it.tags.keys());
+    let is_gone = |version: &&String| {
+        !scope.passes_over(version) && !tags.clone().any(|it| scope.version(it) == **version)
+    };
+    let is_listed = scan.failure.is_none() && scan.repositories.values().all(|it| it.failure.is_none());
+    is_listed.then(|| owner.versions.iter().flatten().filter(is_gone).take(MAX_LISTED).cloned().collect())
+}
+
+/// Returns a sentence about the tags that were not read, after a full stop. It is empty if there are none.
+fn passed_over(scan: &Scan) -> String {
+    Sample::sentence("Outside the range", scan.passed.values().map(|it| &it.outside))
+        + &Sample::sentence("Not versions", scan.passed.values().map(|it| &it.others))
+}
+
+fn count(owner: &Owner, scope: &Scope, scan: &Scan, now: Timestamp) -> DiscoveryStatus {
+    let stored = owner.state.status.as_deref();
+    let request = owner.state.request.as_deref().filter(|_| owner.versions.is_some());
+    let other_tags = (owner.versions.is_some() && scan.repositories.is_empty()).then(|| passed_over(scan));
     let number = |count: usize| i32::try_from(count).unwrap_or(i32::MAX);
     let tags = |wanted: Outcome| {
         number(scan.repositories.values().flat_map(|it| it.tags.values()).filter(|it| **it == wanted).count())
@@ -72,6 +91,14 @@ fn count(scope: &Scope, scan: &Scan, stored: Option<&DiscoveryStatus>, now: Time
         moved: tags(Outcome::Moved),
         skipped: number(scan.skips().count()),
         skipped_versions: listed.collect(),
+        gone_versions: gone(owner, scope, scan)
+            .or_else(|| Some(stored?.gone_versions.clone()))
+            .unwrap_or_default(),
+        other_tags: other_tags.and_then(|it| Some(it.strip_prefix(". ")?.to_owned())),
+        last_request: match request {
+            Some(_) if scan.is_requested => stored.and_then(|stored| stored.last_request.clone()),
+            request => request.map(|request| condition::fit_text(request, condition::MAX_NOTE)),
+        },
     };
     let renewal = RENEWAL.max(scope.interval.unwrap_or_default() * 2);
     let is_recent = |time: &Time| now.duration_since(time.0).unsigned_abs() <= renewal;
@@ -94,8 +121,7 @@ fn verdict(scope: &Scope, scan: &Scan, result: &DiscoveryStatus) -> Wanted {
         return Wanted::no(TYPE, TOO_MANY_VERSIONS, message);
     }
     let is_empty = result.repositories == 0;
-    let passed = Sample::sentence("Outside the range", scan.passed.values().map(|it| &it.outside))
-        + &Sample::sentence("Not versions", scan.passed.values().map(|it| &it.others));
+    let passed = passed_over(scan);
     if is_empty && scope.source != super::Source::Descriptors {
         return Wanted::no(
             TYPE,

@@ -8,6 +8,7 @@ use crate::cache::Cache;
 use crate::profile::{self, CachedProfile, PROFILE, PROFILE_BINDINGS};
 use crate::protection::Protected;
 use crate::table::IndexKey;
+use crate::target::{HoldReason, TARGET};
 use crate::triggers::{Affected, Triggers, add, finalizer_changed, has_changed, protect};
 
 impl Triggers for CachedProfile {
@@ -24,6 +25,15 @@ impl Triggers for CachedProfile {
             let seen = |it: &Self| (it.meta.generation, it.status.get().conditions);
             if old.map(seen) != new.map(seen) {
                 add(to, crate::release::RELEASE, &profile.release);
+            }
+        }
+        // A Profile without its Release may have kept workloads on the Targets that it selects.
+        let waiting = cache.targets.by(&IndexKey::AwaitsConfirmation);
+        for target in
+            waiting.filter(|target| target.holds.iter().any(|(_, it)| *it == HoldReason::MaybeBound))
+        {
+            if old.is_some_and(|old| profile::selects(old, Some(target))) {
+                add(to, TARGET, &target.meta.name);
             }
         }
         let metas = (old.map(|p| &p.meta), new.map(|p| &p.meta));

@@ -6,9 +6,11 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use solar_api as api;
+use solar_api::conditions::{component_version_resolved, rolled_out};
 
 use super::shorthand::Chart;
 use crate::actor::ActorKind;
+use crate::condition;
 use crate::delivery::Content;
 use crate::fit::fit;
 use crate::hash::PayloadHash;
@@ -28,9 +30,9 @@ pub struct CachedRelease {
     pub meta: Meta,
     /// Labels, for anti-affinity.
     pub labels: BTreeMap<String, String>,
-    /// What it installs.
+    /// What it installs. Its ComponentVersion only counts if [`Self::version`] returns it.
     pub content: Content,
-    /// `spec.chart`. Until a version is chosen, `content` has the name of its Component instead.
+    /// `spec.chart`.
     pub chart: Option<Box<Chart>>,
     /// `spec.targetSelector`.
     pub selector: Option<Box<LabelSelector>>,
@@ -40,6 +42,8 @@ pub struct CachedRelease {
     pub anti_affinity: Option<LabelSelector>,
     /// The stages, and how far the last change has come.
     pub rollout: Option<Arc<CachedRollout>>,
+    /// Whether it has stages, and its last edit has not become a revision yet.
+    pub is_undecided: bool,
     /// Value of the rollout annotation.
     pub cursor_copy: Option<Box<str>>,
     /// `spec.maxUninstalls` as text.
@@ -51,25 +55,62 @@ pub struct CachedRelease {
 }
 
 impl CachedRelease {
+    /// Returns its ComponentVersion, or `None` while `spec.chart` has no version.
+    pub fn version(&self) -> Option<&ObjectName> {
+        self.chart.as_ref().is_none_or(|chart| chart.is_chosen).then_some(&self.content.component_version)
+    }
+
     /// Returns the Release as it is once its status names `version`.
     pub fn with_version(&self, version: &ObjectName) -> Self {
-        Self {
-            content: Content { component_version: version.clone(), ..self.content.clone() },
-            ..self.clone()
+        let mut release = self.clone();
+        release.content.component_version = version.clone();
+        if let Some(chart) = &mut release.chart {
+            chart.is_chosen = true;
         }
+        release
     }
+
+    /// Returns how far its last change has come, if it has stages.
+    pub fn rollout_state(&self) -> Option<&api::RolloutStatus> {
+        self.rollout.as_ref()?.state.as_ref()
+    }
+
+    /// Returns the records of the versions that were withdrawn from its workloads.
+    pub fn withdrawn_versions(&self) -> &[api::WithdrawnVersion] {
+        let of_rollout = self.rollout_state().map(|state| &state.withdrawn_versions);
+        of_rollout.or(self.chart.as_ref().map(|chart| &chart.withdrawn)).map_or(&[], Vec::as_slice)
+    }
+}
+
+fn is_undecided(release: &api::Release) -> bool {
+    let conditions = release.status.as_ref().map_or(&[][..], |status| &status.conditions);
+    let is_current = |it: &Condition| it.observed_generation == release.metadata.generation;
+    let is_looking_up = |it: &Condition| it.reason == component_version_resolved::LOOKING_UP;
+    let is_storing =
+        release.status.as_ref().and_then(|it| it.rollout.as_ref()).is_some_and(|it| it.next.is_some());
+    release.spec.rollout.is_some()
+        && release.metadata.deletion_timestamp.is_none()
+        && (!condition::find(conditions, rolled_out::TYPE).is_some_and(is_current)
+            || is_storing
+            || conditions.iter().any(is_looking_up))
 }
 
 impl From<&api::Release> for CachedRelease {
     fn from(release: &api::Release) -> Self {
         let meta = Meta::of(&release.metadata);
         let spec = &release.spec;
-        let chart = spec.chart.as_ref().map(|source| Box::new(Chart::new(&meta.name, source)));
         let mut content = Content::of(spec, &meta.name.namespace);
-        if let Some(chart) = &chart {
-            content.component_version =
-                chart.chosen(release.status.as_ref()).unwrap_or_else(|| chart.component.clone());
-        }
+        let chart = spec.chart.as_ref().map(|source| {
+            let mut chart = Chart::new(&meta.name, source);
+            let last = release.status.as_ref().and_then(|status| status.chart.as_ref());
+            let chosen = last.and_then(|last| chart.chosen(last, spec.rollout.is_some()));
+            chart.is_chosen = chosen.is_some();
+            chart.withdrawn = last.map(|last| last.withdrawn_versions.clone()).unwrap_or_default();
+            chart.request = annotation(&release.metadata, api::names::RECONCILE_ANNOTATION);
+            // No ComponentVersion has the name of the Component.
+            content.component_version = chosen.unwrap_or_else(|| chart.component.clone());
+            Box::new(chart)
+        });
         Self {
             labels: release.metadata.labels.clone().unwrap_or_default(),
             content,
@@ -78,6 +119,7 @@ impl From<&api::Release> for CachedRelease {
             unique_name: spec.unique_name.as_deref().map(Into::into),
             anti_affinity: spec.anti_affinity.clone(),
             rollout: CachedRollout::of(release).map(Arc::new),
+            is_undecided: is_undecided(release),
             cursor_copy: annotation(&release.metadata, api::names::ROLLOUT_ANNOTATION),
             max_uninstalls: spec.max_uninstalls.as_ref().map(|limit| match limit {
                 IntOrString::Int(count) => count.to_string().into(),
@@ -105,6 +147,9 @@ impl CachedObject for CachedRelease {
         let mut keys = self.content.index(&self.meta.name);
         keys.extend(self.chart.as_ref().map(|chart| IndexKey::Component(chart.component.clone())));
         keys.extend(self.rollout.as_ref().map(|_| IndexKey::Staged));
+        keys.extend(
+            self.content.settings().depends_on.iter().map(|it| IndexKey::DependsOn(it.name.as_str().into())),
+        );
         keys
     }
 }

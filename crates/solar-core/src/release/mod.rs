@@ -1,13 +1,37 @@
-//! Releases.
+//! Releases. [`plan`] decides everything that the actor of a Release does.
+//!
+//! | module | decides |
+//! | --- | --- |
+//! | `plan` | the order of the decisions below |
+//! | `requested` | the state of the rollout after a person's request, and after news from the Targets |
+//! | `lookup`, `choice`, `versions` | the version that `spec.chart` stands for |
+//! | `resolve` | whether the ComponentVersion can be used |
+//! | `shorthand`, `steps` | the objects that the Release owns: which to create, correct and delete |
+//! | `progress` | which revision to store, and how the rollout goes on |
+//! | `status`, `following`, `held`, `counts` | the status |
 
 mod cached;
+mod choice;
 mod counts;
-mod decide;
+mod following;
 pub(crate) mod held;
+mod lookup;
+mod plan;
+mod progress;
+mod requested;
+mod resolve;
 pub mod shorthand;
+mod status;
+mod steps;
 pub(crate) mod triggers;
 pub mod versions;
 
 pub use cached::{CachedRelease, RELEASE};
 pub use counts::{WARM_UP, debounce};
-pub use decide::{Resolved, resolve, status};
+pub use lookup::Lookup;
+pub use plan::{Memory, Next, Plan, Situation, TargetActors, plan};
+pub use progress::{Answers, Halt, Question};
+pub use requested::as_requested;
+pub use resolve::{Resolved, resolve};
+pub use status::status;
+pub use steps::Step;

@@ -25,6 +25,12 @@ pub struct Chart {
     pub component: ObjectName,
     /// The fields.
     pub source: ChartSource,
+    /// Whether a version is chosen for these fields.
+    pub is_chosen: bool,
+    /// `status.chart.withdrawnVersions`.
+    pub(super) withdrawn: Vec<api::WithdrawnVersion>,
+    /// The annotation that requests a lookup.
+    pub(super) request: Option<Box<str>>,
 }
 
 impl Chart {
@@ -32,14 +38,18 @@ impl Chart {
     pub fn new(name: &ObjectName, source: &ChartSource) -> Self {
         let ChartSource { url, name: chart, .. } = source;
         let subject = format!("{} {}", url.trim_end_matches('/'), chart.as_deref().unwrap_or_default());
-        Self { component: owned_name(name, &subject), source: source.clone() }
+        let component = owned_name(name, &subject);
+        Self { component, source: source.clone(), is_chosen: false, withdrawn: Vec::new(), request: None }
     }
 
-    /// Returns the ComponentVersion that `status` names, if it was chosen for these fields.
-    pub fn chosen(&self, status: Option<&api::ReleaseStatus>) -> Option<ObjectName> {
-        let chosen = status?.chart.as_ref()?;
-        let is_current = *chosen.component == *self.component.name && chosen.range == self.source.version;
-        is_current.then(|| self.component.sibling(&*chosen.component_version))
+    /// Returns the ComponentVersion that `status` names, if it was chosen for these fields. A Release whose stages are
+    /// removed must choose again if its version is withdrawn, because nothing else keeps that from the Targets.
+    pub(super) fn chosen(&self, status: &api::ChartStatus, has_stages: bool) -> Option<ObjectName> {
+        let is_current = *status.component == *self.component.name && status.range == self.source.version;
+        let is_withdrawn =
+            status.withdrawn_versions.iter().any(|it| it.version == status.version && !it.resumed);
+        (is_current && (has_stages || !is_withdrawn))
+            .then(|| self.component.sibling(&*status.component_version))
     }
 
     /// Returns the name of the chart, as far as its address tells.
@@ -150,7 +160,7 @@ pub(crate) fn wake(cache: &Cache, name: &ObjectName, to: &mut Affected) {
 
 /// Returns `TargetsBound`, which repeats `Ready` of the Profile.
 pub(super) fn targets_bound(cache: &Cache, release: &CachedRelease) -> Option<Wanted> {
-    let (selector, name) = (release.selector.as_deref()?, profile_name(&release.meta.name));
+    let selector = release.selector.as_deref()?;
     let stored = stored_profile(cache, &release.meta.name)
         .filter(|it| it.selector == *selector && !it.meta.terminating);
     let ready = stored.and_then(|profile| {
@@ -161,12 +171,12 @@ pub(super) fn targets_bound(cache: &Cache, release: &CachedRelease) -> Option<Wa
         [profile_ready::INVALID_SELECTOR, profile_ready::NO_TARGET_SELECTED, profile_ready::BINDING_REFUSED];
     Some(match ready {
         Some(ready) if ready.reason == profile_ready::BOUND => {
-            Wanted::yes(TYPE, profile_ready::BOUND, format!("Profile {name} binds the selected Targets"))
+            Wanted::yes(TYPE, profile_ready::BOUND, "The selected Targets are bound")
         }
         Some(ready) if let Some(reason) = problems.iter().find(|it| **it == ready.reason) => {
-            Wanted::no(TYPE, reason, ready.message.replace("delete the Profile", "remove it"))
+            Wanted::no(TYPE, reason, ready.message)
         }
-        _ => Wanted::no(TYPE, PENDING, format!("Waits for Profile {name}, which the controller creates")),
+        _ => Wanted::no(TYPE, PENDING, "The selected Targets are being bound"),
     })
 }
 

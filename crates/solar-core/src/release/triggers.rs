@@ -5,13 +5,14 @@ use solar_api::names::RELEASE_REF_FINALIZER;
 use crate::actor::ActorKind;
 use crate::cache::Cache;
 use crate::component::package;
+use crate::discovery::COMPONENT_DISCOVERY;
 use crate::object::ObjectName;
 use crate::profile::PROFILE;
 use crate::profile::triggers::targets_of_profile;
 use crate::protection::{Protected, RELEASE_PROTECTION};
 use crate::release::{CachedRelease, RELEASE};
 use crate::release_binding::RELEASE_BINDING;
-use crate::rollout::wake_passed;
+use crate::rollout::{open_revision, wake_passed};
 use crate::table::IndexKey;
 use crate::target::{HoldReason, TARGET};
 use crate::triggers::{Affected, Triggers, add, existence_changed, finalizer_changed, has_changed, protect};
@@ -43,8 +44,18 @@ impl Triggers for CachedRelease {
         if let Some(new) = new {
             wake_passed(cache, old.and_then(|old| old.rollout.as_deref()), new, to);
         }
-        let annotations =
-            |it: &Self| (it.cursor_copy.clone(), it.rollout.as_ref().map(|it| it.request.clone()));
+        if let Some((old, new)) = old.zip(new) {
+            wake_for_dependents(cache, old, new, to);
+        }
+        if let Some(new) =
+            new.filter(|new| old.is_none_or(|old| old.withdrawn_versions() != new.withdrawn_versions()))
+        {
+            new.chart.iter().for_each(|chart| add(to, COMPONENT_DISCOVERY, &chart.component));
+        }
+        let annotations = |it: &Self| {
+            let lookup = it.chart.as_ref().map(|chart| chart.request.clone());
+            (it.cursor_copy.clone(), it.rollout.as_ref().map(|it| it.request.clone()), lookup)
+        };
         if old.map(annotations) != new.map(annotations) {
             add(to, RELEASE, &name);
         }
@@ -68,6 +79,18 @@ impl Triggers for CachedRelease {
             }
             add(to, RELEASE_BINDING, &binding.meta.name);
         }
+    }
+}
+
+/// Adds the Targets on which dependents may have waited for the rollout of a Release, and need not any more.
+fn wake_for_dependents(cache: &Cache, old: &CachedRelease, new: &CachedRelease, to: &mut Affected) {
+    let (before, after) = ((old.is_undecided, open_revision(old)), (new.is_undecided, open_revision(new)));
+    if before == after || before == (false, None) {
+        return;
+    }
+    let name = new.status.get().effective_unique_name;
+    if name.is_some_and(|name| cache.releases.count(&IndexKey::DependsOn(name.into())) > 0) {
+        targets_of_release(cache, &new.meta.name, to);
     }
 }
 

@@ -1,136 +1,175 @@
-//! Chooses the version that `spec.chart` stands for, and finds the versions that nothing needs.
+//! Finds the version that `spec.chart` stands for, and the versions that nothing needs. The rules are in `choice`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use jiff::Timestamp;
-use solar_api::RolloutStatus;
 use solar_api::conditions::component_version_resolved::{INVALID_CHART, LOOKING_UP, LOOKUP_FAILED, TYPE};
-use solar_api::conditions::discovered;
+use solar_api::{RolloutPhase, RolloutStatus};
 
 use super::CachedRelease;
+use super::choice::{self, Candidate, Demand, Record};
+use super::lookup::{self, Lookup};
 use super::shorthand::{self, Chart};
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
-use crate::condition::{self, Wanted};
+use crate::condition::Wanted;
 use crate::discovery::{self, Range};
-use crate::object::ObjectName;
 use crate::protection::Protected;
-use crate::rollout;
+use crate::rollout::{self, CachedRevision, blame};
 use crate::table::IndexKey;
 
-/// Returns the versions of `chart` that its range allows, the best first.
-pub fn matching<'a>(cache: &'a Cache, chart: &Chart) -> Vec<&'a Arc<CachedComponentVersion>> {
-    let Ok(range) = Range::parse(&chart.source.version) else { return Vec::new() };
+/// Why `spec.chart` has no version.
+#[derive(Clone, Debug, PartialEq)]
+pub struct NoVersion {
+    /// `ComponentVersionResolved`.
+    pub condition: Wanted,
+    /// The version that is chosen, unless the next lookup finds a higher one.
+    pub likely: Option<Arc<CachedComponentVersion>>,
+}
+
+/// Returns the versions that have a ComponentVersion in the Component of `chart`.
+fn known<'a>(cache: &'a Cache, chart: &Chart) -> BTreeMap<&'a str, &'a Arc<CachedComponentVersion>> {
     let versions = cache.component_versions.by(&IndexKey::Component(chart.component.clone()));
-    let versions: BTreeMap<&str, _> = versions.map(|it| (&*it.tag, it)).collect();
-    range.candidates(versions.keys().copied()).into_iter().map(|tag| versions[tag]).collect()
+    versions.map(|it| (&*it.tag, it)).collect()
 }
 
-/// Returns the state of the rollout after its last request. An undo edits the spec, too, and both must count together.
-fn requested_state(release: &CachedRelease) -> Option<RolloutStatus> {
-    let rollout = release.rollout.as_ref()?;
-    let mut state = rollout.state.clone()?;
-    if let Some(request) = &rollout.request {
-        request.apply(&mut state, Timestamp::UNIX_EPOCH);
-    }
-    Some(state)
+/// Returns whether the repository of `chart` no longer lists `version`.
+pub(super) fn is_gone(cache: &Cache, chart: &Chart, version: &str) -> bool {
+    lookup::last_scan(cache, chart).is_some_and(|scan| scan.gone_versions.iter().any(|it| it == version))
 }
 
-/// Returns the ComponentVersions that were withdrawn together with a revision of `release`.
-fn withdrawn(cache: &Cache, release: &ObjectName, state: &RolloutStatus) -> Vec<ObjectName> {
-    let version_of = |id: &String| {
-        rollout::find(cache, &rollout::name(release, id)).map(|it| it.content.component_version.clone())
-    };
-    let stable = version_of(&state.stable);
-    let versions = state.withdrawn.iter().filter_map(|it| version_of(&it.revision));
-    versions.filter(|version| Some(version) != stable.as_ref()).collect()
+/// Returns the known versions in the range of `chart` that are still listed, the best first.
+pub(super) fn listed<'a>(cache: &'a Cache, chart: &Chart) -> Vec<&'a str> {
+    let Ok(range) = Range::parse(&chart.source.version) else { return Vec::new() };
+    range.candidates(known(cache, chart).into_keys().filter(|version| !is_gone(cache, chart, version)))
 }
 
-/// Returns the highest version in the range that is not withdrawn, or the condition that says why there is none.
+/// Returns the version for `chart`. `release` must be [as requested](super::as_requested).
 ///
-/// While the withdrawn revision is the current one, its version stays, so that the Release shows the failure.
+/// # Errors
+/// Says why there is none.
 pub fn choose(
     cache: &Cache,
     release: &CachedRelease,
     chart: &Chart,
-) -> Result<Arc<CachedComponentVersion>, Wanted> {
-    chart.component_spec().map_err(|why| Wanted::no(TYPE, INVALID_CHART, why))?;
-    let (versions, state) = (matching(cache, chart), requested_state(release));
-    let withdrawn =
-        state.as_ref().map(|state| withdrawn(cache, &release.meta.name, state)).unwrap_or_default();
-    let current = state.as_ref().map(|state| &state.revision);
-    let is_offered = |version: &&&Arc<CachedComponentVersion>| {
-        !withdrawn.contains(&version.meta.name)
-            || Some(&release.with_version(&version.meta.name).content.id(version)) == current
+) -> Result<Arc<CachedComponentVersion>, NoVersion> {
+    let no = |reason, message| NoVersion { condition: Wanted::no(TYPE, reason, message), likely: None };
+    let range = chart.component_spec().and_then(|_| Range::parse(&chart.source.version));
+    let range = range.map_err(|why| no(INVALID_CHART, why))?;
+    let (known, history) = (known(cache, chart), History { cache, release });
+    let (versions, running) = (range.candidates(known.keys().copied()), history.running());
+    let candidate = |version: &&str| Candidate {
+        is_gone: is_gone(cache, chart, version),
+        record: history.record(known[version]),
+        runs: running.contains(&*known[version].meta.name.name),
     };
-    let best = versions.iter().find(is_offered).or(versions.first()).copied();
-    // After an edit of the range, a known version need not be the highest match. Without a lookup, none is a step back.
+    let candidates: Vec<_> = versions.iter().map(candidate).collect();
+    let likely =
+        choice::choose(&candidates, history.demand(&range, &versions)).map(|at| known[versions[at]].clone());
+
+    let lookup = Lookup::of(cache, chart);
+    // After an edit of the range, a known version need not be the highest match. If the lookup fails, only the highest
+    // known version is certain not to be a step back.
     let is_settled = |best: &&Arc<CachedComponentVersion>| {
-        let mut known = cache.component_versions.by(&IndexKey::Component(chart.component.clone()));
-        let is_newest = known.all(|it| discovery::version(&it.tag) <= discovery::version(&best.tag));
-        release.content.component_version != chart.component
+        let is_highest = || known.keys().all(|it| discovery::version(it) <= discovery::version(&best.tag));
+        chart.is_chosen
             || *best.tag == *chart.source.version
-            || lookup(cache, chart).is_some_and(|result| result.is_ok() || is_newest)
+            || lookup == Lookup::Done
+            || lookup != Lookup::Pending && is_highest()
     };
-    best.filter(is_settled).cloned().ok_or_else(|| match problem(cache, chart) {
-        Some(problem) => Wanted::no(TYPE, LOOKUP_FAILED, problem),
-        None => Wanted::no(
-            TYPE,
-            LOOKING_UP,
-            format!(
-                "Waits for Component {}, which the controller creates to look up {}",
-                chart.component, chart.source.url
-            ),
-        ),
-    })
-}
-
-/// Returns the result of the last lookup for the current fields of `chart`: `Ok`, or its problem.
-fn lookup(cache: &Cache, chart: &Chart) -> Option<Result<(), String>> {
-    let component = cache.components.get(&chart.component)?;
-    let found = condition::find(&component.conditions.get(), discovered::TYPE)?.clone();
-    let is_current = found.observed_generation == Some(component.meta.generation)
-        && component.semver.as_deref() == Some(&chart.source.version);
-    let skipped = component.discovered.status.as_ref().and_then(|it| it.skipped_versions.first());
-    is_current.then(|| match (&*found.reason, skipped) {
-        (discovered::SCANNED, None) => Ok(()),
-        (discovered::SCANNED, Some(skip)) => {
-            Err(format!("Version {} cannot be used: {}", skip.tag, skip.message))
-        }
-        (discovered::NO_VERSIONS, _) => Err(format!(
-            "The chart {} at {} is missing, or has no version {}: check spec.chart{}",
-            chart.name(),
-            chart.source.url,
-            chart.source.version,
-            found.message.split_once("spec.semver").map_or("", |(_, others)| others)
-        )),
-        _ => Err(found.message.clone()),
-    })
-}
-
-/// Returns why the last lookup of `chart` has failed.
-pub(super) fn problem(cache: &Cache, chart: &Chart) -> Option<String> {
-    lookup(cache, chart)?.err()
-}
-
-/// Returns the versions in the Components of `release` that no Release and no revision uses. The highest match stays,
-/// because the next scan would create it again.
-pub fn unused(cache: &Cache, release: &CachedRelease) -> Vec<Arc<CachedComponentVersion>> {
-    // Until a new address or range has a version, a correction may return to the one that runs.
-    if release.chart.as_ref().is_some_and(|chart| chart.component == release.content.component_version) {
-        return Vec::new();
+    if let Some(best) = likely.as_ref().filter(is_settled) {
+        return Ok(best.clone());
     }
-    let highest = release.chart.as_ref().and_then(|chart| Some(&matching(cache, chart).first()?.meta.name));
+    let withdrawn = versions.first().filter(|_| lookup == Lookup::Done).map(|highest| {
+        format!(
+            "All versions in the range are withdrawn: set spec.chart.version to {highest} to try it again"
+        )
+    });
+    let why = match lookup.problem(chart).or(withdrawn) {
+        Some(problem) => no(LOOKUP_FAILED, problem),
+        None => no(LOOKING_UP, format!("Looks up the versions of {} at {}", chart.name(), chart.source.url)),
+    };
+    Err(NoVersion { likely, ..why })
+}
+
+/// What a Release has delivered and withdrawn so far.
+struct History<'a> {
+    cache: &'a Cache,
+    release: &'a CachedRelease,
+}
+
+impl<'a> History<'a> {
+    fn revision(&self, id: &str) -> Option<&'a Arc<CachedRevision>> {
+        rollout::find(self.cache, &rollout::name(&self.release.meta.name, id))
+    }
+
+    /// Returns the names of the ComponentVersions that Targets have, or are getting.
+    fn running(&self) -> BTreeSet<String> {
+        let Some(state) = self.release.rollout_state() else {
+            return self.release.status.get().chart.map(|last| last.component_version).into_iter().collect();
+        };
+        let has_begun = state.stage.is_some() || state.phase != RolloutPhase::Staged;
+        let on_targets = state.revisions.iter().map(|it| &it.revision);
+        let ids = on_targets.chain([&state.stable]).chain(has_begun.then_some(&state.revision));
+        ids.filter_map(|id| self.revision(id))
+            .map(|it| it.content.component_version.name.to_string())
+            .collect()
+    }
+
+    fn record(&self, version: &CachedComponentVersion) -> Record {
+        let failure = self.release.rollout_state().and_then(|state| self.failure(state, version));
+        let is_withdrawn =
+            blame::is_withdrawn(self.release.withdrawn_versions(), &version.chart, &version.tag);
+        failure.unwrap_or(if is_withdrawn { Record::Withdrawn } else { Record::Clean })
+    }
+
+    /// Returns the record of `version`, if the spec is a withdrawn revision with it.
+    fn failure(&self, state: &RolloutStatus, version: &CachedComponentVersion) -> Option<Record> {
+        if state.withdrawn.is_empty() {
+            return None;
+        }
+        let content = self.release.with_version(&version.meta.name).content;
+        let withdrawal = rollout::withdrawal(state, &content.id(version))?;
+        // A person has since rolled these settings out with another version.
+        let has_gone_on = [&state.stable, &state.revision].into_iter().any(|id| {
+            rollout::withdrawal(state, id).is_none()
+                && self.revision(id).is_some_and(|it| it.content.has_settings_of(&content))
+        });
+        if withdrawal.blame.is_none_or(|blame| blame.settings) && !has_gone_on {
+            return Some(Record::FailedWithSettings);
+        }
+        (withdrawal.revision == state.revision).then_some(Record::Failed)
+    }
+
+    fn demand(&self, range: &Range, matches: &[&str]) -> Demand {
+        let stable =
+            self.release.rollout_state().filter(|it| !it.unproven).and_then(|it| self.revision(&it.stable));
+        if matches.first().is_some_and(|best| range.names(best)) {
+            Demand::Names
+        } else if stable.is_some_and(|it| range.candidates([&*it.version.chart_version]).is_empty()) {
+            Demand::LeavesStable
+        } else {
+            Demand::Open
+        }
+    }
+}
+
+/// Returns the versions in the Components of `release` that no Release and no revision uses. The best matches stay,
+/// because the next scan would create them again.
+pub(super) fn unused(cache: &Cache, release: &CachedRelease) -> Vec<Arc<CachedComponentVersion>> {
+    // Until a new address or range has a version, a correction may return to the one that runs.
+    let Some(chosen) = release.version() else { return Vec::new() };
+    let listed = release.chart.as_ref().map(|chart| listed(cache, chart)).unwrap_or_default();
+    let best = discovery::best_two(&listed, release.withdrawn_versions());
     let components = shorthand::components(cache, &release.meta.name);
     let versions =
         components.flat_map(|it| cache.component_versions.by(&IndexKey::Component(it.meta.name.clone())));
     let is_unused = |version: &&Arc<CachedComponentVersion>| {
-        let name = &version.meta.name;
+        let is_followed = release.chart.as_ref().is_some_and(|chart| chart.component == version.component);
+        let is_kept = version.meta.name == *chosen || is_followed && best.contains(&Some(&version.tag));
         !version.meta.terminating
-            && Some(name) != highest
-            && *name != release.content.component_version
-            && Protected::ComponentVersion.users(cache, name).count == 0
+            && !is_kept
+            && Protected::ComponentVersion.users(cache, &version.meta.name).count == 0
     };
     versions.filter(is_unused).cloned().collect()
 }

@@ -90,6 +90,16 @@ impl InstalledRelease {
         }
     }
 
+    /// Returns the versions that were withdrawn from its workload.
+    pub fn withdrawn_versions(&self) -> Vec<api::WithdrawnVersion> {
+        // Most entries need not be parsed.
+        if self.entry.contains("\"withdrawnVersions\"") {
+            self.entry().withdrawn_versions
+        } else {
+            Vec::new()
+        }
+    }
+
     /// Returns the entry that leaves the workload as it is, in a chart with this `userdata`.
     pub fn held(&self, userdata: PayloadHash) -> api::BootstrapRelease {
         let mut entry = self.entry();

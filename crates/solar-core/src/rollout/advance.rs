@@ -12,7 +12,7 @@ use solar_api::conditions::rolled_out::{
 };
 use solar_api::{Gate, RolloutPhase, RolloutStatus, StagePhase, StageRecord};
 
-use super::begin::{complete, withdrawal};
+use super::begin::{complete, was_stable, withdrawal};
 use super::members::{Members, Position};
 use super::pick::{is_up_to, position};
 use super::records::{self, Failures};
@@ -212,8 +212,12 @@ impl<'a> Run<'a> {
         let to = withdrawal.to.as_ref().unwrap_or(&self.state.stable);
         let effect = if to.is_empty() {
             "stays on the Targets that have it, because there is no earlier one".to_owned()
-        } else {
+        } else if was_stable(&self.state, to) {
             format!("its Targets return to revision {to}")
+        } else {
+            format!(
+                "its Targets return to revision {to} where that has passed their stage, or else to the stable one"
+            )
         };
         let what = format!(
             "is withdrawn, and {effect}: change the Release, or run `rollout resume` to try it again. {cause}"

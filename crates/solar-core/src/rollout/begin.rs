@@ -1,9 +1,11 @@
 //! What an edit or a person's request does to the status: which revisions are new, withdrawn and stable.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde::{Deserialize, Serialize};
-use solar_api::{RolloutPhase, RolloutStatus, StagePhase, StageRecord, Withdrawal};
+use solar_api::{PassedStages, RolloutPhase, RolloutStatus, StagePhase, StageRecord, Withdrawal};
 
 use super::stages::Stages;
 use crate::condition;
@@ -12,6 +14,8 @@ use crate::condition;
 const MAX_WITHDRAWN: usize = 32;
 /// The most stable revisions that are remembered before the previous one.
 const MAX_EARLIER: usize = 4;
+/// The most unfinished revisions whose stages are remembered.
+const MAX_PASSED: usize = 5;
 const BY_COMMAND: &str = "`rollout undo` was run";
 
 /// The value of the annotation through which `rollout undo` and `rollout resume` change the status.
@@ -33,7 +37,7 @@ pub struct Request {
 pub enum Action {
     /// Withdraws it, unless it is the stable one.
     Undo,
-    /// Makes an earlier stable revision the stable one again, and withdraws both it and the last stable one.
+    /// Makes an earlier stable revision the stable one again, and withdraws both it and all stable ones since.
     UndoNow,
     /// Ends its withdrawal.
     Resume,
@@ -54,13 +58,15 @@ impl Request {
         }
         let was_stable = |to: &&String| state.previous.as_ref() == Some(to) || state.earlier.contains(to);
         if let Some(to) = self.to.as_ref().filter(was_stable).filter(|_| self.action == Action::UndoNow) {
+            let replaced = std::mem::replace(&mut state.stable, to.clone());
             let mut history = state.previous.take().into_iter().chain(std::mem::take(&mut state.earlier));
-            let replaced =
-                std::mem::replace(&mut state.stable, history.find(|it| it == to).unwrap_or_default());
+            let skipped: Vec<_> = history.by_ref().take_while(|it| it != to).collect();
             (state.previous, state.earlier) = (history.next(), history.collect());
             state.withdrawn.retain(|it| it.revision != *to);
             restart(state, now);
-            withdraw(state, &replaced, None, BY_COMMAND, now);
+            for revision in skipped.iter().rev().chain([&replaced]) {
+                withdraw(state, revision, None, BY_COMMAND, now);
+            }
         }
         withdraw(state, &self.revision, self.to.clone(), BY_COMMAND, now);
     }
@@ -69,6 +75,17 @@ impl Request {
 /// Returns the withdrawal of `revision`, if it is withdrawn.
 pub fn withdrawal<'a>(state: &'a RolloutStatus, revision: &str) -> Option<&'a Withdrawal> {
     state.withdrawn.iter().find(|it| it.revision == revision)
+}
+
+/// Returns whether `revision` is or was the stable one, as far as `state` remembers.
+pub fn was_stable(state: &RolloutStatus, revision: &str) -> bool {
+    [&state.stable].into_iter().chain(&state.previous).chain(&state.earlier).any(|it| it == revision)
+}
+
+/// Returns whether the Targets of `stage` may get `revision` without a batch: it was stable, or has passed that stage.
+pub(super) fn may_skip_batches(state: &RolloutStatus, revision: &str, stage: Option<&str>) -> bool {
+    let mut passed = state.passed.iter().filter(|it| it.revision == revision).flat_map(|it| &it.stages);
+    was_stable(state, revision) || passed.any(|it| Some(&**it) == stage)
 }
 
 /// Withdraws `revision`, unless it is the stable one. Its Targets go `to` another one, or to the stable one.
@@ -83,12 +100,14 @@ pub(super) fn withdraw(
         return;
     }
     let to = to.filter(|to| *to != state.stable && to != revision && withdrawal(state, to).is_none());
+    let blame = withdrawal(state, revision).and_then(|it| it.blame);
     state.withdrawn.retain(|it| it.revision != revision);
+    state.passed.retain(|it| it.revision != revision);
     for earlier in state.withdrawn.iter_mut().filter(|it| it.to.as_deref() == Some(revision)) {
         earlier.to.clone_from(&to);
     }
     let cause = Some(condition::fit_text(cause, condition::MAX_NOTE));
-    state.withdrawn.insert(0, Withdrawal { revision: revision.to_owned(), to, cause });
+    state.withdrawn.insert(0, Withdrawal { revision: revision.to_owned(), to, cause, blame });
     state.withdrawn.truncate(MAX_WITHDRAWN);
     if revision == state.revision {
         restart(state, now);
@@ -103,6 +122,7 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         phase: if old.revision == old.stable { RolloutPhase::AtOnce } else { RolloutPhase::Staged },
         revision: old.revision,
         stable: old.stable,
+        unproven: old.unproven,
         previous: old.previous,
         earlier: old.earlier,
         stages_hash: old.stages_hash,
@@ -111,6 +131,8 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         release_uid: old.release_uid,
         restore_time: old.restore_time,
         withdrawn: old.withdrawn,
+        withdrawn_versions: old.withdrawn_versions,
+        passed: old.passed,
         last_request: old.last_request,
         revisions: old.revisions,
         records: old.records.into_iter().map(begin_again).collect(),
@@ -126,6 +148,7 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
         if wanted == state.stable && has_begun {
             withdraw(&mut state, &open, None, "The Release was set back", now);
         }
+        note_passed_stages(&mut state);
         wanted.clone_into(&mut state.revision);
         state.records.clear();
         restart(&mut state, now);
@@ -135,11 +158,37 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
         restart(&mut state, now);
         state.records = records.map(|it| StageRecord { phase: StagePhase::Waiting, ..it }).collect();
     }
+    // The names may stand for other Targets now.
+    if state.stages_hash.as_ref() != Some(&stages.hash) {
+        state.passed.clear();
+    }
     for other in state.withdrawn.iter_mut().filter(|it| it.revision != wanted) {
         other.cause = None;
     }
     state.stages_hash = (state.phase != RolloutPhase::Complete).then(|| stages.hash.clone());
     state
+}
+
+/// Remembers the stages that the open revision has passed, before another one replaces it.
+fn note_passed_stages(state: &mut RolloutStatus) {
+    let revision = state.revision.clone();
+    let now = state.records.iter().filter(|it| it.phase == StagePhase::Passed).map(|it| &it.name);
+    let before = state.passed.iter().filter(|it| it.revision == revision).flat_map(|it| &it.stages);
+    let stages: BTreeSet<_> = now.chain(before).cloned().collect();
+    if !stages.is_empty() {
+        state.passed.retain(|it| it.revision != revision);
+        state.passed.insert(0, PassedStages { revision, stages: stages.into_iter().collect() });
+        state.passed.truncate(MAX_PASSED);
+    }
+}
+
+/// Sends a first revision through the stages after all, because it would replace a running workload.
+pub fn stage_takeover(state: &mut RolloutStatus, stages: &Stages, now: Timestamp) {
+    if state.unproven && state.phase != RolloutPhase::Staged {
+        (state.stable, state.unproven) = (String::new(), false);
+        state.stages_hash = Some(stages.hash.clone());
+        restart(state, now);
+    }
 }
 
 /// Makes the revision the stable one.
@@ -151,6 +200,7 @@ pub(super) fn complete(state: &mut RolloutStatus, now: Timestamp) {
         state.earlier.splice(0..0, std::mem::replace(&mut state.previous, previous));
         state.earlier.truncate(MAX_EARLIER);
         state.withdrawn.iter_mut().for_each(|it| it.to = None);
+        (state.unproven, state.passed) = (false, Vec::new());
     }
     let without_health = state.without_health;
     restart(state, now);

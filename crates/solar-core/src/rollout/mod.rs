@@ -6,6 +6,7 @@
 //! | `stages`, `window` | `spec.rollout`, checked and parsed |
 //! | `first` | the first stable revision, from the charts that already run |
 //! | `begin` | what an edit or a request does to the status: new, withdrawn and stable revisions |
+//! | `blame` | the versions that are withdrawn with their revisions |
 //! | `advance`, `stalls` | the gates, and the next status |
 //! | `members`, `tally` | the Targets of a stage, and how they count |
 //! | `records` | the Targets and failures that a rollout remembers |
@@ -14,6 +15,7 @@
 
 mod advance;
 mod begin;
+pub mod blame;
 mod events;
 mod first;
 pub(crate) mod members;
@@ -28,11 +30,13 @@ mod tests;
 mod window;
 
 pub use advance::{Decision, Handout, advance};
-pub use begin::{Action, Request, begin, withdrawal};
+pub use begin::{Action, Request, begin, stage_takeover, was_stable, withdrawal};
 pub use events::events;
 pub use first::{Running, Sample, recover, running};
 pub use pick::{CachedRollout, Handed, durable, installed, is_published, publish};
-pub(crate) use pick::{report_request, wake_for_report, wake_passed, wake_rollouts_of};
+pub(crate) use pick::{
+    is_on_its_way, open_revision, report_request, wake_for_report, wake_passed, wake_rollouts_of,
+};
 pub use records::Failures;
 pub use revision::{
     CHANGE_CAUSE, CachedRevision, change_cause, find, id_in, id_of_spec, name, objects, unused,

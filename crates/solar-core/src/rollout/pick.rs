@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::names::{ROLLOUT_ANNOTATION, ROLLOUT_REQUEST_ANNOTATION};
 use solar_api::{self as api, RolloutPhase, RolloutStatus, StageRecord};
 
-use super::begin::{Request, withdrawal};
+use super::begin::{Request, may_skip_batches, withdrawal};
 use super::revision;
 use super::stages::Stages;
 use crate::cache::Cache;
@@ -56,6 +56,7 @@ pub fn durable(state: &RolloutStatus) -> String {
     let without_times = |it: &StageRecord| StageRecord { start_time: None, pass_time: None, ..it.clone() };
     let durable = RolloutStatus {
         records: state.records.iter().map(without_times).collect(),
+        next: None,
         batch_time: None,
         soak_time: None,
         report_request_time: None,
@@ -115,17 +116,22 @@ impl CachedRollout {
     fn pick_id<'a>(
         &'a self,
         handed: Option<&Handed>,
-        target: &Meta,
+        target: &CachedTarget,
         has: Option<&'a ObjectName>,
     ) -> Option<&'a str> {
         let has = has.map(|revision| revision::id_in(&revision.name));
         let Some(state) = &self.state else { return has };
-        let is_handed = handed.is_some_and(|it| it.allows(&state.revision, target))
+        let is_handed = handed.is_some_and(|it| it.allows(&state.revision, &target.meta))
             && withdrawal(state, &state.revision).is_none();
         if state.phase != RolloutPhase::Staged || is_handed {
             return Some(&state.revision);
         }
-        let kept = has.and_then(|has| withdrawal(state, has).map_or(Some(has), |it| it.to.as_deref()));
+        let may_get = |to: &&str| {
+            let stage = self.stages.as_ref().ok().map(|stages| stages.name(stages.of(&target.labels)));
+            may_skip_batches(state, to, stage)
+        };
+        let kept = has
+            .and_then(|has| withdrawal(state, has).map_or(Some(has), |it| it.to.as_deref().filter(may_get)));
         // Without a stable revision, an undo leaves the Target as it is.
         kept.or(Some(&*state.stable).filter(|stable| !stable.is_empty())).or(has)
     }
@@ -135,7 +141,7 @@ impl CachedRollout {
         &self,
         cache: &Cache,
         release: &ObjectName,
-        target: &Meta,
+        target: &CachedTarget,
         has: Option<&ObjectName>,
     ) -> Option<ObjectName> {
         let id = self.pick_id(cache.handed.get(release).map(AsRef::as_ref), target, has)?;
@@ -155,6 +161,20 @@ impl CachedRollout {
         let is_staged = state.phase == RolloutPhase::Staged;
         Some((&state.revision, is_staged, &state.stable, &state.withdrawn, &state.report_request_time))
     }
+}
+
+/// Returns the revision that `release` is rolling out. A withdrawn rollout is not open.
+pub(crate) fn open_revision(release: &CachedRelease) -> Option<&str> {
+    let state = release.rollout_state()?;
+    (state.phase == RolloutPhase::Staged && withdrawal(state, &state.revision).is_none())
+        .then_some(&state.revision)
+}
+
+/// Returns whether a change of `release` has yet to reach a Target that `has` this revision: its rollout is open, or is
+/// about to begin.
+pub(crate) fn is_on_its_way(release: &CachedRelease, has: Option<&str>) -> bool {
+    release.is_undecided && release.rollout_state().is_some()
+        || open_revision(release).is_some_and(|open| has != Some(open))
 }
 
 /// Returns the rollouts of the Releases that are bound to `target`.
@@ -191,11 +211,12 @@ pub(crate) fn wake_passed(
     let bindings = cache.release_bindings.by(&IndexKey::Release(name.clone()));
     for target in bindings.filter_map(|binding| cache.targets.get(&binding.target)) {
         let has = installed(cache, name, &target.meta.name).and_then(|it| it.revision.as_deref());
-        let picked = new.pick_id(handed, &target.meta, has);
+        let picked = new.pick_id(handed, target, has);
         let is_same = old.filter(|old| old.state.is_some()).is_some_and(|old| {
             let is_asked =
                 new.report_request(target).is_some_and(|time| Some(time) != old.report_request(target));
-            picked == old.pick_id(handed, &target.meta, has) && !is_asked
+            let is_proven = |it: &CachedRollout| it.state.as_ref().is_some_and(|state| !state.unproven);
+            picked == old.pick_id(handed, target, has) && !is_asked && is_proven(old) == is_proven(new)
         });
         if !is_same {
             add(to, TARGET, &target.meta.name);

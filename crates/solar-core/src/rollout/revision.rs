@@ -40,8 +40,18 @@ pub struct CachedRevision {
     id: String,
     /// What the Release installed at that time.
     pub content: Content,
+    /// The version that `spec.chart` stood for.
+    pub chosen: Option<Box<str>>,
     /// The ComponentVersion as it was.
     pub version: Arc<CachedComponentVersion>,
+}
+
+impl CachedRevision {
+    /// Returns whether both have the same version of the same chart, wherever it comes from.
+    pub(super) fn has_version_of(&self, other: &Self) -> bool {
+        (&self.version.chart, &self.version.chart_version)
+            == (&other.version.chart, &other.version.chart_version)
+    }
 }
 
 /// Returns the [id](Content::id) of a revision in `namespace`.
@@ -87,13 +97,8 @@ pub fn unused(cache: &Cache, release: &CachedRelease) -> Vec<Meta> {
     let mut all: Vec<_> = cache.revisions.by(&IndexKey::Release(release.meta.name.clone())).collect();
     all.sort_by_key(|it| Reverse(it.created));
     let kept = if release.rollout.is_some() { KEPT } else { 0 };
-    // A range would follow a withdrawn version again if its revision were gone.
-    let offered = release.chart.iter().flat_map(|chart| crate::release::versions::matching(cache, chart));
-    let higher: Vec<_> =
-        offered.map(|it| &it.meta.name).take_while(|it| **it != release.content.component_version).collect();
     let is_unused = |it: &&Arc<CachedRevision>| {
-        let is_kept = is_needed(cache, release, it) || higher.contains(&&it.content.component_version);
-        !it.meta.terminating && (release.rollout.is_none() || !is_kept)
+        !it.meta.terminating && (release.rollout.is_none() || !is_needed(cache, release, it))
     };
     all.into_iter().skip(kept).filter(is_unused).map(|it| it.meta.clone()).collect()
 }
@@ -102,7 +107,9 @@ fn is_needed(cache: &Cache, release: &CachedRelease, revision: &CachedRevision) 
     let state = release.rollout.as_ref().and_then(|rollout| rollout.state.as_ref());
     let mut named = state.into_iter().flat_map(|it| {
         let replacements = it.withdrawn.iter().filter_map(|withdrawal| withdrawal.to.as_ref());
-        [&it.revision, &it.stable].into_iter().chain(&it.previous).chain(replacements)
+        // An undo across several versions withdraws those in between.
+        let earlier = it.earlier.iter().filter(|_| release.chart.is_some());
+        [&it.revision, &it.stable].into_iter().chain(&it.previous).chain(earlier).chain(replacements)
     });
     named.any(|id| *id == revision.id)
         || cache.render_tasks.count(&IndexKey::Revision(revision.meta.name.clone())) > 0
@@ -119,6 +126,7 @@ impl From<&api::ReleaseRevision> for CachedRevision {
             change_cause: change_cause(&revision.metadata),
             release: meta.name.sibling(revision.spec.release_ref.name.as_str()),
             id: content.id(&version),
+            chosen: revision.spec.chart.as_ref().map(|chart| chart.version.as_str().into()),
             content,
             version: Arc::new(version),
             meta,

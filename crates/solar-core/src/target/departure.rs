@@ -16,6 +16,7 @@ use super::unaccepted::Standing;
 use super::view::{Timers, View};
 use crate::condition::{self, Status};
 use crate::object::ObjectName;
+use crate::profile::{self, CachedProfile};
 use crate::render_task::InstalledRelease;
 use crate::{resolver, retry};
 
@@ -99,13 +100,21 @@ struct Doubts<'a> {
     successor: Option<StillBound>,
     /// For each namespace, a binding that may be meant for any of its workloads.
     unknown: BTreeMap<&'a str, &'a ObjectName>,
+    /// The same for a Profile that selects the Target, and creates no binding because its Release does not exist.
+    dangling: BTreeMap<&'a str, &'a CachedProfile>,
 }
 
 impl<'a> Doubts<'a> {
     fn of(view: &'a View<'a>, bound: &[Bound<'a>]) -> Self {
         let unknown = bound.iter().rev().filter(|it| it.may_mean_any()).filter_map(|it| it.unaccepted);
         let unknown = unknown.map(|it| (&*it.release.namespace, &it.binding)).collect();
-        Self { view, successor: confirm::replaced(view.cache, view.name()), unknown }
+        let dangling = profile::over(view.cache, &view.name().namespace).filter(|it| {
+            view.cache.releases.get(&it.release).is_none()
+                && !it.meta.terminating
+                && profile::selects(it, Some(view.target))
+        });
+        let dangling = dangling.map(|it| (&*it.release.namespace, &**it)).collect();
+        Self { view, successor: confirm::replaced(view.cache, view.name()), unknown, dangling }
     }
 
     fn about(&self, entry: &InstalledRelease) -> Option<(Cause, String)> {
@@ -117,6 +126,14 @@ impl<'a> Doubts<'a> {
         }
         if let Some(why) = moved() {
             return Some((Cause::StillBound, why.to_string()));
+        }
+        if let Some(profile) = self.dangling.get(&*entry.release().namespace) {
+            let message = format!(
+                "Profile {} names Release {}, which does not exist, and may be meant for the workload {}, so that stays: \
+                 correct the Profile, or delete it",
+                profile.meta.name, profile.release, entry.name
+            );
+            return Some((Cause::MaybeBound, message));
         }
         let binding = self.unknown.get(&*entry.release().namespace)?;
         let message = format!(

@@ -136,6 +136,7 @@ impl<'a> Comparison<'a> {
             contact: self.contact,
             has_health: false,
             report: view.cache.reports.get(view.name()).map(|report| report.version),
+            baseline: self.releases.baselines.get(release).cloned().unwrap_or_default(),
         };
         let mut deliveries = BTreeMap::new();
         for bound in &self.releases.accepted {

@@ -25,9 +25,11 @@
 //! | `signing` | the certificates in the status, and the charts that a signature does not cover |
 //! | `preview` | what the Target would install, for `plan` |
 //! | `state` | what the actor keeps between reconciles |
+//! | `baseline` | what a Release has to learn from the workload that it continues, and the versions that must not replace it |
 //! | `task_spec`, `confirm` | the specs of new tasks, and checks before steps that cannot be undone |
 
 mod acceptance;
+mod baseline;
 mod begun;
 mod bootstrap_chart;
 mod cached;

@@ -14,7 +14,7 @@ use super::plan::{Missing, Question};
 use super::removal::{self, Removals};
 use super::target_values::Checks;
 use super::view::{Timers, View};
-use super::{limit, namespace_labels, records, version, workloads};
+use super::{baseline, limit, namespace_labels, records, version, workloads};
 use crate::fit::fit;
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
@@ -280,7 +280,11 @@ impl<'a> Entries<'a> {
         {
             let (coordinates, release) = (&chart.state.chart.coordinates, &chart.bound.release);
             let (settings, pull) = (release.content.settings(), registry.pull.as_ref());
+            let is_affected =
+                |last: &InstalledRelease| last.entry().digest != *digest || bound.is_undone(view);
             let entry = BootstrapRelease {
+                chart: baseline::chart(&chart.bound),
+                withdrawn_versions: baseline::next_records(release, bound.last, is_affected),
                 repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
                 insecure: registry.plain_http,
                 tag: coordinates.tag.to_string(),

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use solar_api::TargetValues;
 
+use super::baseline;
 use super::chart::ChartProgress;
 use super::held::Cause;
 use super::identities::Hold;
@@ -59,10 +60,28 @@ impl Bound<'_> {
     }
 
     /// Returns whether the revision of its last entry is withdrawn.
-    fn is_undone(&self, view: &View<'_>) -> bool {
+    pub(super) fn is_undone(&self, view: &View<'_>) -> bool {
         let state = view.cache.releases.get(self.release).and_then(|it| it.rollout.as_ref()?.state.as_ref());
         let running = self.last.and_then(|last| last.revision.as_ref()).map(|it| rollout::id_in(&it.name));
         state.is_some_and(|state| state.withdrawn.iter().any(|it| Some(&*it.revision) == running))
+    }
+
+    /// Returns the id of the revision in its next entry.
+    fn revision(&self) -> Option<&str> {
+        let picked = self.accepted.filter(|_| !self.is_held()).and_then(|it| it.revision.as_ref());
+        let name = picked.map(|it| &it.meta.name).or_else(|| self.last?.revision.as_deref())?;
+        Some(rollout::id_in(&name.name))
+    }
+
+    /// Returns whether its new entry would change a running workload ahead of the open rollout of `dependency`. No canary
+    /// has run that pair. An undo never waits.
+    fn overtakes(&self, view: &View<'_>, dependency: &Self) -> bool {
+        let (Some(last), Outcome::Deliver(_)) = (self.last, &self.outcome) else { return false };
+        let other = view.cache.releases.get(dependency.release);
+        let has_revision =
+            last.revision.as_ref().is_some_and(|it| Some(rollout::id_in(&it.name)) == self.revision());
+        other.is_some_and(|other| rollout::is_on_its_way(other, dependency.revision()))
+            && !(has_revision || self.is_undone(view) || self.is_unchanged(view))
     }
 
     /// Returns whether its new entry would give the workload nothing new.
@@ -148,7 +167,10 @@ pub(super) fn each<'a>(
         }
         let outcome = of(Facts {
             obstacle: (workloads.held_back.get(release).map(held_back))
-                .or_else(|| charts.lacking.get(release).cloned()),
+                .or_else(|| charts.lacking.get(release).cloned())
+                .or_else(|| {
+                    Some((Cause::Contradicts, baseline::objection(bound, last.filter(|it| !it.is_dropped)?)?))
+                }),
             chart: progress,
             values: values.as_ref().map_or(Checked::Usable, |wanted| checks.check(view, wanted, last)),
             has_new_rules: last.is_some_and(|last| {
@@ -269,6 +291,13 @@ impl Others<'_> {
                  correct spec.dependsOn"
             );
             match self.by_name.get(name) {
+                Some(other) if bound.overtakes(view, other) => {
+                    let waits = format!(
+                        "Release {release} waits until the rollout of its dependency, Release {}, reaches this Target",
+                        other.release
+                    );
+                    Some((Cause::Waits, waits))
+                }
                 Some(other) if !other.is_held() => None,
                 Some(Bound { outcome: Outcome::Hold(Cause::NotAccepted, _), .. }) => Some((Cause::NoDependency, missing)),
                 // Nothing is wrong with that dependency, or the dependent returns to what has run with it.

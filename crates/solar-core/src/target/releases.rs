@@ -7,12 +7,14 @@ use solar_api::conditions::{accepted, releases_resolved as reason};
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::acceptance::Acceptance;
+use super::baseline;
 use super::installation::Record;
 use super::owned::Owned;
 use super::unaccepted::{self, Lack, Standing, Unaccepted};
 use super::view::View;
 use crate::component_version::CachedComponentVersion;
 use crate::condition::Wanted;
+use crate::delivery::Baseline;
 use crate::grant;
 use crate::layout;
 use crate::object::ObjectName;
@@ -41,6 +43,8 @@ impl BoundRelease {
     }
 }
 
+type Baselines = BTreeMap<ObjectName, Baseline>;
+
 /// The releases that are bound to a Target.
 pub(super) struct Releases {
     /// The number of bindings that a ReferenceGrant allows.
@@ -55,6 +59,8 @@ pub(super) struct Releases {
     pub(super) secrets: PullSecrets,
     /// The `Accepted` condition for each visible binding.
     pub(super) acceptances: Vec<Acceptance>,
+    /// What Releases with stages have to learn from the workloads that they continue.
+    pub(super) baselines: Baselines,
 }
 
 impl Releases {
@@ -107,9 +113,9 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
     let key = IndexKey::Target(view.name().clone());
     let (visible, ungranted): (Vec<_>, Vec<_>) =
         view.cache.release_bindings.by(&key).cloned().partition(|binding| is_visible(view, binding));
-    let (mut bound, mut lacking) = (Vec::new(), Vec::new());
+    let (mut bound, mut lacking, mut baselines) = (Vec::new(), Vec::new(), Baselines::new());
     for binding in &visible {
-        match look_up(view, record, binding) {
+        match look_up(view, record, binding, &mut baselines) {
             Ok(release) => bound.push(release),
             Err(lack) => lacking.push((&**binding, lack)),
         }
@@ -131,6 +137,7 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
         accepted,
         filtered,
         unaccepted,
+        baselines,
         secrets: pull_secret::resolve(view.cache, view.name()),
     }
 }
@@ -163,6 +170,7 @@ fn look_up(
     view: &View<'_>,
     record: &Record,
     binding: &Arc<CachedReleaseBinding>,
+    baselines: &mut Baselines,
 ) -> Result<BoundRelease, Lack> {
     let name = &binding.meta.name;
     let readable =
@@ -174,14 +182,13 @@ fn look_up(
             binding.release
         )));
     };
-    let has_no_version =
-        release.chart.as_ref().is_some_and(|it| it.component == release.content.component_version);
-    if has_no_version && release.rollout.as_ref().is_none_or(|it| it.state.is_none()) {
+    if release.version().is_none() && release.rollout.as_ref().is_none_or(|it| it.state.is_none()) {
         let sentence =
             format!("Release {} has no version of its chart: its status says why", binding.release);
         return Err(Lack::Decision(sentence));
     }
-    let revision = release.rollout.as_ref().map(|it| pick(view, record, &binding.release, it)).transpose()?;
+    let revision =
+        release.rollout.as_ref().map(|it| pick(view, record, release, it, baselines)).transpose()?;
     let release = match &revision {
         Some(it) => Arc::new(CachedRelease { content: it.content.clone(), ..CachedRelease::clone(release) }),
         None => release.clone(),
@@ -211,21 +218,28 @@ fn look_up(
 fn pick(
     view: &View<'_>,
     record: &Record,
-    release: &ObjectName,
+    bound: &CachedRelease,
     of: &CachedRollout,
+    baselines: &mut Baselines,
 ) -> Result<Arc<CachedRevision>, Lack> {
+    let release = &bound.meta.name;
     let path = repository(view, release);
     let has = record.entries().iter().find(|it| *it.repository == path).and_then(|it| it.revision.as_deref());
-    let name = of.pick(view.cache, release, &view.target.meta, has);
+    let name = of.pick(view.cache, release, view.target, has);
+    let baseline = baseline::of(view, record, bound, name.as_ref());
+    let awaits_stages = baseline.awaits_stages;
+    if baseline != Baseline::default() {
+        baselines.insert(release.clone(), baseline);
+    }
     // In a first installation, the revision of an earlier Release of this name may be all that the Target has.
     let is_first = of.state.as_ref().is_some_and(|state| state.stable.is_empty());
     match name.as_ref().map(|name| (name, rollout::find(view.cache, name))) {
-        Some((_, Some(found))) => Ok(found.clone()),
-        _ if is_first => {
+        Some((_, Some(found))) if !awaits_stages => Ok(found.clone()),
+        _ if is_first || awaits_stages => {
             Err(Lack::Stage(format!("The rollout of Release {release} has not reached this Target yet")))
         }
         _ if of.state.is_none() => Err(Lack::Decision(format!("Release {release} has no revision yet"))),
-        Some((name, None)) => {
+        Some((name, _)) => {
             Err(Lack::Object(format!("ReleaseRevision {name} of Release {release} does not exist")))
         }
         None => Err(Lack::Object(format!("Release {release} has no revision for this Target"))),

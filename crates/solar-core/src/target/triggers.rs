@@ -54,6 +54,7 @@ impl Triggers for CachedTarget {
             let is_same = old.map(|target| &target.registry) == new.map(|target| &target.registry);
             if !is_same && cache.targets.count(&IndexKey::Registry(registry.clone())) <= 1 {
                 add(to, REGISTRY, registry);
+                crate::discovery::wake_copiers(cache, registry, to);
             }
         }
         if existence_changed(metas.0, metas.1) {

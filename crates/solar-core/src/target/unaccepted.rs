@@ -77,7 +77,7 @@ pub(super) struct Names {
 }
 
 impl Names {
-    fn of(view: &View<'_>, release: &CachedRelease) -> Self {
+    pub(super) fn of(view: &View<'_>, release: &CachedRelease) -> Self {
         let (own, wanted) = (&release.meta.name.namespace, &release.content.component_version);
         let is_granted = grant::allowed(view.cache, "Release", own, "ComponentVersion", &wanted.namespace);
         let version = view.cache.component_versions.get(wanted).filter(|_| is_granted);

@@ -73,7 +73,15 @@ pub(super) fn of_input(
     input: PayloadHash,
 ) -> Version {
     let stored = stored(view);
-    let current = current(owned, registry, repository).filter(|current| current.version >= stored);
+    // After a restore, the registry has later charts than the status and the tasks know.
+    let found = view
+        .memory
+        .known
+        .as_ref()
+        .filter(|known| !known.is_own)
+        .and_then(|known| known.installation.as_ref());
+    let found = found.map_or(0, |installation| installation.version);
+    let current = current(owned, registry, repository).filter(|current| current.version >= stored.max(found));
     if let Some(current) = current.filter(|current| current.input == input) {
         return Version::Is(current.version);
     }
@@ -87,7 +95,7 @@ pub(super) fn of_input(
         return Version::Unknown;
     }
     let history = view.memory.history.filter(|_| stored == 0).unwrap_or_default();
-    let used = stored.max(tasks).max(history).max(given.map_or(0, |given| given.version));
+    let used = stored.max(tasks).max(history).max(found).max(given.map_or(0, |given| given.version));
     next(view, owned, registry, repository, used).map_or(Version::NoneLeft, Version::Is)
 }
 

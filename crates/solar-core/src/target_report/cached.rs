@@ -154,8 +154,23 @@ impl Chart {
             _ => "fails",
         };
         let why = self.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
-        format!("{what} {predicate} on the cluster{why}")
+        let remedy = if trips_over_digest(&why) { DIGEST_REMEDY } else { "" };
+        format!("{what} {predicate} on the cluster{remedy}{why}")
     }
+}
+
+/// It precedes the cluster's message, whose end may be cut off.
+const DIGEST_REMEDY: &str = " (Flux appends a digest to the chart's version, which labels and image tags cannot contain: \
+    set them in values or helm.patches, or give helm-controller --feature-gates=DisableChartDigestTracking=true)";
+
+/// Returns whether `message` quotes a version with the digest that Flux appends, other than as `CHART@VERSION`.
+fn trips_over_digest(message: &str) -> bool {
+    let is_part = |it: char| it.is_ascii_alphanumeric() || "@.+-".contains(it);
+    message.split(|it| !is_part(it)).filter(|word| !word.contains('@')).any(|word| {
+        word.trim_end_matches('.').rsplit_once('+').is_some_and(|(version, digest)| {
+            version.contains('.') && digest.len() == 12 && digest.bytes().all(|it| it.is_ascii_hexdigit())
+        })
+    })
 }
 
 impl Observation {
@@ -289,5 +304,22 @@ impl CachedObject for CachedReport {
     }
     fn index(&self) -> Vec<IndexKey> {
         Vec::new()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_version_with_a_digest_outside_of_a_chart_reference_gets_the_remedy() {
+        for (message, expected) in [
+            (r#"metadata.labels: Invalid value: "1.0.0+0123456789ab": a valid label"#, true),
+            ("Failed to apply default image tag web:1.0.0+0123456789ab.", true),
+            ("Helm install failed for release web/web with chart web@1.0.0+0123456789ab: timeout", false),
+            (r#"Invalid value: "1.0.0+build.7""#, false),
+        ] {
+            assert_eq!(trips_over_digest(message), expected, "{message}");
+        }
     }
 }

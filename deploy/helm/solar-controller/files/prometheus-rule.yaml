@@ -187,6 +187,18 @@ spec:
             runbook: solar-controller docs troubleshoot#a-pushed-version-does-not-appear
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-pushed-version-does-not-appear
 
+        # A repository may be down for a while, and a fix may follow a withdrawn version soon.
+        - alert: SolarReleaseNotFollowing
+          expr: max by (namespace, job, reason) (solar_releases_not_following) > 0
+          for: 1h
+          labels:
+            severity: warning
+          annotations:
+            summary: 'Releases have stopped following their ranges: {{ $labels.reason }}.'
+            description: '{{ $value }} Releases do not get the highest version in their range. Their condition Following says why.'
+            runbook: solar-controller docs troubleshoot#a-pushed-version-does-not-appear
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-pushed-version-does-not-appear
+
         # During an upgrade, the CRDs may arrive a moment after the controller.
         - alert: SolarCrdOutdated
           expr: max by (namespace, job) (solar_outdated_crds) > 0

@@ -166,6 +166,15 @@ spec:
                 description: The result of discovery.
                 nullable: true
                 properties:
+                  goneVersions:
+                    description: "For the chart of a Release: the versions in the range that have a ComponentVersion, and are no longer listed."
+                    items:
+                      type: string
+                    type: array
+                  lastRequest:
+                    description: "For the chart of a Release: the last value of the annotation `reconcile` that a scan has answered."
+                    nullable: true
+                    type: string
                   lastScanTime:
                     description: >-
                       When the last scan ended. For an unchanged result, it is only renewed after an
@@ -180,6 +189,10 @@ spec:
                     maximum: 2147483647.0
                     minimum: -2147483648.0
                     type: integer
+                  otherTags:
+                    description: "If no tag is in the range: a sentence about the other tags."
+                    nullable: true
+                    type: string
                   repositories:
                     default: 0
                     description: Number of repositories that were read.

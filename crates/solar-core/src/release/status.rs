@@ -1,74 +1,20 @@
-//! Resolves the ComponentVersion of a Release, and decides its status.
-
-use std::sync::Arc;
+//! The status of a Release.
 
 use jiff::Timestamp;
 use solar_api::conditions::{
-    component_version_resolved as reason, deliverable, installed, rolled_out, settings_valid, targets_bound,
-    values_valid,
+    self, deliverable, installed, rolled_out, settings_valid, targets_bound, values_valid,
 };
-use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 use solar_api::{ChartStatus, ReleaseStatus};
 
-use super::{counts, held, shorthand, versions};
+use super::resolve::{self, Resolved};
+use super::{counts, following, held, lookup, shorthand};
 use crate::cache::Cache;
 use crate::condition::{self, Wanted};
 use crate::delivery::Roster;
-use crate::grant;
-use crate::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::rollout::Decision;
 use crate::share::Share;
 use crate::summary::Summary;
-
-/// The result of resolving a ComponentVersion.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Resolved {
-    /// The ComponentVersion can be used.
-    Found {
-        /// Whether it needs the finalizer `componentversion-ref` first.
-        unprotected: bool,
-    },
-    /// It does not exist, or is being deleted without protection.
-    NotFound,
-    /// It cannot be parsed; with the message.
-    Unreadable(String),
-    /// No ReferenceGrant allows the reference.
-    NotGranted,
-    /// Its namespace is not watched.
-    NotWatched,
-    /// `spec.chart` has no version; with the condition that says why.
-    NoVersion(Wanted),
-}
-
-/// Resolves the ComponentVersion of `release`. `watched` are the watched namespaces; `None` means all.
-pub fn resolve(cache: &Cache, release: &CachedRelease, watched: Option<&[Arc<str>]>) -> Resolved {
-    if let Some(Err(why)) = release.chart.as_ref().map(|chart| versions::choose(cache, release, chart)) {
-        return Resolved::NoVersion(why);
-    }
-    let wanted = &release.content.component_version;
-    // ReferenceGrants in an unwatched namespace are not seen either, so this check comes first.
-    if watched.is_some_and(|watched| !watched.contains(&wanted.namespace)) {
-        return Resolved::NotWatched;
-    }
-    let own = &release.meta.name.namespace;
-    if !grant::allowed(cache, "Release", own, "ComponentVersion", &wanted.namespace) {
-        return Resolved::NotGranted;
-    }
-    if let Some(message) = cache.unreadable.sentence("ComponentVersion", wanted) {
-        return Resolved::Unreadable(message);
-    }
-    match cache.component_versions.get(wanted) {
-        None => Resolved::NotFound,
-        Some(version) => {
-            let held = version.meta.has_finalizer(COMPONENT_VERSION_REF_FINALIZER);
-            if version.meta.terminating && !held {
-                return Resolved::NotFound;
-            }
-            Resolved::Found { unprotected: !held }
-        }
-    }
-}
 
 /// Returns the new status, or `None` if it has not changed. Without a `roster`, what it says about Targets stays,
 /// and likewise without a decision about its `rollout`.
@@ -83,9 +29,16 @@ pub fn status(
     let stored = release.status.get();
     let generation = release.meta.generation;
     let mut status = stored.clone();
-    condition::set(&mut status.conditions, &wanted(cache, release, resolved), generation, now);
-    // While an edit has no match, the earlier choice stays visible. Its range shows that it is outdated.
-    status.chart = chart_status(cache, release).or(status.chart.filter(|_| release.chart.is_some()));
+    condition::set(&mut status.conditions, &resolve::condition(release, resolved), generation, now);
+    let chosen = cache.component_versions.get(&release.content.component_version);
+    match release.chart.as_ref().zip(chosen).filter(|_| matches!(resolved, Resolved::Found { .. })) {
+        None => status.conditions.retain(|condition| condition.type_ != conditions::following::TYPE),
+        Some((chart, chosen)) => {
+            if let Some(wanted) = following::condition(cache, release, chart, chosen) {
+                condition::set(&mut status.conditions, &wanted, generation, now);
+            }
+        }
+    }
     match shorthand::targets_bound(cache, release) {
         None => status.conditions.retain(|condition| condition.type_ != targets_bound::TYPE),
         Some(wanted) => condition::set(&mut status.conditions, &wanted, generation, now),
@@ -114,6 +67,7 @@ pub fn status(
             own.for_each(|condition| condition.last_transition_time.0 = now);
         }
     }
+    status.chart = chart_status(cache, release, resolved, &status);
     match held::condition(cache, &release.meta.name) {
         None => status.conditions.retain(|condition| condition.type_ != deliverable::TYPE),
         Some(wanted) => condition::set(&mut status.conditions, &wanted, generation, now),
@@ -168,58 +122,33 @@ fn effective_unique_name(cache: &Cache, release: &CachedRelease, resolved: &Reso
     Some(release.content.default_name(version).to_owned())
 }
 
-fn chart_status(cache: &Cache, release: &CachedRelease) -> Option<ChartStatus> {
+/// Returns `status.chart`. The rest of `status` is up to date.
+fn chart_status(
+    cache: &Cache,
+    release: &CachedRelease,
+    resolved: &Resolved,
+    status: &ReleaseStatus,
+) -> Option<ChartStatus> {
     let chart = release.chart.as_ref()?;
-    let version = cache.component_versions.get(&release.content.component_version)?;
-    Some(ChartStatus {
-        component: chart.component.name.to_string(),
-        range: chart.source.version.clone(),
-        component_version: version.meta.name.name.to_string(),
-        version: version.tag.to_string(),
-        digest: version.descriptor.digest.as_deref().unwrap_or_default().to_owned(),
-    })
-}
-
-fn wanted(cache: &Cache, release: &CachedRelease, resolved: &Resolved) -> Wanted {
-    let version: &ObjectName = &release.content.component_version;
-    match resolved {
-        Resolved::NoVersion(why) => why.clone(),
-        Resolved::Found { .. } if let Some(chart) = &release.chart => {
-            let mut message = format!("ComponentVersion {version} was found");
-            let highest =
-                versions::matching(cache, chart).into_iter().next().filter(|it| it.meta.name != *version);
-            message.extend(highest.map(|it| format!(". Version {} is withdrawn", it.tag)));
-            message.extend(
-                versions::problem(cache, chart).map(|why| format!(". The last lookup has failed: {why}")),
-            );
-            Wanted::yes(reason::TYPE, reason::RESOLVED, message)
-        }
-        Resolved::Found { .. } => {
-            Wanted::yes(reason::TYPE, reason::RESOLVED, format!("ComponentVersion {version} was found"))
-        }
-        Resolved::NotFound => Wanted::no(
-            reason::TYPE,
-            reason::NOT_FOUND,
-            format!(
-                "ComponentVersion {version} does not exist: create it, or correct spec.componentVersionRef"
-            ),
-        ),
-        Resolved::Unreadable(message) => Wanted::no(reason::TYPE, reason::NOT_FOUND, message),
-        Resolved::NotWatched => Wanted::no(
-            reason::TYPE,
-            reason::NOT_WATCHED,
-            format!(
-                "The namespace of ComponentVersion {version} is not watched: add it to --watch-namespace, or name a \
-                 ComponentVersion of another one"
-            ),
-        ),
-        Resolved::NotGranted => Wanted::no(
-            reason::TYPE,
-            reason::NOT_GRANTED,
-            format!(
-                "no ReferenceGrant in namespace {} lets Releases of namespace {} refer to ComponentVersions: create one",
-                version.namespace, release.meta.name.namespace
-            ),
-        ),
+    let mut result = match cache.component_versions.get(&release.content.component_version) {
+        Some(version) => ChartStatus {
+            component: chart.component.name.to_string(),
+            range: chart.source.version.clone(),
+            component_version: version.meta.name.name.to_string(),
+            version: version.tag.to_string(),
+            digest: version.descriptor.digest.as_deref().unwrap_or_default().to_owned(),
+            ..ChartStatus::default()
+        },
+        // While an edit has no match, the earlier choice stays visible. Its range shows that it is outdated.
+        None => status.chart.clone()?,
+    };
+    result.last_lookup_time = lookup::last_scan(cache, chart).and_then(|scan| scan.last_scan_time.clone());
+    let of_rollout = status.rollout.as_ref().map(|state| &*state.withdrawn_versions);
+    result.withdrawn_versions = of_rollout.unwrap_or(release.withdrawn_versions()).to_vec();
+    // Without stages, a withdrawn version is only chosen if a person names it, and then it goes to all Targets.
+    if release.rollout.is_none() && matches!(resolved, Resolved::Found { .. }) {
+        let named = result.withdrawn_versions.iter_mut().filter(|it| it.version == result.version);
+        named.for_each(|it| it.resumed = true);
     }
+    Some(result)
 }

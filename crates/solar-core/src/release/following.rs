@@ -1,0 +1,108 @@
+//! The condition `Following`: whether a Release still gets the highest version in its range.
+
+use solar_api::conditions::following::{
+    HIGHEST_MATCH, LOOKUP_FAILING, TYPE, VERSION_GONE, VERSION_SKIPPED, VERSION_UNUSABLE,
+};
+
+use super::lookup::Lookup;
+use super::shorthand::Chart;
+use super::{CachedRelease, versions};
+use crate::cache::Cache;
+use crate::component_version::CachedComponentVersion;
+use crate::condition::Wanted;
+use crate::discovery::version;
+use crate::rollout::blame;
+
+/// What the condition depends on.
+struct Facts<'a> {
+    chosen: &'a str,
+    is_gone: bool,
+    /// The highest version that is listed and usable, and whether it is withdrawn.
+    highest: Option<(&'a str, bool)>,
+    lookup: Lookup,
+}
+
+/// Returns the condition for a Release with the version `chosen`, or `None` while the lookup is pending.
+pub(super) fn condition(
+    cache: &Cache,
+    release: &CachedRelease,
+    chart: &Chart,
+    chosen: &CachedComponentVersion,
+) -> Option<Wanted> {
+    let is_withdrawn = |version| blame::is_withdrawn(release.withdrawn_versions(), &chosen.chart, version);
+    decide(&Facts {
+        chosen: &chosen.tag,
+        is_gone: versions::is_gone(cache, chart, &chosen.tag),
+        highest: versions::listed(cache, chart).first().map(|it| (*it, is_withdrawn(it))),
+        lookup: Lookup::of(cache, chart),
+    })
+}
+
+fn decide(facts: &Facts<'_>) -> Option<Wanted> {
+    let chosen = facts.chosen;
+    let skipped = facts.highest.filter(|(highest, _)| version(highest) > version(chosen));
+    let (reason, message) = match (&facts.lookup, skipped) {
+        (Lookup::Pending, _) => return None,
+        (Lookup::Failed(cause), _) => (
+            LOOKUP_FAILING,
+            format!("The last lookup has failed, so the Release stays on version {chosen}: {cause}"),
+        ),
+        (Lookup::Unusable { version: other, cause }, _)
+            if version(other).is_none_or(|it| Some(it) >= version(chosen)) =>
+        {
+            (VERSION_UNUSABLE, format!("Version {other} cannot be used: {cause}"))
+        }
+        (lookup, _) if facts.is_gone || matches!(lookup, Lookup::NoMatch { .. }) => (
+            VERSION_GONE,
+            format!(
+                "The repository no longer lists version {chosen}. Clusters keep it until a higher one appears: to go \
+                 back, exclude it from spec.chart.version"
+            ),
+        ),
+        (_, Some((highest, true))) => (
+            VERSION_SKIPPED,
+            format!("Version {highest} is withdrawn: to try it again, name it in spec.chart.version"),
+        ),
+        (_, Some((highest, false))) => (
+            VERSION_SKIPPED,
+            format!(
+                "Version {highest} would be rolled out with settings that were undone: change the Release, or run \
+                 `rollout resume`"
+            ),
+        ),
+        (_, None) => {
+            return Some(Wanted::yes(TYPE, HIGHEST_MATCH, format!("Version {chosen} is the highest match")));
+        }
+    };
+    Some(Wanted::no(TYPE, reason, message))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_release_that_has_stopped_following_says_why() {
+        let unusable = |version: &str| Lookup::Unusable { version: version.into(), cause: "no chart".into() };
+        for (lookup, is_gone, highest, expected) in [
+            (Lookup::Pending, false, ("1.1.0", false), None),
+            (Lookup::Done, false, ("1.1.0", false), Some((HIGHEST_MATCH, "1.1.0"))),
+            (Lookup::Failed("503".into()), true, ("1.1.0", false), Some((LOOKUP_FAILING, "503"))),
+            (Lookup::Done, true, ("1.0.0", false), Some((VERSION_GONE, "1.1.0"))),
+            (Lookup::NoMatch { other_tags: None }, false, ("1.1.0", false), Some((VERSION_GONE, "1.1.0"))),
+            (
+                unusable("1.2.0"),
+                false,
+                ("1.1.0", false),
+                Some((VERSION_UNUSABLE, "1.2.0 cannot be used: no chart")),
+            ),
+            (unusable("1.0.0"), false, ("1.1.0", false), Some((HIGHEST_MATCH, "1.1.0"))),
+            (Lookup::Done, false, ("1.2.0", true), Some((VERSION_SKIPPED, "1.2.0 is withdrawn"))),
+            (Lookup::Done, false, ("1.2.0", false), Some((VERSION_SKIPPED, "settings that were undone"))),
+        ] {
+            let found = decide(&Facts { chosen: "1.1.0", is_gone, highest: Some(highest), lookup });
+            assert_eq!(found.as_ref().map(|it| it.reason), expected.map(|(reason, _)| reason), "{found:?}");
+            assert!(found.iter().zip(expected).all(|(it, (_, part))| it.message.contains(part)), "{found:?}");
+        }
+    }
+}

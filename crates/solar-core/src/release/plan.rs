@@ -1,0 +1,192 @@
+//! Decides everything that the actor of a Release does.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use solar_api::ReleaseStatus;
+
+use super::progress::{self, Answers, Question};
+use super::steps::{self, KeptCopies, Step};
+use super::{CachedRelease, Resolved, as_requested, resolve, shorthand, status, versions};
+use crate::cache::Cache;
+use crate::delivery::Roster;
+use crate::event::NewEvent;
+use crate::rollout::{self, Decision, Failures};
+
+/// How often the charts are checked that may still need the copy of an unused version.
+const CHECK_COPIES: Duration = Duration::from_mins(10);
+/// How often to look whether the actors of Targets have started.
+const CHECK_START: Duration = Duration::from_secs(1);
+
+/// What the actor of a Release remembers between two reconciles.
+#[derive(Debug, Default)]
+pub struct Memory {
+    /// What its Targets have sent.
+    pub roster: Roster,
+    pub(super) failures: Failures,
+    kept_copies: KeptCopies,
+}
+
+impl Memory {
+    /// Returns whether it has nothing that the cache lacks.
+    pub fn is_empty(&self) -> bool {
+        self.roster.is_empty() && self.kept_copies.is_empty()
+    }
+}
+
+/// The state of the actors of Targets in this process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TargetActors {
+    /// They run in another process, or not at all.
+    Absent,
+    /// Their objects are still being listed.
+    Starting,
+    /// They work.
+    Running,
+}
+
+/// What a plan depends on besides the cache.
+#[derive(Clone, Copy, Debug)]
+pub struct Situation<'a> {
+    /// The watched namespaces; `None` means all.
+    pub watched: Option<&'a [Arc<str>]>,
+    /// The actors of Targets.
+    pub targets: TargetActors,
+    /// The rest of the [warm-up](super::WARM_UP) after a start.
+    pub warm_in: Duration,
+    /// The results of earlier questions.
+    pub answers: &'a Answers,
+    /// The current time.
+    pub now: Timestamp,
+}
+
+/// What the actor does next.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Next {
+    /// The Release with its version.
+    pub release: Arc<CachedRelease>,
+    /// The steps that come first. If one fails, the others and the plan still count.
+    pub preparations: Vec<Step>,
+    /// The rest, or the question after which to plan again.
+    pub plan: Result<Plan, Question>,
+}
+
+/// The writes that follow the preparations, in their order.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Plan {
+    /// The value for the annotation that keeps the state of the rollout in a backup without status.
+    pub cursor_copy: Option<String>,
+    /// The status, if it changes.
+    pub status: Option<ReleaseStatus>,
+    /// The events for that change.
+    pub events: Vec<NewEvent>,
+    /// Says which Targets may take the revision, once the status is stored.
+    pub decision: Option<Decision>,
+    /// The deletions.
+    pub cleanup: Vec<Step>,
+    /// When to plan again, even if nothing changes.
+    pub wake_after: Option<Duration>,
+}
+
+/// Decides what the actor of `stored` does.
+pub fn plan(
+    cache: &Cache,
+    stored: &Arc<CachedRelease>,
+    situation: &Situation<'_>,
+    memory: &mut Memory,
+) -> Next {
+    // Deliveries say whether a first revision replaces a running workload.
+    if stored.rollout_state().is_some_and(|state| state.unproven) && situation.targets != TargetActors::Absent
+    {
+        memory.roster.update(cache, stored);
+    }
+    let release =
+        as_requested(cache, stored, &memory.roster, situation.now).map_or_else(|| stored.clone(), Arc::new);
+    let (release, resolved) =
+        match release.chart.as_ref().map(|chart| versions::choose(cache, &release, chart)) {
+            Some(Err(why)) => (release, Resolved::NoVersion(why.condition)),
+            chosen => {
+                // A Release that is being deleted keeps its version.
+                let version = chosen
+                    .and_then(Result::ok)
+                    .filter(|_| !release.meta.terminating || release.version().is_none());
+                let release =
+                    version.map(|it| Arc::new(release.with_version(&it.meta.name))).unwrap_or(release);
+                let resolved = resolve(cache, &release, situation.watched);
+                (release, resolved)
+            }
+        };
+    let preparations = steps::preparations(cache, &release, &resolved);
+    Next { preparations, plan: rest(cache, &release, &resolved, situation, memory), release }
+}
+
+fn rest(
+    cache: &Cache,
+    release: &CachedRelease,
+    resolved: &Resolved,
+    situation: &Situation<'_>,
+    memory: &mut Memory,
+) -> Result<Plan, Question> {
+    let counts = count_targets(cache, release, situation, &mut memory.roster);
+    let decision = progress::decide(cache, release, resolved, situation, memory)?;
+
+    let roster = (counts == Counts::Current).then_some(&memory.roster);
+    // A terminating Release without finalizers is already gone.
+    let status = status(cache, release, resolved, roster, decision.as_ref(), situation.now)
+        .filter(|_| !release.meta.terminating || !release.meta.finalizers.is_empty());
+    let empty_stages = decision.as_ref().map_or(&[][..], |decision| &decision.empty_stages);
+    let events =
+        status.iter().flat_map(|it| rollout::events(&release.status.get(), it, empty_stages)).collect();
+
+    // Only their tasks show what the Targets still need.
+    let cleanup = match situation.targets {
+        TargetActors::Running => steps::cleanup(cache, release, &mut memory.kept_copies),
+        TargetActors::Absent | TargetActors::Starting => Vec::new(),
+    };
+    let needs_targets =
+        release.rollout.is_some() || shorthand::components(cache, &release.meta.name).next().is_some();
+    let timers = [
+        (counts == Counts::WarmingUp).then_some(situation.warm_in),
+        (situation.targets == TargetActors::Starting && needs_targets).then_some(CHECK_START),
+        (!memory.kept_copies.is_empty()).then_some(CHECK_COPIES),
+        decision.as_ref().and_then(|decision| decision.wake_after),
+    ];
+    let (cursor_copy, wake_after) =
+        (cursor_copy(release, decision.as_ref()), timers.into_iter().flatten().min());
+    Ok(Plan { cursor_copy, status, events, decision, cleanup, wake_after })
+}
+
+/// Whether the roster's numbers can be written.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Counts {
+    Current,
+    /// Soon after a start, the stored numbers stay until all Targets have sent their deliveries.
+    WarmingUp,
+    Unknown,
+}
+
+fn count_targets(
+    cache: &Cache,
+    release: &CachedRelease,
+    situation: &Situation<'_>,
+    roster: &mut Roster,
+) -> Counts {
+    if situation.targets == TargetActors::Absent {
+        return Counts::Unknown;
+    }
+    roster.update(cache, release);
+    if roster.is_complete() || situation.warm_in.is_zero() || release.status.get().targets.is_none() {
+        Counts::Current
+    } else {
+        Counts::WarmingUp
+    }
+}
+
+fn cursor_copy(release: &CachedRelease, decision: Option<&Decision>) -> Option<String> {
+    match decision {
+        Some(decision) => decision.state.as_ref().map(rollout::durable),
+        None if release.rollout.is_none() && !release.meta.terminating => None,
+        None => release.cursor_copy.as_deref().map(str::to_owned),
+    }
+}

@@ -1,0 +1,244 @@
+//! Which revision a Release stores, and how its rollout goes on.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use solar_api::conditions::rolled_out::{
+    BUDGET_EXCEEDED, INVALID, PROGRESSING, REVISION_NOT_STORED, TYPE, WITHDRAWN,
+};
+use solar_api::{RolloutPhase, RolloutStatus};
+
+use super::plan::{Memory, Situation, TargetActors};
+use super::requested::name_owner;
+use super::{CachedRelease, Resolved};
+use crate::cache::Cache;
+use crate::component_version::CachedComponentVersion;
+use crate::condition::{self, Wanted};
+use crate::profile;
+use crate::rollout::{self, CachedRollout, Decision, Failures, Handout, Running, Sample, Stages, blame};
+
+/// What the actor must do before the rollout can be decided. The cache lacks the values that it takes.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Question {
+    /// Store the revision of the spec with this version.
+    Store(Arc<CachedComponentVersion>),
+    /// [Recover](rollout::recover) the revision that yields the charts of the samples, and store it.
+    Recover(Arc<CachedComponentVersion>, Vec<Sample>),
+}
+
+/// The results of the [questions](Question) of one reconcile.
+#[derive(Clone, Debug, Default)]
+pub struct Answers {
+    /// Whether the revision of the spec was created.
+    pub stored: Option<Result<(), Halt>>,
+    /// The id of the recovered revision.
+    pub recovered: Option<Result<String, Halt>>,
+}
+
+/// Why the rollout stays where it is.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Halt {
+    /// This revision is not in the cache yet. No Target may be sent to a revision that it cannot see.
+    Storing(String),
+    /// It waits for something else; with the message.
+    Waits(String),
+    /// A person must correct something; with the message.
+    Invalid(String),
+    /// The charts that run yield no common revision; with the message.
+    NoCommonRevision(String),
+    /// The API server has refused a request; with the error.
+    Refused(String),
+}
+
+impl Halt {
+    fn condition(&self) -> Wanted {
+        match self {
+            Self::Storing(id) => Wanted::no(TYPE, PROGRESSING, format!("Revision {id} is being stored")),
+            Self::Waits(message) => Wanted::no(TYPE, PROGRESSING, message),
+            Self::Invalid(message) | Self::NoCommonRevision(message) => Wanted::no(TYPE, INVALID, message),
+            Self::Refused(error) => Wanted::no(
+                TYPE,
+                REVISION_NOT_STORED,
+                format!(
+                    "The revision cannot be stored; check the CRD and the role for ReleaseRevisions: {error}"
+                ),
+            ),
+        }
+    }
+}
+
+/// Why there is no next state.
+enum Stop {
+    Halt(Halt),
+    Ask(Question),
+}
+
+impl From<Halt> for Stop {
+    fn from(halt: Halt) -> Self {
+        Self::Halt(halt)
+    }
+}
+
+/// Decides how the rollout goes on. Returns `None` if there is none, or if its status stays.
+pub(super) fn decide(
+    cache: &Cache,
+    release: &CachedRelease,
+    resolved: &Resolved,
+    situation: &Situation<'_>,
+    memory: &mut Memory,
+) -> Result<Option<Decision>, Question> {
+    let Some(rollout) = release.rollout.as_deref().filter(|_| !release.meta.terminating) else {
+        memory.failures = Failures::default();
+        return Ok(None);
+    };
+    // The gates need all Targets with their tasks and reports.
+    if situation.targets != TargetActors::Running {
+        let stored = release.status.get().conditions;
+        let is_current = condition::find(&stored, TYPE)
+            .is_some_and(|it| it.observed_generation == Some(release.meta.generation));
+        let halt =
+            Halt::Waits("Waits for the controller of Targets, which must run in the same process".to_owned());
+        return Ok((!is_current).then(|| stays(rollout.state.clone(), &halt)));
+    }
+    let progress = Progress { cache, release, rollout, answers: situation.answers, now: situation.now };
+    let mut decision = match progress.advance(resolved, memory) {
+        Ok(decision) => decision,
+        Err(Stop::Ask(question)) => return Err(question),
+        Err(Stop::Halt(halt @ Halt::Refused(_))) => stays(rollout.state.clone(), &halt),
+        // The Targets are not watched meanwhile, so a soak starts again.
+        Err(Stop::Halt(halt)) => {
+            let next = if let Halt::Storing(id) = &halt { Some(id.clone()) } else { None };
+            let unwatched = |it| RolloutStatus { soak_time: None, report_request_time: None, next, ..it };
+            stays(rollout.state.clone().map(unwatched), &halt)
+        }
+    };
+    if let Some(state) = &mut decision.state {
+        blame::assign(cache, &release.meta.name, state);
+        if state.phase == RolloutPhase::Staged
+            && !state.stable.is_empty()
+            && !progress.is_stored(&state.stable)
+        {
+            let lost = format!(
+                ". The stable revision {} is missing, so its Targets get no chart until their stage: set the Release back \
+                 to its content, which stores it again",
+                state.stable
+            );
+            decision.condition.message.push_str(&lost);
+        }
+        // A withdrawal may change the version.
+        if rollout.state.as_ref().is_some_and(|before| before.withdrawn != state.withdrawn) {
+            decision.wake_after = Some(Duration::ZERO);
+        }
+    }
+    Ok(Some(decision))
+}
+
+fn stays(state: Option<RolloutStatus>, halt: &Halt) -> Decision {
+    let handout = Handout::Only(Vec::new());
+    Decision { state, condition: halt.condition(), wake_after: None, handout, empty_stages: Vec::new() }
+}
+
+/// One decision about the rollout of a Release.
+struct Progress<'a> {
+    cache: &'a Cache,
+    release: &'a CachedRelease,
+    rollout: &'a CachedRollout,
+    answers: &'a Answers,
+    now: Timestamp,
+}
+
+impl Progress<'_> {
+    fn is_stored(&self, id: &str) -> bool {
+        rollout::find(self.cache, &rollout::name(&self.release.meta.name, id)).is_some()
+    }
+
+    fn advance(&self, resolved: &Resolved, memory: &mut Memory) -> Result<Decision, Stop> {
+        let Self { cache, release, now, .. } = *self;
+        let stages = self.rollout.stages.as_ref().map_err(|why| Halt::Invalid(why.clone()))?;
+        if let Some(fault) = release.content.fault() {
+            return Err(Halt::Invalid(fault).into());
+        }
+        let version = cache.component_versions.get(&release.content.component_version);
+        let Some(version) = version.filter(|_| matches!(resolved, Resolved::Found { .. })) else {
+            return Ok(self.without_version(stages, resolved, memory)?);
+        };
+        let wanted = release.content.id(version);
+        if !self.is_stored(&wanted) {
+            self.answers.stored.clone().ok_or_else(|| Stop::Ask(Question::Store(version.clone())))??;
+            return Err(Halt::Storing(wanted).into());
+        }
+        let state =
+            self.rollout.state.clone().map_or_else(|| self.first_state(stages, version, &wanted), Ok)?;
+        let state = rollout::begin(state, &wanted, stages, now);
+        let is_unstarted = state.stable.is_empty() && state.stage.is_none();
+        if let Some(profile) = is_unstarted.then(|| profile::unfinished(cache, &release.meta.name)).flatten()
+        {
+            return Err(Halt::Waits(format!("Waits for Profile {profile} to bind its Targets")).into());
+        }
+        Ok(self.pass_gates(stages, state, memory))
+    }
+
+    fn pass_gates(&self, stages: &Stages, state: RolloutStatus, memory: &mut Memory) -> Decision {
+        memory.roster.set_phase(state.phase);
+        memory.roster.update(self.cache, self.release);
+        rollout::advance(stages, state, &memory.roster, &mut memory.failures, self.now)
+    }
+
+    /// The open revision goes no further, but it still stalls and is withdrawn if it fails.
+    fn without_version(
+        &self,
+        stages: &Stages,
+        resolved: &Resolved,
+        memory: &mut Memory,
+    ) -> Result<Decision, Halt> {
+        let why = match resolved {
+            Resolved::NoVersion(why) => why.message.clone(),
+            _ => format!(
+                "Waits for ComponentVersion {}: create or grant it, or correct spec.componentVersionRef",
+                self.release.content.component_version
+            ),
+        };
+        let is_open =
+            |it: &RolloutStatus| it.phase == RolloutPhase::Staged && memory.roster.is_for(&it.revision);
+        let decision =
+            self.rollout.state.clone().filter(is_open).map(|state| self.pass_gates(stages, state, memory));
+        decision
+            .filter(|it| [BUDGET_EXCEEDED, WITHDRAWN].contains(&it.condition.reason))
+            .ok_or(Halt::Waits(why))
+    }
+
+    /// Returns the state of a Release that has none. Its stable revision is what the Targets run.
+    fn first_state(
+        &self,
+        stages: &Stages,
+        version: &Arc<CachedComponentVersion>,
+        wanted: &str,
+    ) -> Result<RolloutStatus, Stop> {
+        let (stable, unproven) = match rollout::running(self.cache, self.release, wanted) {
+            Running::Revision(id) => (id, false),
+            Running::Charts(none) if none.is_empty() && stages.stages_first_install => (String::new(), false),
+            Running::Charts(none) if none.is_empty() => (wanted.to_owned(), true),
+            Running::Charts(samples) => match self.answers.recovered.clone() {
+                None => return Err(Stop::Ask(Question::Recover(version.clone(), samples))),
+                // Each Target keeps what it runs until the rollout reaches it.
+                Some(Err(Halt::NoCommonRevision(_))) if stages.stages_first_install => (String::new(), false),
+                Some(Err(halt)) => return Err(halt.into()),
+                Some(Ok(id)) if self.is_stored(&id) => (id, false),
+                Some(Ok(id)) => return Err(Halt::Storing(id).into()),
+            },
+        };
+        let mut state = RolloutStatus {
+            phase: RolloutPhase::AtOnce,
+            revision: stable.clone(),
+            stable,
+            unproven,
+            withdrawn_versions: self.release.withdrawn_versions().to_vec(),
+            // It was meant for another rollout.
+            last_request: self.rollout.request.as_ref().map(|request| request.id.clone()),
+            ..RolloutStatus::default()
+        };
+        name_owner(&mut state, self.release);
+        Ok(state)
+    }
+}

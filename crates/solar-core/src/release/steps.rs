@@ -1,0 +1,127 @@
+//! The writes to other objects that a Release needs.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use solar_api as api;
+
+use super::{CachedRelease, Resolved, shorthand, versions};
+use crate::cache::Cache;
+use crate::component_version::CachedComponentVersion;
+use crate::object::{Meta, ObjectName};
+use crate::rollout;
+use crate::table::IndexKey;
+
+/// A write of the actor of a Release. What it creates belongs to the Release.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Step {
+    /// Create the Component for `spec.chart`.
+    CreateComponent(Box<api::Component>),
+    /// Give the Component this spec, and the Release as its owner.
+    CorrectComponent(Meta, Box<api::ComponentSpec>),
+    /// Pass the annotation `reconcile` on to the Component, which starts a lookup.
+    RequestLookup(Meta, Box<str>),
+    /// Add the finalizer that protects the ComponentVersion.
+    ProtectVersion(Meta),
+    /// Create the Profile for `spec.targetSelector`.
+    CreateProfile(Box<api::Profile>),
+    /// Give the Profile this spec.
+    CorrectProfile(Meta, Box<api::ProfileSpec>),
+    /// Delete the Profile with its bindings.
+    DeleteProfile(Meta),
+    /// Delete a ReleaseRevision.
+    DeleteRevision(Meta),
+    /// Delete the RenderBinding that keeps the copy of a chart.
+    ReleaseCopy(Meta),
+    /// Delete a ComponentVersion.
+    DeleteVersion(Meta),
+    /// Delete the Component of an earlier address.
+    DeleteComponent(Meta),
+}
+
+/// For the uid of each unused version, the charts that the Release had when it became unused. A restart lists them again.
+pub(super) type KeptCopies = BTreeMap<Box<str>, BTreeSet<ObjectName>>;
+
+/// Returns the steps that precede the status.
+pub(super) fn preparations(cache: &Cache, release: &CachedRelease, resolved: &Resolved) -> Vec<Step> {
+    let is_unprotected = !release.meta.terminating && *resolved == Resolved::Found { unprotected: true };
+    let version = cache.component_versions.get(&release.content.component_version).filter(|_| is_unprotected);
+    let protection = version.map(|version| Step::ProtectVersion(version.meta.clone()));
+    [component(cache, release), protection, profile(cache, release)].into_iter().flatten().collect()
+}
+
+fn component(cache: &Cache, release: &CachedRelease) -> Option<Step> {
+    let chart = release.chart.as_deref().filter(|_| !release.meta.terminating)?;
+    // The condition of the Release names a wrong field.
+    let spec = chart.component_spec().ok()?;
+    let Some(stored) = cache.components.get(&chart.component) else {
+        return Some(Step::CreateComponent(Box::new(api::Component::new(&chart.component.name, spec))));
+    };
+    let is_owned = stored.release.as_ref().is_some_and(|(_, uid)| *uid == release.meta.uid);
+    let is_same = stored.semver.as_deref() == spec.semver.as_deref()
+        && stored.helm_repository.as_deref() == spec.helm_repository.as_ref();
+    if stored.meta.terminating {
+        None
+    } else if is_owned && is_same {
+        let request = chart.request.clone().filter(|_| chart.request != stored.discovered.request)?;
+        Some(Step::RequestLookup(stored.meta.clone(), request))
+    } else {
+        Some(Step::CorrectComponent(stored.meta.clone(), Box::new(spec)))
+    }
+}
+
+/// A Release without a version claims its Targets, too, so that they keep its workload.
+fn profile(cache: &Cache, release: &CachedRelease) -> Option<Step> {
+    let wanted = shorthand::profile(release).filter(|_| !release.meta.terminating);
+    match (wanted, shorthand::stored_profile(cache, &release.meta.name)) {
+        (wanted, None) => wanted.map(|wanted| Step::CreateProfile(Box::new(wanted))),
+        (_, Some(stored)) if stored.meta.terminating => None,
+        (Some(wanted), Some(stored)) => (wanted.spec.target_selector != stored.selector)
+            .then(|| Step::CorrectProfile(stored.meta.clone(), Box::new(wanted.spec))),
+        (None, Some(stored)) => Some(Step::DeleteProfile(stored.meta.clone())),
+    }
+}
+
+/// Returns the steps that delete the revisions, versions, copies and Components that nothing needs.
+pub(super) fn cleanup(cache: &Cache, release: &CachedRelease, kept: &mut KeptCopies) -> Vec<Step> {
+    let version = cache.component_versions.get(&release.content.component_version);
+    let wanted = version.filter(|_| release.rollout.is_some()).map(|version| release.content.id(version));
+    let revisions = rollout::unused(cache, release).into_iter();
+    let revisions = revisions.filter(|it| Some(rollout::id_in(&it.name.name)) != wanted.as_deref());
+    let mut steps: Vec<_> = revisions.map(Step::DeleteRevision).collect();
+
+    let unused = versions::unused(cache, release);
+    kept.retain(|uid, _| unused.iter().any(|it| it.meta.uid == *uid));
+    steps.extend(unused.iter().flat_map(|version| delete_version(cache, release, version, kept)));
+
+    let former = shorthand::components(cache, &release.meta.name).map(|it| &it.meta).filter(|it| {
+        release.chart.as_ref().is_none_or(|chart| chart.component != it.name)
+            && !it.terminating
+            && cache.component_versions.count(&IndexKey::Component(it.name.clone())) == 0
+    });
+    steps.extend(former.cloned().map(Step::DeleteComponent));
+    steps
+}
+
+/// A copy stays until the charts are gone that may name it. Those stay while a kept bootstrap chart or a report needs them.
+fn delete_version(
+    cache: &Cache,
+    release: &CachedRelease,
+    version: &CachedComponentVersion,
+    kept: &mut KeptCopies,
+) -> Vec<Step> {
+    let mut steps = Vec::new();
+    if let Some(copy) = version.copy_artifact() {
+        let charts = cache.render_artifacts.by(&IndexKey::Release(release.meta.name.clone()));
+        let charts = kept
+            .entry(version.meta.uid.clone())
+            .or_insert_with(|| charts.map(|it| it.meta.name.clone()).collect());
+        charts.retain(|chart| cache.render_artifacts.get(chart).is_some());
+        if !charts.is_empty() {
+            return steps;
+        }
+        let bindings = cache.render_bindings.by(&IndexKey::Artifact(copy));
+        steps.extend(bindings.map(|binding| Step::ReleaseCopy(binding.meta.clone())));
+    }
+    steps.push(Step::DeleteVersion(version.meta.clone()));
+    steps
+}

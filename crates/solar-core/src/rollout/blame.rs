@@ -1,0 +1,152 @@
+//! Which versions are withdrawn with their revisions. Only what a revision has changed is blamed for its failure.
+
+use solar_api::{Blame, RolloutStatus, WithdrawnVersion};
+
+use super::begin::withdrawal;
+use super::revision::{self, CachedRevision};
+use crate::cache::Cache;
+use crate::object::ObjectName;
+use crate::table::IndexKey;
+
+/// The most versions that a Release or a bootstrap chart remembers for a workload.
+pub(crate) const MAX_VERSIONS: usize = 32;
+
+/// What another revision has in common with a withdrawn one.
+#[derive(Clone, Copy, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "they are the columns of a table")]
+struct Other {
+    has_its_version: bool,
+    has_its_settings: bool,
+    /// Whether it is older, and not withdrawn.
+    is_earlier: bool,
+    /// Whether it is the stable one, or has passed a stage.
+    is_proven: bool,
+}
+
+fn blame(others: &[Other]) -> Blame {
+    Blame {
+        version: !others.iter().any(|it| it.has_its_version && (it.is_earlier || it.is_proven)),
+        settings: !others.iter().any(|it| it.has_its_settings && it.is_proven),
+    }
+}
+
+/// Returns the blame for the revision `id`, or `None` while it or the stable one is not stored.
+fn of_revision(cache: &Cache, release: &ObjectName, state: &RolloutStatus, id: &str) -> Option<Blame> {
+    // Nothing shows what a first revision has changed, and no earlier version could replace it.
+    if state.stable.is_empty() {
+        return Some(Blame::default());
+    }
+    revision::find(cache, &revision::name(release, &state.stable))?;
+    let failed = revision::find(cache, &revision::name(release, id))?;
+    let compare = |other: &CachedRevision| {
+        let id = revision::id_in(&other.meta.name.name);
+        Other {
+            has_its_version: other.has_version_of(failed),
+            has_its_settings: other.content.has_settings_of(&failed.content),
+            is_earlier: other.created <= failed.created && withdrawal(state, id).is_none(),
+            is_proven: id == state.stable || state.passed.iter().any(|it| it.revision == id),
+        }
+    };
+    let others = cache.revisions.by(&IndexKey::Release(release.clone())).map(|it| compare(it));
+    Some(blame(&others.collect::<Vec<_>>()))
+}
+
+/// Gives each new withdrawal its blame, and withdraws the versions that are to blame. The stable version is allowed again.
+pub fn assign(cache: &Cache, release: &ObjectName, state: &mut RolloutStatus) {
+    for at in (0..state.withdrawn.len()).rev() {
+        if state.withdrawn[at].blame.is_some() {
+            continue;
+        }
+        let id = state.withdrawn[at].revision.clone();
+        state.withdrawn[at].blame = of_revision(cache, release, state, &id);
+        let is_blamed = state.withdrawn[at].blame.is_some_and(|blame| blame.version);
+        if let Some(version) = version_of(cache, release, &id).filter(|_| is_blamed) {
+            state.withdrawn_versions.retain(|it| !is_same(it, &version));
+            state.withdrawn_versions.insert(0, version);
+            state.withdrawn_versions.truncate(MAX_VERSIONS);
+        }
+    }
+    if !state.unproven && !state.withdrawn_versions.is_empty() {
+        resume(cache, release, &state.stable, &mut state.withdrawn_versions);
+    }
+}
+
+/// Allows the version of the revision `id` again. Its record stays, so that no bootstrap chart brings the withdrawal back.
+pub fn resume(cache: &Cache, release: &ObjectName, id: &str, records: &mut [WithdrawnVersion]) {
+    if let Some(version) = version_of(cache, release, id) {
+        records.iter_mut().filter(|it| is_same(it, &version)).for_each(|it| it.resumed = true);
+    }
+}
+
+/// Adds the `others` that `records` lack, as far as there is room.
+pub fn merge<'a>(
+    records: &mut Vec<WithdrawnVersion>,
+    others: impl IntoIterator<Item = &'a WithdrawnVersion>,
+) {
+    for other in others {
+        if records.len() < MAX_VERSIONS && !records.iter().any(|it| is_same(it, other)) {
+            records.push(other.clone());
+        }
+    }
+}
+
+/// Returns whether `records` forbid this version of `chart`.
+pub fn is_withdrawn(records: &[WithdrawnVersion], chart: &str, version: &str) -> bool {
+    records.iter().any(|it| it.chart == chart && it.version == version && !it.resumed)
+}
+
+fn is_same(one: &WithdrawnVersion, other: &WithdrawnVersion) -> bool {
+    (&one.chart, &one.version) == (&other.chart, &other.version)
+}
+
+/// Returns the record for the version of a revision with `spec.chart`.
+fn version_of(cache: &Cache, release: &ObjectName, id: &str) -> Option<WithdrawnVersion> {
+    let revision = revision::find(cache, &revision::name(release, id))?;
+    let (chart, version) = (revision.version.chart.to_string(), revision.chosen.as_deref()?.to_owned());
+    Some(WithdrawnVersion { chart, version, resumed: false })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_what_a_revision_has_changed_is_blamed() {
+        // A word for each other revision: it has the version, has the settings, is earlier, is proven.
+        for (others, version, settings) in [
+            ("sep", true, false),
+            ("vep", false, true),
+            ("ep", true, true),
+            ("sep vse", false, false),
+            ("sep ve", false, true),
+            ("sep v", true, false),
+            ("ep se", true, true),
+            ("vp", false, true),
+        ] {
+            let other = |word: &str| Other {
+                has_its_version: word.contains('v'),
+                has_its_settings: word.contains('s'),
+                is_earlier: word.contains('e'),
+                is_proven: word.contains('p'),
+            };
+            let found = blame(&others.split(' ').map(other).collect::<Vec<_>>());
+            assert_eq!(found, Blame { version, settings }, "{others}");
+        }
+    }
+
+    #[test]
+    fn a_resumed_version_is_not_withdrawn_again_by_an_old_record() {
+        let record = |version: &str, resumed| WithdrawnVersion {
+            chart: "web".into(),
+            version: version.into(),
+            resumed,
+        };
+        let mut records = vec![record("1.1.0", true)];
+        merge(&mut records, &[record("1.1.0", false), record("1.2.0", false)]);
+        let asked = [("web", "1.1.0"), ("web", "1.2.0"), ("db", "1.2.0")];
+        assert_eq!(
+            asked.map(|(chart, version)| is_withdrawn(&records, chart, version)),
+            [false, true, false]
+        );
+    }
+}

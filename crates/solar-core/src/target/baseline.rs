@@ -1,0 +1,173 @@
+//! What a Target runs is the baseline of a Release, whichever Release has put it there.
+
+use solar_api::{RolloutPhase, WithdrawnVersion};
+
+use super::installation::Record;
+use super::releases::{BoundRelease, repository};
+use super::unaccepted::Names;
+use super::view::View;
+use crate::delivery::Baseline;
+use crate::discovery::Range;
+use crate::object::ObjectName;
+use crate::release::CachedRelease;
+use crate::render_task::InstalledRelease;
+use crate::rollout::{self, blame};
+use crate::table::IndexKey;
+
+/// Returns the entry that `release` has, or would take over.
+fn entry<'a>(view: &View<'_>, record: &'a Record, release: &CachedRelease) -> Option<&'a InstalledRelease> {
+    let path = repository(view, &release.meta.name);
+    let running = || record.entries().iter().filter(|it| !it.is_dropped && !it.is_unbound);
+    let is_defended = |entry: &InstalledRelease| {
+        let bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
+        let mut rivals = bindings.filter_map(|binding| view.cache.releases.get(&binding.release));
+        rivals
+            .any(|it| it.priority >= release.priority && repository(view, &it.meta.name) == *entry.repository)
+    };
+    running().find(|it| *it.repository == path).or_else(|| {
+        let names = Names::of(view, release);
+        running().find(|it| names.claim(it) && !is_defended(it))
+    })
+}
+
+/// Returns what the Target has to tell `release`, for which it has `picked` this revision.
+pub(super) fn of(
+    view: &View<'_>,
+    record: &Record,
+    release: &CachedRelease,
+    picked: Option<&ObjectName>,
+) -> Baseline {
+    let state = release.rollout.as_ref().and_then(|rollout| rollout.state.as_ref());
+    let Some((state, entry)) = state.and_then(|state| Some((state, entry(view, record, release)?))) else {
+        return Baseline::default();
+    };
+    let name = &release.meta.name;
+    // The entry has a revision of this Release, or of an earlier one with the same content.
+    let is_own = || {
+        let id = entry.revision.as_ref().map(|it| rollout::id_in(&it.name));
+        id.is_some_and(|id| {
+            id == state.stable || rollout::find(view.cache, &rollout::name(name, id)).is_some()
+        })
+    };
+    let has_batch = state.phase == RolloutPhase::Staged
+        && picked.is_some_and(|picked| rollout::id_in(&picked.name) == state.revision);
+    let mut known = state.withdrawn_versions.clone();
+    blame::merge(&mut known, &withdrawn_in(entry, name));
+    Baseline {
+        awaits_stages: state.unproven && !has_batch && !is_own(),
+        withdrawn: known.split_off(state.withdrawn_versions.len()),
+    }
+}
+
+/// Returns the withdrawn versions in `entry` that concern `release`. Each namespace has its own.
+fn withdrawn_in(entry: &InstalledRelease, release: &ObjectName) -> Vec<WithdrawnVersion> {
+    let mut records = entry.withdrawn_versions();
+    records.retain(|_| entry.release().namespace == release.namespace);
+    records
+}
+
+/// Returns the withdrawn versions for the entry that follows `last`. They only change if the workload `is_affected`, so
+/// that a withdrawal gives the other Targets no new chart.
+pub(super) fn next_records(
+    release: &CachedRelease,
+    last: Option<&InstalledRelease>,
+    is_affected: impl FnOnce(&InstalledRelease) -> bool,
+) -> Vec<WithdrawnVersion> {
+    let earlier = last.map(|last| withdrawn_in(last, &release.meta.name)).unwrap_or_default();
+    let mut records = release.withdrawn_versions().to_vec();
+    if records.is_empty() || last.is_some_and(|last| !is_affected(last)) {
+        return earlier;
+    }
+    blame::merge(&mut records, &earlier);
+    records.retain(|record| !record.resumed);
+    records
+}
+
+/// Returns the name and the version of the chart that `bound` gets, if its Release chooses versions.
+fn chosen(bound: &BoundRelease) -> Option<(&str, &str)> {
+    let version =
+        bound.revision.as_ref().map_or(Some(&bound.version.tag), |revision| revision.chosen.as_ref());
+    Some((&*bound.version.chart, &**version.filter(|_| bound.release.content.has_chart)?))
+}
+
+/// Returns `chart` for the entry of `bound`.
+pub(super) fn chart(bound: &BoundRelease) -> Option<String> {
+    chosen(bound).map(|(name, version)| format!("{name}:{version}"))
+}
+
+/// Returns why `bound` must not replace the entry `last`. Its Release may be new or restored, and know less than the Target.
+pub(super) fn objection(bound: &BoundRelease, last: &InstalledRelease) -> Option<String> {
+    let (release, (name, version)) = (&bound.release, chosen(bound)?);
+    let running = last.entry().chart?;
+    let running = running.strip_prefix(name)?.strip_prefix(':').filter(|running| *running != version)?;
+    let revision = last.revision.as_ref().map(|it| rollout::id_in(&it.name));
+    let is_undone = release
+        .rollout_state()
+        .zip(revision)
+        .is_some_and(|(state, id)| rollout::withdrawal(state, id).is_some());
+    let mut records = release.withdrawn_versions().to_vec();
+    let is_leaving = is_undone || blame::is_withdrawn(&records, name, running);
+    let own = records.len();
+    blame::merge(&mut records, &withdrawn_in(last, &release.meta.name));
+    let step = Step {
+        running,
+        version,
+        is_leaving,
+        has_failed: blame::is_withdrawn(&records[own..], name, version),
+    };
+    let range = Range::parse(&release.chart.as_ref()?.source.version).ok()?;
+    step.objection(&range)
+        .map(|why| format!("Release {} has chosen version {version}, {why}", release.meta.name))
+}
+
+/// A change of a workload's version.
+struct Step<'a> {
+    running: &'a str,
+    version: &'a str,
+    /// Whether the running version or revision is withdrawn.
+    is_leaving: bool,
+    /// Whether only the Target knows that the new version is withdrawn.
+    has_failed: bool,
+}
+
+impl Step<'_> {
+    fn objection(&self, range: &Range) -> Option<String> {
+        let running = self.running;
+        let matches = range.candidates([running, self.version]);
+        if self.has_failed && matches.contains(&running) {
+            Some(
+                "which was withdrawn from this workload: to try it again, name it in spec.chart.version"
+                    .to_owned(),
+            )
+        } else if !self.is_leaving && matches.first() == Some(&running) {
+            Some(format!("but the Target runs {running}: to go back, exclude that from spec.chart.version"))
+        } else {
+            None
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_workload_only_gets_a_lower_or_withdrawn_version_if_a_person_or_a_withdrawal_asks_for_it() {
+        for (range, version, is_leaving, has_failed, expected) in [
+            ("1.x", "1.2.0", false, false, None),
+            ("1.x", "1.0.0", false, false, Some("runs 1.1.0")),
+            ("1.x", "1.0.0", true, false, None),
+            ("1.0.x", "1.0.0", false, false, None),
+            ("1.0.0", "1.0.0", false, true, None),
+            ("1.x", "1.2.0", false, true, Some("was withdrawn")),
+            ("1.x", "1.2.0", true, true, Some("was withdrawn")),
+            ("1.2.0", "1.2.0", false, true, None),
+        ] {
+            let step = Step { running: "1.1.0", version, is_leaving, has_failed };
+            match (step.objection(&Range::parse(range).unwrap()), expected) {
+                (Some(said), Some(part)) => assert!(said.contains(part), "{said}"),
+                (found, expected) => assert_eq!(found.as_deref(), expected, "{range} {version}"),
+            }
+        }
+    }
+}

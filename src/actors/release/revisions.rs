@@ -1,0 +1,144 @@
+//! Stores the revisions of a Release. Their values are not in the cache.
+
+use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RenderTask};
+use solar_core::component_version::CachedComponentVersion;
+use solar_core::release::{Answers, CachedRelease, Halt, Question};
+use solar_core::rollout::{self, Sample};
+
+use crate::actors::app::App;
+use crate::actors::error::ReconcileError;
+use crate::actors::references::owned_by;
+use crate::adapters::kubernetes::{ApiError, Problem};
+use crate::adapters::memory::{Need, Reservation};
+
+/// Why a revision was not stored.
+#[derive(Debug)]
+enum Failure {
+    Halt(Halt),
+    Api(ApiError),
+}
+
+impl From<ApiError> for Failure {
+    fn from(error: ApiError) -> Self {
+        Self::Api(error)
+    }
+}
+
+/// Adds the answer to `question`. An error of the API server also goes to `failed`.
+pub(super) async fn answer(
+    app: &App,
+    release: &CachedRelease,
+    question: Question,
+    answers: &mut Answers,
+    failed: &mut Result<(), ReconcileError>,
+) {
+    let halt = |failure| match failure {
+        Failure::Halt(halt) => halt,
+        Failure::Api(error) => {
+            let error = ReconcileError::from(error).redacted();
+            let halt = Halt::Refused(error.to_string());
+            *failed = Err(error);
+            halt
+        }
+    };
+    match question {
+        Question::Store(version) => {
+            answers.stored = Some(store_live(app, release, &version).await.map_err(halt));
+        }
+        Question::Recover(version, samples) => {
+            answers.recovered = Some(recover(app, release, &version, &samples).await.map_err(halt));
+        }
+    }
+}
+
+async fn store_live(
+    app: &App,
+    release: &CachedRelease,
+    version: &CachedComponentVersion,
+) -> Result<(), Failure> {
+    let _reservation = reserve(app, release).await?;
+    let change_cause = release.rollout.as_ref().and_then(|rollout| rollout.change_cause.clone());
+    store(app, release, live(app, release, version).await?, change_cause).await.map(drop)
+}
+
+/// Stores the revision that yields the charts of the `samples`, and returns its id.
+async fn recover(
+    app: &App,
+    release: &CachedRelease,
+    version: &CachedComponentVersion,
+    samples: &[Sample],
+) -> Result<String, Failure> {
+    let _reservation = reserve(app, release).await?;
+    let mut tasks = Vec::new();
+    for sample in samples {
+        let [own, bootstrap] = [&sample.release, &sample.bootstrap];
+        let own = app.payloads.get::<RenderTask>(&app.api, &own.name, &own.revision()).await?;
+        let bootstrap =
+            app.payloads.get::<RenderTask>(&app.api, &bootstrap.name, &bootstrap.revision()).await?;
+        tasks.push((sample.wanted, own, bootstrap));
+    }
+    let specs: Vec<_> =
+        tasks.iter().map(|(wanted, own, bootstrap)| (*wanted, &own.spec, &bootstrap.spec)).collect();
+    let live = live(app, release, version).await?;
+    let recovered = rollout::recover(&app.cache.read(), release, live, &specs);
+    store(app, release, recovered.map_err(|why| Failure::Halt(Halt::NoCommonRevision(why)))?, None).await
+}
+
+/// Waits for the memory that the values of `release` take.
+async fn reserve(app: &App, release: &CachedRelease) -> Result<Reservation, Failure> {
+    let memory = release.content.memory;
+    let too_large = |exceeded| Failure::Halt(Halt::Invalid(format!("The Release is too large: {exceeded}")));
+    app.memory.admit(memory).map_err(too_large)?;
+    Ok(app.memory.reserve(&[release.meta.name.namespace.clone(), "values".into()], Need::Bytes(memory)).await)
+}
+
+/// Returns the revision of the current specs.
+async fn live(
+    app: &App,
+    release: &CachedRelease,
+    version: &CachedComponentVersion,
+) -> Result<ReleaseRevisionSpec, Failure> {
+    let (name, payloads) = (&release.meta.name, &app.payloads);
+    let whole = payloads.get::<Release>(&app.api, name, &release.meta.revision()).await?;
+    let whole_version =
+        payloads.get::<ComponentVersion>(&app.api, &version.meta.name, &version.meta.revision()).await?;
+    let (mut spec, wanted) =
+        (ReleaseRevisionSpec::of(&name.name, &whole.spec, &whole_version.spec), release.content.id(version));
+    if spec.chart.is_some() {
+        spec.component_version_ref = version.meta.name.reference_from(&name.namespace);
+    }
+    // Otherwise one of them has changed again, which wakes this actor.
+    if rollout::id_of_spec(&name.namespace, &spec) == wanted {
+        Ok(spec)
+    } else {
+        Err(Failure::Halt(Halt::Storing(wanted)))
+    }
+}
+
+/// Creates the revision unless it exists, and returns its id. The watch wakes this actor.
+async fn store(
+    app: &App,
+    release: &CachedRelease,
+    spec: ReleaseRevisionSpec,
+    change_cause: Option<String>,
+) -> Result<String, Failure> {
+    let id = rollout::id_of_spec(&release.meta.name.namespace, &spec);
+    let name = rollout::name(&release.meta.name, &id);
+    if app.cache.read().revisions.get(&name).is_some() {
+        let message = format!("ReleaseRevision {name} has another content than its name says: delete it");
+        let is_right = rollout::find(&app.cache.read(), &name).is_some();
+        return if is_right { Ok(id) } else { Err(Failure::Halt(Halt::Invalid(message))) };
+    }
+    let mut revision = ReleaseRevision::new(&name.name, spec);
+    let owner = owned_by::<Release>(&release.meta.name, &release.meta.uid);
+    revision.metadata.namespace = Some(name.namespace.to_string());
+    revision.metadata.owner_references = Some(vec![owner]);
+    revision.metadata.annotations =
+        change_cause.map(|cause| [(rollout::CHANGE_CAUSE.to_owned(), cause)].into());
+    match app.api.create(&revision).await {
+        Ok(created) => drop(app.payloads.keep(created)),
+        Err(ApiError { problem: Problem::AlreadyExists, .. }) => {}
+        Err(error) => return Err(error.into()),
+    }
+    Ok(id)
+}

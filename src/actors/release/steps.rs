@@ -1,0 +1,99 @@
+//! Carries out the steps of a Release on other objects.
+
+use serde_json::{Value, json};
+use solar_api::names::{COMPONENT_VERSION_REF_FINALIZER, PROFILE_FINALIZER, RECONCILE_ANNOTATION};
+use solar_api::{Component, ComponentVersion, Profile, Release, ReleaseRevision, RenderBinding};
+use solar_core::object::Meta;
+use solar_core::release::{CachedRelease, Step};
+
+use crate::actors::app::App;
+use crate::actors::error::ReconcileError;
+use crate::actors::finalizers::{ensure, protect};
+use crate::actors::references::owned_by;
+use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, Problem};
+
+pub(super) async fn carry_out(app: &App, release: &CachedRelease, step: Step) -> Result<(), ReconcileError> {
+    match step {
+        Step::CreateComponent(component) => create(app, release, *component).await,
+        Step::CorrectComponent(component, spec) => {
+            let owners = json!([owned_by::<Release>(&release.meta.name, &release.meta.uid)]);
+            replace::<Component>(
+                app,
+                &component,
+                [("/spec", json!(spec)), ("/metadata/ownerReferences", owners)],
+            )
+            .await
+        }
+        Step::RequestLookup(component, request) => {
+            let expect = Expect { uid: &component.uid, resource_version: Some(&component.resource_version) };
+            let change = json!({ "metadata": { "annotations": { RECONCILE_ANNOTATION: request } } });
+            app.api.merge::<Component>(&component.name, expect, change).await?;
+            Ok(())
+        }
+        Step::ProtectVersion(version) => {
+            protect::<ComponentVersion>(app, &version, COMPONENT_VERSION_REF_FINALIZER).await.map(drop)
+        }
+        Step::CreateProfile(profile) => create(app, release, *profile).await,
+        Step::CorrectProfile(profile, spec) => {
+            replace::<Profile>(app, &profile, [("/spec", json!(spec))]).await
+        }
+        Step::DeleteProfile(profile) => {
+            // A restored Profile needs its finalizer, or it would leave its bindings behind.
+            ensure::<Profile>(app, &profile, PROFILE_FINALIZER).await?;
+            delete::<Profile>(app, &profile).await
+        }
+        Step::DeleteRevision(revision) => delete::<ReleaseRevision>(app, &revision).await,
+        Step::ReleaseCopy(binding) => delete::<RenderBinding>(app, &binding).await,
+        Step::DeleteVersion(version) => delete::<ComponentVersion>(app, &version).await,
+        Step::DeleteComponent(component) => delete::<Component>(app, &component).await,
+    }
+}
+
+/// Returns a line for the debug dump.
+pub(super) fn describe(step: &Step) -> String {
+    match step {
+        Step::CreateComponent(_) => "create its Component".to_owned(),
+        Step::CorrectComponent(it, _) => format!("correct Component {}", it.name),
+        Step::RequestLookup(it, _) => format!("request a scan of Component {}", it.name),
+        Step::ProtectVersion(it) => format!("protect ComponentVersion {}", it.name),
+        Step::CreateProfile(_) => "create its Profile".to_owned(),
+        Step::CorrectProfile(it, _) => format!("correct Profile {}", it.name),
+        Step::DeleteProfile(it) => format!("delete Profile {}", it.name),
+        Step::DeleteRevision(it) => format!("delete ReleaseRevision {}", it.name),
+        Step::ReleaseCopy(it) => format!("delete RenderBinding {}", it.name),
+        Step::DeleteVersion(it) => format!("delete ComponentVersion {}", it.name),
+        Step::DeleteComponent(it) => format!("delete Component {}", it.name),
+    }
+}
+
+async fn create<K: Namespaced>(
+    app: &App,
+    release: &CachedRelease,
+    mut object: K,
+) -> Result<(), ReconcileError> {
+    let meta = object.meta_mut();
+    meta.namespace = Some(release.meta.name.namespace.to_string());
+    meta.owner_references = Some(vec![owned_by::<Release>(&release.meta.name, &release.meta.uid)]);
+    match app.api.create(&object).await {
+        // The watch wakes this actor.
+        Ok(_) | Err(ApiError { problem: Problem::AlreadyExists, .. }) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Sets whole fields. A merge would keep the labels of an earlier selector.
+async fn replace<K: Namespaced>(
+    app: &App,
+    meta: &Meta,
+    fields: impl IntoIterator<Item = (&str, Value)>,
+) -> Result<(), ReconcileError> {
+    let fields = fields.into_iter().chain([("/metadata/resourceVersion", json!(meta.resource_version))]);
+    let edits = fields.map(|(path, value)| json!({ "op": "add", "path": path, "value": value }));
+    app.api.patch::<K>(&meta.name, &crate::adapters::kubernetes::json_patch(edits.collect())).await?;
+    Ok(())
+}
+
+async fn delete<K: Namespaced>(app: &App, meta: &Meta) -> Result<(), ReconcileError> {
+    app.api.delete::<K>(&meta.name, Expect { uid: &meta.uid, resource_version: None }).await?;
+    Ok(())
+}

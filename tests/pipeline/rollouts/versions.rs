@@ -1,0 +1,229 @@
+//! No cluster gets a lower version, or one that has failed, unless a person has asked for it.
+
+use clap::Parser as _;
+use serde_json::{Value, json};
+use solar_api::names::{RECONCILE_ANNOTATION, SIMULATE_LABEL};
+use solar_controller::cli::{Cli, Command, rollout, trace};
+
+use super::applications::{SCAN, TARGETS, chart, user, versions};
+use super::fleet::{MOMENT, broken, command, counts, edit, fleet, label, reason, release, replicas, stages};
+use super::plan;
+use crate::scene::{HERE, object, pass};
+use crate::support::{REGISTRY, Simulation, on_paused_time};
+
+/// Returns a fleet that follows `1.x`, and runs 1.0.0. The last stage has these further fields.
+async fn following(rest: Value) -> Simulation {
+    let sim = fleet(&TARGETS).await;
+    user(&sim).chart("1.0.0", "").await;
+    edit(&sim, chart("1.x")).await;
+    let mut spec = stages(json!({}), rest);
+    spec["rollout"]["undoAfter"] = "1s".into();
+    edit(&sim, spec).await;
+    sim
+}
+
+/// Pushes a version, and asks for a lookup.
+async fn publish(sim: &Simulation, version: &str) {
+    user(sim).chart(version, "").await;
+    let request = json!({ "metadata": { "annotations": { RECONCILE_ANNOTATION: version } } });
+    sim.patch("releases", "fleet", "web", request).await;
+    pass(MOMENT).await;
+}
+
+/// Lets `version` fail on the canary until it is withdrawn.
+async fn publish_bad(sim: &Simulation, version: &str) {
+    label(sim, "c-1", SIMULATE_LABEL, "failing").await;
+    publish(sim, version).await;
+    label(sim, "c-1", SIMULATE_LABEL, "running").await;
+    pass(MOMENT).await;
+    assert_eq!(reason(sim, "RolledOut"), "Withdrawn");
+}
+
+/// Replaces the Release by `shop`, whose spec has this `change`.
+async fn rename(sim: &Simulation, change: Value) {
+    let mut spec = release(sim)["spec"].take();
+    json_patch::merge(&mut spec, &change);
+    sim.server.install(object("Release", "fleet", "shop", spec)).unwrap();
+    for target in TARGETS {
+        let spec = json!({ "spec": { "releaseRef": { "name": "shop" } } });
+        sim.patch("releasebindings", "fleet", &format!("{target}-web"), spec).await;
+    }
+    sim.delete(&format!("{HERE}/releases/web")).await;
+    pass(SCAN).await;
+}
+
+/// Returns the version that each cluster reports.
+fn reported(sim: &Simulation) -> [Value; 2] {
+    let report = |target| sim.server.get_object("TargetReport", "fleet", target).unwrap();
+    TARGETS.map(|target| report(target)["spec"]["releases"][0]["chartVersion"].take())
+}
+
+fn revision(sim: &Simulation) -> String {
+    release(sim)["status"]["rollout"]["revision"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn a_bad_value_neither_blames_the_version_nor_travels_with_the_next_one() {
+    on_paused_time(|| async {
+        let sim = following(json!({ "approval": "Manual" })).await;
+        publish(&sim, "1.1.0").await;
+        edit(&sim, broken(2)).await;
+        assert_eq!(reason(&sim, "RolledOut"), "Withdrawn");
+        edit(&sim, replicas(1)).await;
+        assert_eq!(reported(&sim), ["1.1.0", "1.0.0"]);
+
+        edit(&sim, broken(3)).await;
+        let failed = revision(&sim);
+        publish(&sim, "1.2.0").await;
+        assert_eq!((revision(&sim), reason(&sim, "Following")), (failed, "VersionSkipped".into()));
+        edit(&sim, replicas(4)).await;
+        assert_eq!((reported(&sim), counts(&sim)), (["1.2.0", "1.0.0"].map(Value::from), vec![4, 1]));
+    });
+}
+
+#[test]
+fn an_undo_across_two_versions_withdraws_both_and_the_history_names_them() {
+    on_paused_time(|| async {
+        let sim = following(json!({})).await;
+        let first = revision(&sim);
+        publish(&sim, "1.1.0").await;
+        publish(&sim, "1.2.0").await;
+        command(&sim, &["undo", "--now", "--to-revision", &first]).await.unwrap();
+        edit(&sim, chart("1.x")).await;
+        edit(&sim, replicas(2)).await;
+        pass(SCAN).await;
+        assert_eq!((versions(&sim), counts(&sim)), (["1.0.0", "1.0.0"].map(Value::from), vec![2, 2]));
+
+        let line = ["solar-controller", "rollout", "history", "fleet/web"];
+        let Command::Rollout(history) = Cli::parse_from(line).command else { unreachable!() };
+        let mut text = String::new();
+        rollout::execute_with(&history, &sim.client, &sim.running.app.clock, |it| text.push_str(it))
+            .await
+            .unwrap();
+        let rows =
+            text.lines().map(|line| line.split_whitespace().skip(1).take(2).collect::<Vec<_>>().join(" "));
+        let expected =
+            ["ROLE VERSION", "previous 1.0.0", "withdrawn 1.1.0", "withdrawn 1.2.0", "stable 1.0.0"];
+        assert_eq!(rows.collect::<Vec<_>>(), expected, "{text}");
+    });
+}
+
+#[test]
+fn an_undo_to_an_unapproved_revision_leaves_the_stage_with_the_approval_on_the_stable_one() {
+    on_paused_time(|| async {
+        let sim = following(json!({ "approval": "Manual", "soak": "1h" })).await;
+        edit(&sim, replicas(2)).await;
+        let unapproved = revision(&sim);
+        edit(&sim, replicas(3)).await;
+        command(&sim, &["approve"]).await.unwrap();
+        assert_eq!(counts(&sim), [3, 3]);
+        command(&sim, &["undo", "--to-revision", &unapproved]).await.unwrap();
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![2, 1], "AwaitingApproval".into()));
+    });
+}
+
+#[test]
+fn a_withdrawn_version_stays_withdrawn_after_a_rename_or_without_stages() {
+    for is_renamed in [true, false] {
+        on_paused_time(move || async move {
+            let sim = following(json!({})).await;
+            publish_bad(&sim, "1.1.0").await;
+            let mut change = replicas(2);
+            if is_renamed {
+                rename(&sim, change).await;
+            } else {
+                change["rollout"] = Value::Null;
+                edit(&sim, change).await;
+            }
+            assert_eq!((reported(&sim), counts(&sim)), (["1.0.0", "1.0.0"].map(Value::from), vec![2, 2]));
+        });
+    }
+}
+
+#[test]
+fn a_deleted_version_is_kept_and_named_also_by_a_renamed_release() {
+    on_paused_time(|| async {
+        let sim = following(json!({})).await;
+        publish(&sim, "1.9.0").await;
+        sim.store.remove_tag("charts/web", "1.9.0");
+        publish(&sim, "1.3.0").await;
+        assert_eq!(
+            (reported(&sim), reason(&sim, "Following")),
+            (["1.9.0", "1.9.0"].map(Value::from), "VersionGone".into())
+        );
+
+        rename(&sim, json!({ "rollout": null })).await;
+        let held = sim.condition("Release", "fleet", "shop", "Deliverable").unwrap().2;
+        assert!(held.contains("has chosen version 1.3.0, but the Target runs 1.9.0"), "{held}");
+        assert_eq!(reported(&sim), ["1.9.0", "1.9.0"]);
+        sim.patch("releases", "fleet", "shop", json!({ "spec": chart("1.3.x") })).await;
+        pass(MOMENT).await;
+        assert_eq!(reported(&sim), ["1.3.0", "1.3.0"]);
+    });
+}
+
+#[test]
+fn a_dependent_waits_on_each_target_for_the_rollout_of_its_dependency() {
+    on_paused_time(|| async {
+        let sim = following(json!({ "approval": "Manual" })).await;
+        let spec = json!({
+            "componentVersionRef": { "name": "web-1" }, "uniqueName": "zone", "targetNamespace": "zone",
+            "targetSelector": {}, "dependsOn": [{ "name": "web" }],
+        });
+        sim.server.install(object("Release", "fleet", "zone", spec)).unwrap();
+        pass(MOMENT).await;
+        edit(&sim, replicas(2)).await;
+        sim.patch("releases", "fleet", "zone", json!({ "spec": replicas(2) })).await;
+        pass(MOMENT).await;
+        let held = |target| {
+            sim.server.get_object("Target", "fleet", target).unwrap()["status"]["held"][0]["release"].take()
+        };
+        assert_eq!(TARGETS.map(held), [Value::Null, "fleet/zone".into()], "{}", sim.describe());
+        command(&sim, &["undo"]).await.unwrap();
+        assert_eq!(TARGETS.map(held), [Value::Null, Value::Null]);
+    });
+}
+
+#[test]
+fn plan_does_not_promise_that_a_wider_range_changes_nothing() {
+    on_paused_time(|| async {
+        let sim = following(json!({})).await;
+        for (range, text, has_changes) in [
+            ("1.x", "No workload would change.", false),
+            ("1.0.0", "No workload would change.", false),
+            (">=1.0.0", "Workloads may change: see the warnings.", true),
+        ] {
+            let mut edited = release(&sim);
+            edited["spec"]["chart"]["version"] = range.into();
+            let plan = plan::run(&sim, edited.to_string(), &[]).await.unwrap();
+            assert_eq!(
+                (&*plan.text, plan.has_changes, plan.warnings.len()),
+                (text, has_changes, has_changes.into())
+            );
+        }
+    });
+}
+
+#[test]
+fn trace_leads_from_a_missing_version_to_the_component_whose_discovery_fails() {
+    on_paused_time(|| async {
+        let sim = fleet(&TARGETS).await;
+        let spec = json!({ "registry": REGISTRY, "repository": "apps/helo", "semver": "1.x" });
+        sim.server.install(object("Component", "fleet", "hello", spec)).unwrap();
+        let no_versions = json!({
+            "type": "Discovered", "status": "False", "reason": "NoVersions", "message": "check spec.repository",
+            "lastTransitionTime": "2026-01-01T00:00:00Z", "observedGeneration": 1,
+        });
+        let mut component = sim.server.get_object("Component", "fleet", "hello").unwrap();
+        component["status"] = json!({ "conditions": [no_versions] });
+        sim.server.install(component).unwrap();
+        edit(&sim, json!({ "componentVersionRef": { "name": "hello-1-0-0" } })).await;
+        for object in ["release/fleet/web", "target/fleet/c-1"] {
+            let Command::Trace(args) = Cli::parse_from(["solar-controller", "trace", object]).command else {
+                unreachable!()
+            };
+            let text = trace::show(&args, &sim.client, "", &sim.running.app.clock).await.unwrap();
+            assert!(text.contains("Component fleet/hello") && !text.contains("Create it"), "{text}");
+        }
+    });
+}
