@@ -13,67 +13,33 @@
 //!
 //! # What the kinds share
 //!
-//! | module | provides |
-//! | --- | --- |
-//! | [`cache`], [`table`], [`pending`] | the cache of watched objects, with indexes, and writes that the watch has not shown yet |
-//! | [`triggers`], [`actor`] | the actors that a change affects |
-//! | [`delivery`], [`values`], [`settings`] | what a Release installs on a Target |
-//! | [`protection`] | finalizers that protect objects while others refer to them |
-//! | [`object`], [`names`], [`labels`], [`hash`], [`fit`] | names and metadata of objects |
-//! | [`unreadable`], [`payload`] | objects that cannot be parsed, and values that are too large for a chart |
-//! | [`footprint`], [`interruption`] | the memory of parsed values, and work that was running when the process died |
-//! | [`coordinates`], [`layout`], [`content`], [`host`], [`hostname`], [`oci_name`] | addresses and contents of charts |
-//! | [`grant`], [`pull_secret`], [`selector`], [`resolver`] | references between namespaces, and the releases of a Target |
-//! | [`condition`], [`summary`], [`binding`], [`event`], [`quota`], [`escape`] | conditions, events and foreign text |
-//! | [`credential`], [`last_secrets`] | registry credentials in Secrets |
-//! | [`moment`], [`backoff`], [`schedule`] | time, retries and periodic checks |
-//! | [`discovery`] | scans of registries for versions of components and charts |
-//! | [`journal`] | the Targets that have changed lately |
-//! | [`lease`] | leader election |
-//! | [`packed`], [`interner`] | compact storage for the cache |
+//! [`delivery`] says what a Release installs on a Target, [`rollout`] takes it through the stages, and [`discovery`] scans
+//! registries for versions. The other modules lie in folders by subject, and are named without them.
+//!
+//! | folder | subject | modules |
+//! | --- | --- | --- |
+//! | `access` | hosts of registries, and the credentials for them | [`credential`], [`host`], [`hostname`], [`last_secrets`], [`pull_access`], [`pull_secret`] |
+//! | `charts` | the addresses and the content of charts | [`content`], [`coordinates`], [`layout`], [`oci_name`], [`payload`], [`settings`], [`values`] |
+//! | `naming` | names, labels and hashes of objects and workloads | [`fit`], [`hash`], [`identity`], [`labels`], [`names`], [`object`], [`selector`] |
+//! | `relations` | what objects may do to each other: references, protection, rivalry and shares of a fleet | [`grant`], [`protection`], [`resolver`], [`share`] |
+//! | `reporting` | conditions, events and foreign text | [`binding`], [`condition`], [`escape`], [`event`], [`quota`], [`summary`] |
+//! | `store` | the cache of watched objects, and the actors that a change of it wakes | [`actor`], [`cache`], [`footprint`], [`interner`], [`journal`], [`packed`], [`pending`], [`table`], [`triggers`], [`unreadable`] |
+//! | `time` | time, retries, periodic checks and leader election | [`backoff`], [`duration`], [`interruption`], [`lease`], [`moment`], [`retry`], [`schedule`] |
 
-pub mod actor;
-pub mod backoff;
-pub mod binding;
-pub mod cache;
+mod access;
+mod charts;
+mod naming;
+mod relations;
+mod reporting;
+mod store;
+mod time;
+
 pub mod component;
 pub mod component_version;
-pub mod condition;
-pub mod content;
-pub mod coordinates;
-pub mod credential;
 pub mod delivery;
 pub mod discovery;
-pub mod duration;
-pub mod escape;
-pub mod event;
-pub mod fit;
-pub mod footprint;
-pub mod grant;
-pub mod hash;
-pub mod host;
-pub mod hostname;
-pub mod identity;
-pub mod interner;
-pub mod interruption;
-pub mod journal;
-pub mod labels;
-pub mod last_secrets;
-pub mod layout;
-pub mod lease;
-pub mod moment;
-pub mod names;
-pub mod object;
-pub mod oci_name;
 pub mod package_revision;
-pub mod packed;
-pub mod payload;
-pub mod pending;
 pub mod profile;
-pub mod protection;
-pub mod pull_access;
-pub mod pull_secret;
-pub mod quota;
 pub mod reference_grant;
 pub mod registry;
 pub mod registry_binding;
@@ -82,17 +48,14 @@ pub mod release_binding;
 pub mod render_artifact;
 pub mod render_binding;
 pub mod render_task;
-pub mod resolver;
-pub mod retry;
 pub mod rollout;
-pub mod schedule;
-pub mod selector;
-pub mod settings;
-pub mod share;
-pub mod summary;
-pub mod table;
 pub mod target;
 pub mod target_report;
-pub mod triggers;
-pub mod unreadable;
-pub mod values;
+
+pub use access::{credential, host, hostname, last_secrets, pull_access, pull_secret};
+pub use charts::{content, coordinates, layout, oci_name, payload, settings, values};
+pub use naming::{fit, hash, identity, labels, names, object, selector};
+pub use relations::{grant, protection, resolver, share};
+pub use reporting::{binding, condition, escape, event, quota, summary};
+pub use store::{actor, cache, footprint, interner, journal, packed, pending, table, triggers, unreadable};
+pub use time::{backoff, duration, interruption, lease, moment, retry, schedule};

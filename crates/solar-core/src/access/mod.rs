@@ -1,0 +1,8 @@
+//! Hosts of registries, and the credentials for them.
+
+pub mod credential;
+pub mod host;
+pub mod hostname;
+pub mod last_secrets;
+pub mod pull_access;
+pub mod pull_secret;

@@ -1,0 +1,9 @@
+//! Time, retries, periodic checks and leader election.
+
+pub mod backoff;
+pub mod duration;
+pub mod interruption;
+pub mod lease;
+pub mod moment;
+pub mod retry;
+pub mod schedule;
