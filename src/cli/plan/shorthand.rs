@@ -56,6 +56,12 @@ pub(super) fn doubt(cache: &Cache, release: &CachedRelease) -> Option<String> {
     let (name, chart) = (&release.meta.name, release.chart.as_deref()?);
     let range = &chart.source.version;
     let is_named = cache.component_versions.get(release.version()?).is_some_and(|it| *it.tag == **range);
+    let copies = cache.components.get(&chart.component).and_then(|it| it.helm_repository.as_ref());
+    if copies.is_some_and(|it| it.copy_to != chart.source.copy_to) {
+        return Some(format!(
+            "Release {name}: its Targets may get the chart from another Registry, because of chart.copyTo"
+        ));
+    }
     match Lookup::of(cache, chart) {
         _ if is_named => None,
         Lookup::Pending => Some(format!(

@@ -2,7 +2,8 @@
 
 use serde_json::json;
 use solar_api::{
-    ChartSource, ComponentVersion, Release, ReleaseRevisionSpec, ReleaseSpec, RolloutPhase, RolloutStatus,
+    ChartSource, ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, ReleaseSpec, RolloutPhase,
+    RolloutStatus,
 };
 use solar_core::discovery::{self, Range};
 use solar_core::object::ObjectName;
@@ -99,12 +100,15 @@ impl Subject<'_> {
         let current =
             self.release.status.as_ref().and_then(|it| it.chart.as_ref()).map(|it| &it.component_version);
         let has_other_version = current.is_some_and(|it| *it != revision.component_version_ref.name);
-        if range.is_some() && (!has_other_version || withdraws && id == state.stable) {
+        if range.is_some()
+            && (!has_other_version
+                || withdraws && id == state.stable && self.has_introduced_version(state).await)
+        {
             spec.chart = range.cloned();
         }
         if spec == self.release.spec
             && manager.is_none()
-            && !(withdraws && has_other_version)
+            && !(withdraws && spec.chart.is_some())
             && (!now || id == state.stable)
         {
             return Ok(Edit::new([], format!("Release {name} already has revision {id}.")));
@@ -141,6 +145,9 @@ impl Subject<'_> {
             None if has_other_version && spec.chart == self.release.spec.chart && !now => {
                 format!("Release {name} skips that version of its chart, and follows the next one.")
             }
+            None if withdraws && spec.chart.is_some() && spec == self.release.spec && !now => {
+                format!("The spec of Release {name} is as it was, so it stays.")
+            }
             None if rollout::withdrawal(state, id).is_some() && !now => {
                 format!("Release {name} is set to revision {id}, which was withdrawn: `rollout resume` rolls it out.")
             }
@@ -152,13 +159,31 @@ impl Subject<'_> {
         Ok(Edit::new(edits, said.join(" ")).returning_to(id))
     }
 
+    /// Returns whether the open revision is known to be the first with its version. Only then is that withdrawn with it.
+    async fn has_introduced_version(&self, state: &RolloutStatus) -> bool {
+        let selector = format!("spec.releaseRef.name={}", self.name.name);
+        let Ok(all) = self.list::<ReleaseRevision>(&self.name.namespace, &selector).await else {
+            return false;
+        };
+        let id =
+            |it: &ReleaseRevision| rollout::id_in(it.metadata.name.as_deref().unwrap_or_default()).to_owned();
+        let version = |it: &ReleaseRevision| it.spec.chart.as_ref().map(|chart| chart.version.clone());
+        let (open, others): (Vec<_>, Vec<_>) = all.iter().partition(|it| id(it) == state.revision);
+        let mut valid = others.into_iter().filter(|it| rollout::withdrawal(state, &id(it)).is_none());
+        open.first().is_some_and(|open| !valid.any(|it| version(it) == version(open)))
+    }
+
     /// Returns the spec with the content of the revision `id`.
     async fn set_back(&self, id: &str, revision: &ReleaseRevisionSpec) -> Result<ReleaseSpec, String> {
         let (name, spec) = (&self.name, revision.release(self.release.spec.clone()));
         let version = ObjectName::referred(&spec.component_version_ref, &name.namespace);
         let current = get::<ComponentVersion>(self.client, &version).await?;
-        if rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, &spec, &current.spec))
-            != id
+        // The versions of `spec.chart` belong to the controller, which edits one when it moves its copy.
+        if spec.chart.is_none()
+            && rollout::id_of_spec(
+                &name.namespace,
+                &ReleaseRevisionSpec::of(&name.name, &spec, &current.spec),
+            ) != id
         {
             return Err(format!(
                 "ComponentVersion {version} was edited since revision {id}: set it back to what ReleaseRevision {} contains",

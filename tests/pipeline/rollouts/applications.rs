@@ -100,7 +100,8 @@ fn a_range_follows_good_versions_and_leaves_a_bad_one_at_the_canary() {
             pass(MOMENT).await;
         }
         assert_eq!((versions(&sim), counts(&sim)), (["1.2.0", "1.2.0"].map(Value::from), vec![8, 8]));
-        assert_eq!(reason(&sim, "Following"), "VersionSkipped");
+        assert_eq!(reason(&sim, "Following"), "VersionGone");
+        assert_eq!(release(&sim)["status"]["chart"]["withdrawnVersions"][0]["version"], "1.3.0");
         user.chart("1.4.0", "").await;
         pass(SCAN).await;
         assert_eq!(versions(&sim), ["1.4.0", "1.4.0"]);

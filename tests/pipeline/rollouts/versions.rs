@@ -141,6 +141,43 @@ fn a_withdrawn_version_stays_withdrawn_after_a_rename_or_without_stages() {
 }
 
 #[test]
+fn no_target_takes_a_withdrawn_version_from_a_renamed_release_without_stages() {
+    on_paused_time(|| async {
+        let sim = following(json!({})).await;
+        publish_bad(&sim, "1.1.0").await;
+        rename(&sim, json!({ "rollout": null })).await;
+        let held = sim.condition("Release", "fleet", "shop", "Deliverable").unwrap().2;
+        assert!(held.contains("1.1.0, which was withdrawn from this workload"), "{held}");
+        assert_eq!(reported(&sim), ["1.0.0", "1.0.0"]);
+    });
+}
+
+#[test]
+fn a_takeover_whose_new_version_fails_returns_to_the_version_before() {
+    on_paused_time(|| async {
+        let sim = following(json!({})).await;
+        user(&sim).chart("1.1.0", "").await;
+        label(&sim, "c-1", SIMULATE_LABEL, "failing").await;
+        rename(&sim, json!({})).await;
+        let status = sim.server.get_object("Release", "fleet", "shop").unwrap()["status"]["chart"].take();
+        assert_eq!(status["withdrawnVersions"], json!([{ "chart": "web", "version": "1.1.0" }]));
+        assert_eq!(reported(&sim), ["1.0.0", "1.0.0"]);
+    });
+}
+
+#[test]
+fn an_undo_after_a_second_attempt_does_not_start_the_first_one_again() {
+    on_paused_time(|| async {
+        let sim = following(json!({ "approval": "Manual" })).await;
+        publish(&sim, "1.1.0").await;
+        edit(&sim, replicas(2)).await;
+        command(&sim, &["undo"]).await.unwrap();
+        pass(SCAN).await;
+        assert_eq!((reported(&sim), counts(&sim)), (["1.0.0", "1.0.0"].map(Value::from), vec![1, 1]));
+    });
+}
+
+#[test]
 fn a_deleted_version_is_kept_and_named_also_by_a_renamed_release() {
     on_paused_time(|| async {
         let sim = following(json!({})).await;
@@ -176,7 +213,7 @@ fn a_dependent_waits_on_each_target_for_the_rollout_of_its_dependency() {
         sim.patch("releases", "fleet", "zone", json!({ "spec": replicas(2) })).await;
         pass(MOMENT).await;
         let held = |target| {
-            sim.server.get_object("Target", "fleet", target).unwrap()["status"]["held"][0]["release"].take()
+            sim.server.get_object("Target", "fleet", target).unwrap()["status"]["held"][0]["release"].clone()
         };
         assert_eq!(TARGETS.map(held), [Value::Null, "fleet/zone".into()], "{}", sim.describe());
         command(&sim, &["undo"]).await.unwrap();
@@ -209,12 +246,11 @@ fn trace_leads_from_a_missing_version_to_the_component_whose_discovery_fails() {
     on_paused_time(|| async {
         let sim = fleet(&TARGETS).await;
         let spec = json!({ "registry": REGISTRY, "repository": "apps/helo", "semver": "1.x" });
-        sim.server.install(object("Component", "fleet", "hello", spec)).unwrap();
+        let mut component = object("Component", "fleet", "hello", spec);
         let no_versions = json!({
             "type": "Discovered", "status": "False", "reason": "NoVersions", "message": "check spec.repository",
             "lastTransitionTime": "2026-01-01T00:00:00Z", "observedGeneration": 1,
         });
-        let mut component = sim.server.get_object("Component", "fleet", "hello").unwrap();
         component["status"] = json!({ "conditions": [no_versions] });
         sim.server.install(component).unwrap();
         edit(&sim, json!({ "componentVersionRef": { "name": "hello-1-0-0" } })).await;

@@ -37,6 +37,8 @@ pub struct Roster {
     takeovers: i32,
     /// The withdrawn versions that Targets know from earlier Releases.
     inherited: Vec<WithdrawnVersion>,
+    /// The charts that Targets have run for earlier Releases, as `NAME:VERSION`.
+    replaced: BTreeSet<String>,
     /// The number of Targets that run the current content, and do not report its health.
     without_health: i32,
     handed: Arc<Handed>,
@@ -75,7 +77,13 @@ impl Roster {
     /// Keeps the delivery to `target` for the next update.
     pub fn insert(&mut self, target: ObjectName, delivery: Delivery) {
         rollout::blame::merge(&mut self.inherited, &delivery.baseline.withdrawn);
+        self.replaced.extend(delivery.baseline.replaces.clone());
         self.received.insert(target, delivery);
+    }
+
+    /// Returns the charts that a takeover replaces, as `NAME:VERSION`.
+    pub fn replaced(&self) -> &BTreeSet<String> {
+        &self.replaced
     }
 
     /// Returns the withdrawn versions that Targets know from earlier Releases.

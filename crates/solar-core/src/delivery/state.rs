@@ -41,6 +41,8 @@ pub struct Delivery {
 pub struct Baseline {
     /// Whether the Target keeps a running workload, because the first revision has passed no stages.
     pub awaits_stages: bool,
+    /// `NAME:VERSION` of the chart that an earlier Release has installed, while no revision is stable.
+    pub replaces: Option<String>,
     /// The withdrawn versions in the workload's entry that the Release has no record of.
     pub withdrawn: Vec<WithdrawnVersion>,
 }

@@ -61,7 +61,9 @@ fn decide(facts: &Facts<'_>) -> Option<Wanted> {
         ),
         (_, Some((highest, true))) => (
             VERSION_SKIPPED,
-            format!("Version {highest} is withdrawn: to try it again, name it in spec.chart.version"),
+            format!(
+                "Version {highest} is withdrawn: to try it again, name it in spec.chart.version, and run `rollout resume`"
+            ),
         ),
         (_, Some((highest, false))) => (
             VERSION_SKIPPED,

@@ -114,7 +114,7 @@ pub(super) fn decide(
         }
     };
     if let Some(state) = &mut decision.state {
-        blame::assign(cache, &release.meta.name, state);
+        blame::assign(cache, &release.meta.name, state, &memory.roster);
         if state.phase == RolloutPhase::Staged
             && !state.stable.is_empty()
             && !progress.is_stored(&state.stable)

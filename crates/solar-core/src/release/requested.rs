@@ -12,6 +12,9 @@ use crate::cache::Cache;
 use crate::delivery::Roster;
 use crate::rollout::{self, Action, CachedRollout, blame};
 
+/// The seconds after which all bindings of a new Release have arrived, even in a rebuild.
+const ESTABLISHED_AFTER: i64 = 3_600;
+
 /// Returns `release` with the state that follows from a person's last request, and from what the `roster` knows about the
 /// workloads of earlier Releases.
 pub fn as_requested(
@@ -35,11 +38,20 @@ pub fn as_requested(
         request.apply(&mut state, now);
     }
     if let Some(stages) = rollout.stages.as_ref().ok().filter(|_| roster.takes_over()) {
+        state.unproven &= !is_established(cache, release, &state, now);
         rollout::stage_takeover(&mut state, stages, now);
     }
-    blame::assign(cache, name, &mut state);
+    blame::assign(cache, name, &mut state, roster);
     let rollout = CachedRollout { state: Some(state), ..rollout.clone() };
     Some(CachedRelease { rollout: Some(Arc::new(rollout)), ..release.clone() })
+}
+
+/// Returns whether Targets have had the first revision for so long that it counts as stable, like any that has passed the stages.
+fn is_established(cache: &Cache, release: &CachedRelease, state: &RolloutStatus, now: Timestamp) -> bool {
+    let stable = rollout::find(cache, &rollout::name(&release.meta.name, &state.stable));
+    let mut counts = state.revisions.iter().filter(|it| it.revision == state.stable);
+    counts.any(|it| it.targets > it.pending.unwrap_or_default())
+        && stable.is_some_and(|it| now.as_second() - it.created >= ESTABLISHED_AFTER)
 }
 
 /// Notes whose state it is, so that a restored or copied Release notices that.

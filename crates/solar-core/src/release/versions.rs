@@ -135,10 +135,16 @@ impl<'a> History<'a> {
             rollout::withdrawal(state, id).is_none()
                 && self.revision(id).is_some_and(|it| it.content.has_settings_of(&content))
         });
-        if withdrawal.blame.is_none_or(|blame| blame.settings) && !has_gone_on {
+        let is_current = withdrawal.revision == state.revision;
+        let stable = self.revision(&state.stable).map(|it| discovery::version(&it.version.chart_version));
+        let is_outdated =
+            !is_current && stable.as_ref().is_some_and(|stable| *stable > discovery::version(&version.tag));
+        if withdrawal.blame.is_none_or(|blame| blame.settings) && !has_gone_on && !is_outdated {
             return Some(Record::FailedWithSettings);
         }
-        (withdrawal.revision == state.revision).then_some(Record::Failed)
+        // A takeover has no stable revision to return to, so only another version repairs its Targets.
+        let needs_another = stable.is_none() && withdrawal.blame.is_some_and(|blame| blame.version);
+        (is_current && !needs_another).then_some(Record::Failed)
     }
 
     fn demand(&self, range: &Range, matches: &[&str]) -> Demand {

@@ -201,6 +201,12 @@ impl CachedObject for CachedRenderTask {
             self.installs.iter().filter_map(|it| Some(IndexKey::Revision(it.revision.as_deref()?.clone()))),
         );
         keys.extend(entry::recently_uninstalled(self.removed()).map(IndexKey::Uninstalled));
+        for entry in &*self.installs {
+            let key = |it: api::WithdrawnVersion| {
+                IndexKey::withdrawn(&entry.release().namespace, &entry.name, &it.chart, &it.version)
+            };
+            keys.extend(entry.withdrawn_versions().into_iter().map(key));
+        }
         if self.pushes_by_secret().is_some() {
             keys.push(IndexKey::host(&self.meta.name.namespace, &self.coordinates.base_url));
         }

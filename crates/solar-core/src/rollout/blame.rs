@@ -1,10 +1,13 @@
 //! Which versions are withdrawn with their revisions. Only what a revision has changed is blamed for its failure.
 
+use std::collections::BTreeSet;
+
 use solar_api::{Blame, RolloutStatus, WithdrawnVersion};
 
 use super::begin::withdrawal;
 use super::revision::{self, CachedRevision};
 use crate::cache::Cache;
+use crate::delivery::Roster;
 use crate::object::ObjectName;
 use crate::table::IndexKey;
 
@@ -30,14 +33,23 @@ fn blame(others: &[Other]) -> Blame {
     }
 }
 
-/// Returns the blame for the revision `id`, or `None` while it or the stable one is not stored.
-fn of_revision(cache: &Cache, release: &ObjectName, state: &RolloutStatus, id: &str) -> Option<Blame> {
-    // Nothing shows what a first revision has changed, and no earlier version could replace it.
+/// Returns the blame for the revision `id`, or `None` while it or the stable one is not stored. `replaced` are the charts
+/// that a takeover replaces.
+fn of_revision(
+    cache: &Cache,
+    release: &ObjectName,
+    state: &RolloutStatus,
+    id: &str,
+    replaced: &BTreeSet<String>,
+) -> Option<Blame> {
+    let failed = revision::find(cache, &revision::name(release, id))?;
     if state.stable.is_empty() {
-        return Some(Blame::default());
+        // Only the versions of earlier Releases are known. Without them, nothing shows what a first revision has changed.
+        let chart = format!("{}:{}", failed.version.chart, failed.chosen.as_deref().unwrap_or_default());
+        let has_run = replaced.contains(&chart);
+        return Some(Blame { version: !replaced.is_empty() && !has_run, settings: has_run });
     }
     revision::find(cache, &revision::name(release, &state.stable))?;
-    let failed = revision::find(cache, &revision::name(release, id))?;
     let compare = |other: &CachedRevision| {
         let id = revision::id_in(&other.meta.name.name);
         Other {
@@ -52,13 +64,13 @@ fn of_revision(cache: &Cache, release: &ObjectName, state: &RolloutStatus, id: &
 }
 
 /// Gives each new withdrawal its blame, and withdraws the versions that are to blame. The stable version is allowed again.
-pub fn assign(cache: &Cache, release: &ObjectName, state: &mut RolloutStatus) {
+pub fn assign(cache: &Cache, release: &ObjectName, state: &mut RolloutStatus, roster: &Roster) {
     for at in (0..state.withdrawn.len()).rev() {
         if state.withdrawn[at].blame.is_some() {
             continue;
         }
         let id = state.withdrawn[at].revision.clone();
-        state.withdrawn[at].blame = of_revision(cache, release, state, &id);
+        state.withdrawn[at].blame = of_revision(cache, release, state, &id, roster.replaced());
         let is_blamed = state.withdrawn[at].blame.is_some_and(|blame| blame.version);
         if let Some(version) = version_of(cache, release, &id).filter(|_| is_blamed) {
             state.withdrawn_versions.retain(|it| !is_same(it, &version));

@@ -159,7 +159,14 @@ impl CachedRollout {
     fn orders(&self) -> Option<impl PartialEq + use<'_>> {
         let state = self.state.as_ref()?;
         let is_staged = state.phase == RolloutPhase::Staged;
-        Some((&state.revision, is_staged, &state.stable, &state.withdrawn, &state.report_request_time))
+        Some((
+            &state.revision,
+            is_staged,
+            &state.stable,
+            state.unproven,
+            &state.withdrawn,
+            &state.report_request_time,
+        ))
     }
 }
 

@@ -92,6 +92,8 @@ pub enum IndexKey {
     AwaitsConfirmation,
     /// RenderTasks of bootstrap charts with a recent record that this Release was uninstalled without a confirmation.
     Uninstalled(ObjectName),
+    /// RenderTasks of bootstrap charts with the record of a [withdrawn](Self::withdrawn) version.
+    Withdrawn(Arc<str>),
     /// Releases that depend on the workload with this unique name.
     DependsOn(Arc<str>),
     /// Releases with `spec.rollout`.
@@ -103,6 +105,11 @@ pub enum IndexKey {
 }
 
 impl IndexKey {
+    /// Returns the key for a withdrawn `version` of `chart`, in the workload with this unique name of a Release in `namespace`.
+    pub fn withdrawn(namespace: &str, workload: &str, chart: &str, version: &str) -> Self {
+        Self::Withdrawn(format!("{namespace} {workload} {chart} {version}").into())
+    }
+
     /// [`Self::Repository`].
     pub fn repository(namespace: &Arc<str>, repository: &str) -> Self {
         Self::Repository(Box::new((namespace.clone(), repository.into())))

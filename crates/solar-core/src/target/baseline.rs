@@ -1,8 +1,11 @@
 //! What a Target runs is the baseline of a Release, whichever Release has put it there.
 
+use std::sync::Arc;
+
 use solar_api::{RolloutPhase, WithdrawnVersion};
 
 use super::installation::Record;
+use super::newest_bootstrap;
 use super::releases::{BoundRelease, repository};
 use super::unaccepted::Names;
 use super::view::View;
@@ -10,7 +13,7 @@ use crate::delivery::Baseline;
 use crate::discovery::Range;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
-use crate::render_task::InstalledRelease;
+use crate::render_task::{CachedRenderTask, InstalledRelease};
 use crate::rollout::{self, blame};
 use crate::table::IndexKey;
 
@@ -55,6 +58,7 @@ pub(super) fn of(
     blame::merge(&mut known, &withdrawn_in(entry, name));
     Baseline {
         awaits_stages: state.unproven && !has_batch && !is_own(),
+        replaces: (state.stable.is_empty() && !is_own()).then(|| entry.entry().chart).flatten(),
         withdrawn: known.split_off(state.withdrawn_versions.len()),
     }
 }
@@ -66,8 +70,8 @@ fn withdrawn_in(entry: &InstalledRelease, release: &ObjectName) -> Vec<Withdrawn
     records
 }
 
-/// Returns the withdrawn versions for the entry that follows `last`. They only change if the workload `is_affected`, so
-/// that a withdrawal gives the other Targets no new chart.
+/// Returns the withdrawn versions for the entry that follows `last`. With stages, they only change if the workload
+/// `is_affected`, so that a withdrawal gives the other Targets no new chart.
 pub(super) fn next_records(
     release: &CachedRelease,
     last: Option<&InstalledRelease>,
@@ -75,7 +79,7 @@ pub(super) fn next_records(
 ) -> Vec<WithdrawnVersion> {
     let earlier = last.map(|last| withdrawn_in(last, &release.meta.name)).unwrap_or_default();
     let mut records = release.withdrawn_versions().to_vec();
-    if records.is_empty() || last.is_some_and(|last| !is_affected(last)) {
+    if records.is_empty() || release.rollout.is_some() && last.is_some_and(|last| !is_affected(last)) {
         return earlier;
     }
     blame::merge(&mut records, &earlier);
@@ -96,7 +100,7 @@ pub(super) fn chart(bound: &BoundRelease) -> Option<String> {
 }
 
 /// Returns why `bound` must not replace the entry `last`. Its Release may be new or restored, and know less than the Target.
-pub(super) fn objection(bound: &BoundRelease, last: &InstalledRelease) -> Option<String> {
+pub(super) fn objection(view: &View<'_>, bound: &BoundRelease, last: &InstalledRelease) -> Option<String> {
     let (release, (name, version)) = (&bound.release, chosen(bound)?);
     let running = last.entry().chart?;
     let running = running.strip_prefix(name)?.strip_prefix(':').filter(|running| *running != version)?;
@@ -105,16 +109,16 @@ pub(super) fn objection(bound: &BoundRelease, last: &InstalledRelease) -> Option
         .rollout_state()
         .zip(revision)
         .is_some_and(|(state, id)| rollout::withdrawal(state, id).is_some());
-    let mut records = release.withdrawn_versions().to_vec();
-    let is_leaving = is_undone || blame::is_withdrawn(&records, name, running);
-    let own = records.len();
-    blame::merge(&mut records, &withdrawn_in(last, &release.meta.name));
-    let step = Step {
-        running,
-        version,
-        is_leaving,
-        has_failed: blame::is_withdrawn(&records[own..], name, version),
+    let own = release.withdrawn_versions();
+    let is_leaving = is_undone || blame::is_withdrawn(own, name, running);
+    let key = IndexKey::withdrawn(&release.meta.name.namespace, &last.name, name, version);
+    let is_newest = |task: &Arc<CachedRenderTask>| {
+        newest_bootstrap(view.cache, &task.owner).is_some_and(|it| it.meta.uid == task.meta.uid)
     };
+    let is_recorded = blame::is_withdrawn(&withdrawn_in(last, &release.meta.name), name, version)
+        || view.cache.render_tasks.by(&key).any(is_newest);
+    let has_failed = is_recorded && !own.iter().any(|it| it.chart == name && it.version == version);
+    let step = Step { running, version, is_leaving, has_failed };
     let range = Range::parse(&release.chart.as_ref()?.source.version).ok()?;
     step.objection(&range)
         .map(|why| format!("Release {} has chosen version {version}, {why}", release.meta.name))
@@ -126,7 +130,7 @@ struct Step<'a> {
     version: &'a str,
     /// Whether the running version or revision is withdrawn.
     is_leaving: bool,
-    /// Whether only the Target knows that the new version is withdrawn.
+    /// Whether only Targets know that the new version is withdrawn.
     has_failed: bool,
 }
 

@@ -80,8 +80,12 @@ impl Bound<'_> {
         let other = view.cache.releases.get(dependency.release);
         let has_revision =
             last.revision.as_ref().is_some_and(|it| Some(rollout::id_in(&it.name)) == self.revision());
+        let state = view.cache.releases.get(self.release).and_then(|it| it.rollout_state());
+        let goes_back = state
+            .zip(self.revision())
+            .is_some_and(|(state, id)| id != state.stable && rollout::was_stable(state, id));
         other.is_some_and(|other| rollout::is_on_its_way(other, dependency.revision()))
-            && !(has_revision || self.is_undone(view) || self.is_unchanged(view))
+            && !(has_revision || goes_back || self.is_undone(view) || self.is_unchanged(view))
     }
 
     /// Returns whether its new entry would give the workload nothing new.
@@ -169,7 +173,10 @@ pub(super) fn each<'a>(
             obstacle: (workloads.held_back.get(release).map(held_back))
                 .or_else(|| charts.lacking.get(release).cloned())
                 .or_else(|| {
-                    Some((Cause::Contradicts, baseline::objection(bound, last.filter(|it| !it.is_dropped)?)?))
+                    Some((
+                        Cause::Contradicts,
+                        baseline::objection(view, bound, last.filter(|it| !it.is_dropped)?)?,
+                    ))
                 }),
             chart: progress,
             values: values.as_ref().map_or(Checked::Usable, |wanted| checks.check(view, wanted, last)),

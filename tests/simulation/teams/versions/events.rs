@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use flux_model::Workload;
 use serde_json::{Value, json};
 
-use super::super::app::{App, CART};
+use super::super::app::{App, CART, SITES};
 use super::super::platform;
 use super::super::site::Link;
 use super::super::world::World;
@@ -42,7 +42,7 @@ impl World {
             11 | 12 => self.approve().await,
             13 | 14 => self.undo().await,
             _ => {
-                if self.command(&["resume"]).await {
+                if self.command(&self.apps[CART].release_name(), "resume", &[]).await {
                     self.judge_of_versions().pardon();
                 }
             }
@@ -118,27 +118,33 @@ impl World {
             && self.sites.iter().all(|site| site.link == Link::Follows && site.cluster.refusal().is_none())
     }
 
-    /// Runs `rollout` for the cart. Returns whether it has succeeded.
-    async fn command(&mut self, arguments: &[&str]) -> bool {
-        let release = format!("shop/{}", self.apps[CART].release_name());
-        let done =
-            person::rollout(&self.sim, &[&arguments[..1], &[&*release], &arguments[1..]].concat()).await;
+    /// Runs `rollout` for the Release `name` of the cart. Returns whether it has succeeded.
+    async fn command(&mut self, name: &str, verb: &str, arguments: &[&str]) -> bool {
+        let done = person::rollout(&self.sim, &[&[verb, &format!("shop/{name}")], arguments].concat()).await;
         let (Ok(answer) | Err(answer)) = &done;
-        self.note(format!("rollout {}: {answer}", arguments.join(" ")));
+        self.note(format!("rollout {verb} {name} {}: {answer}", arguments.join(" ")));
         done.is_ok()
     }
 
-    /// The release manager approves the revision that waits.
+    /// The release manager approves the revisions that wait, and skips a stage whose site was unbound on purpose.
     pub async fn approve(&mut self) {
-        let state =
-            self.release(CART).filter(|_| self.versions.is_some()).unwrap_or_default()["status"]["rollout"]
-                .take();
-        let Some(id) = state["revision"].as_str().filter(|_| state["awaitsApproval"].is_string()) else {
-            return;
-        };
-        if self.command(&["approve", "--revision", id, "--stage", "production"]).await {
-            let name = self.apps[CART].release_name();
-            self.versions.as_mut().unwrap().judge.approved(&self.sim, &name, id);
+        let releases = self.sim.server.objects("Release").filter(|it| it["metadata"]["namespace"] == "shop");
+        for release in releases.filter(|_| self.versions.is_some()).collect::<Vec<_>>() {
+            let (name, state) =
+                (release["metadata"]["name"].as_str().unwrap(), &release["status"]["rollout"]);
+            if let Some(id) = state["revision"].as_str().filter(|_| state["awaitsApproval"].is_string())
+                && self.command(name, "approve", &["--revision", id, "--stage", "production"]).await
+            {
+                self.versions.as_mut().unwrap().judge.approved(&self.sim, name, id);
+            }
+            let (_, reason, message) =
+                self.sim.condition("Release", "shop", name, "RolledOut").unwrap_or_default();
+            let is_lost = |site: &&str| {
+                reason == "TooFewTargets" && message.contains(site) && !self.apps[CART].sites.contains(site)
+            };
+            if let Some(site) = SITES.into_iter().find(is_lost) {
+                self.command(name, "skip", &[&format!("fleet/{site}")]).await;
+            }
         }
     }
 
@@ -154,8 +160,8 @@ impl World {
             .choice(ids.collect::<Vec<_>>())
             .filter(|_| self.rng.bool())
             .map(|id| format!("--to-revision={id}"));
-        let arguments = ["undo"].into_iter().chain(to.as_deref()).chain(self.rng.bool().then_some("--now"));
-        if self.command(&arguments.collect::<Vec<_>>()).await {
+        let arguments = to.as_deref().into_iter().chain(self.rng.bool().then_some("--now"));
+        if self.command(&name, "undo", &arguments.collect::<Vec<_>>()).await {
             let range = self.release(CART).unwrap()["spec"]["chart"]["version"].take();
             self.judge_of_versions().has_range(CART, range.as_str().unwrap());
             let pause = self.rng.choice([0, 30, 200]).unwrap();
