@@ -157,7 +157,7 @@ pub fn of(explanation: &Explanation) -> Advice {
             page,
         ),
         (_, releases_rendered::HELD_BACK) => (
-            "Undo the edit, or reinstall the workload.",
+            "Correct the Release as the message says.",
             describe(kind, name),
             "clusters#changes-that-are-held-back",
         ),

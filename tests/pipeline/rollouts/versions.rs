@@ -1,4 +1,6 @@
-//! No cluster gets a lower version, or one that has failed, unless a person has asked for it.
+//! No cluster gets a lower or a failed version unless a person has asked for it.
+
+use std::collections::BTreeSet;
 
 use clap::Parser as _;
 use serde_json::{Value, json};
@@ -6,7 +8,9 @@ use solar_api::names::{RECONCILE_ANNOTATION, SIMULATE_LABEL};
 use solar_controller::cli::{Cli, Command, rollout, trace};
 
 use super::applications::{SCAN, TARGETS, chart, user, versions};
-use super::fleet::{MOMENT, broken, command, counts, edit, fleet, label, reason, release, replicas, stages};
+use super::fleet::{
+    MOMENT, broken, command, counts, edit, fleet, join, label, reason, release, replicas, stages,
+};
 use super::plan;
 use crate::scene::{HERE, object, pass};
 use crate::support::{REGISTRY, Simulation, on_paused_time};
@@ -161,6 +165,39 @@ fn a_takeover_whose_new_version_fails_returns_to_the_version_before() {
         rename(&sim, json!({})).await;
         let status = sim.server.get_object("Release", "fleet", "shop").unwrap()["status"]["chart"].take();
         assert_eq!(status["withdrawnVersions"], json!([{ "chart": "web", "version": "1.1.0" }]));
+        assert_eq!(reported(&sim), ["1.0.0", "1.0.0"]);
+    });
+}
+
+#[test]
+fn a_target_that_joins_during_a_takeover_waits_for_its_stage() {
+    on_paused_time(|| async {
+        let sim = following(json!({ "approval": "Manual" })).await;
+        publish(&sim, "1.1.0").await;
+        join(&sim, "r-2");
+        let spec = json!({ "spec": { "releaseRef": { "name": "shop" } } });
+        sim.patch("releasebindings", "fleet", "r-2-web", spec).await;
+        rename(&sim, replicas(2)).await;
+        assert_eq!(counts(&sim), [2, 1, 0]);
+    });
+}
+
+#[test]
+fn stages_that_are_added_with_a_wider_range_can_return_to_the_version_that_ran() {
+    on_paused_time(|| async {
+        let sim = fleet(&TARGETS).await;
+        for version in ["1.0.0", "2.0.0"] {
+            user(&sim).chart(version, "").await;
+        }
+        edit(&sim, chart("1.x")).await;
+        let mut spec = stages(json!({}), json!({ "approval": "Manual" }));
+        json_patch::merge(&mut spec, &chart(">=1.0.0"));
+        edit(&sim, spec).await;
+        assert_eq!(reported(&sim), ["2.0.0", "1.0.0"]);
+        let revisions =
+            sim.server.objects("ReleaseRevision").map(|it| it["spec"]["chart"]["version"].to_string());
+        assert_eq!(revisions.collect::<BTreeSet<_>>(), [r#""1.0.0""#, r#""2.0.0""#].map(String::from).into());
+        command(&sim, &["undo"]).await.unwrap();
         assert_eq!(reported(&sim), ["1.0.0", "1.0.0"]);
     });
 }

@@ -102,7 +102,7 @@ pub(super) fn cleanup(cache: &Cache, release: &CachedRelease, kept: &mut KeptCop
     steps
 }
 
-/// A copy stays until the charts are gone that may name it. Those stay while a kept bootstrap chart or a report needs them.
+/// A copy stays as long as a release chart may name it. Such a chart stays while a kept bootstrap chart or a report needs it.
 fn delete_version(
     cache: &Cache,
     release: &CachedRelease,

@@ -148,8 +148,7 @@ impl<'a> History<'a> {
     }
 
     fn demand(&self, range: &Range, matches: &[&str]) -> Demand {
-        let stable =
-            self.release.rollout_state().filter(|it| !it.unproven).and_then(|it| self.revision(&it.stable));
+        let stable = self.release.rollout_state().and_then(|it| self.revision(&it.stable));
         if matches.first().is_some_and(|best| range.names(best)) {
             Demand::Names
         } else if stable.is_some_and(|it| range.candidates([&*it.version.chart_version]).is_empty()) {
@@ -165,6 +164,10 @@ impl<'a> History<'a> {
 pub(super) fn unused(cache: &Cache, release: &CachedRelease) -> Vec<Arc<CachedComponentVersion>> {
     // Until a new address or range has a version, a correction may return to the one that runs.
     let Some(chosen) = release.version() else { return Vec::new() };
+    // The first stable revision will name the version that runs.
+    if release.rollout.is_some() && release.rollout_state().is_none() {
+        return Vec::new();
+    }
     let listed = release.chart.as_ref().map(|chart| listed(cache, chart)).unwrap_or_default();
     let best = discovery::best_two(&listed, release.withdrawn_versions());
     let components = shorthand::components(cache, &release.meta.name);

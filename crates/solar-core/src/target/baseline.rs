@@ -1,6 +1,7 @@
 //! What a Target runs is the baseline of a Release, whichever Release has put it there.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use solar_api::{RolloutPhase, WithdrawnVersion};
 
@@ -10,12 +11,15 @@ use super::releases::{BoundRelease, repository};
 use super::unaccepted::Names;
 use super::view::View;
 use crate::delivery::Baseline;
-use crate::discovery::Range;
+use crate::discovery::{self, Range};
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::render_task::{CachedRenderTask, InstalledRelease};
 use crate::rollout::{self, blame};
 use crate::table::IndexKey;
+
+/// How long other Targets have to say that a first revision would replace their workload.
+const FOR_TAKEOVERS: Duration = Duration::from_secs(5);
 
 /// Returns the entry that `release` has, or would take over.
 fn entry<'a>(view: &View<'_>, record: &'a Record, release: &CachedRelease) -> Option<&'a InstalledRelease> {
@@ -63,6 +67,17 @@ pub(super) fn of(
     }
 }
 
+/// Returns how long a Target without the workload still waits before it installs the first revision of `bound`. That may
+/// turn out to be a takeover, which has to pass the stages on this Target, too.
+pub(super) fn probation(view: &View<'_>, record: &Record, bound: &BoundRelease) -> Option<Duration> {
+    let state = bound.release.rollout_state().filter(|it| it.unproven && it.phase != RolloutPhase::Staged)?;
+    let revision = bound.revision.as_ref().filter(|it| rollout::id_in(&it.meta.name.name) == state.stable)?;
+    // A Target that waits would not read its earlier charts.
+    let knows_its_workloads = record.installation.is_some() || view.memory.history.is_some();
+    let age = Duration::from_secs(view.now.as_second().abs_diff(revision.created));
+    Some(FOR_TAKEOVERS.saturating_sub(age)).filter(|left| knows_its_workloads && !left.is_zero())
+}
+
 /// Returns the withdrawn versions in `entry` that concern `release`. Each namespace has its own.
 fn withdrawn_in(entry: &InstalledRelease, release: &ObjectName) -> Vec<WithdrawnVersion> {
     let mut records = entry.withdrawn_versions();
@@ -102,6 +117,8 @@ pub(super) fn chart(bound: &BoundRelease) -> Option<String> {
 /// Returns why `bound` must not replace the entry `last`. Its Release may be new or restored, and know less than the Target.
 pub(super) fn objection(view: &View<'_>, bound: &BoundRelease, last: &InstalledRelease) -> Option<String> {
     let (release, (name, version)) = (&bound.release, chosen(bound)?);
+    // A plan does not know the version of a new address.
+    discovery::version(version)?;
     let running = last.entry().chart?;
     let running = running.strip_prefix(name)?.strip_prefix(':').filter(|running| *running != version)?;
     let revision = last.revision.as_ref().map(|it| rollout::id_in(&it.name));

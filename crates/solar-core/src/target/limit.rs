@@ -81,7 +81,7 @@ pub(super) fn verdict(view: &View<'_>, release: &ObjectName, entry: &InstalledRe
 }
 
 /// Returns the verdict if `losing` Targets lose the workload or have lost it. A percentage refers to all Targets that had it:
-/// the `bound` ones, and the losing ones that are `unbound`.
+/// the `bound` Targets, and the `unbound` Targets that are losing it.
 fn judge(
     limit: Share,
     losing: usize,

@@ -187,6 +187,9 @@ pub(super) fn each<'a>(
             }),
             is_patient: patience.is_some(),
         });
+        let is_new = last.is_none() && matches!(outcome, Outcome::Deliver(_));
+        let probation = baseline::probation(view, record, bound).filter(|_| is_new);
+        let outcome = probation.inspect(|left| timers.wake_after(*left)).map_or(outcome, |_| Outcome::Await);
         let (name, accepted) = (Some(bound.unique_name()), Some(bound));
         all.push(Bound { release, name, last, accepted, unaccepted: None, chart, values, outcome });
     }

@@ -86,7 +86,7 @@ impl World {
         }
     }
 
-    /// A team only edits its range. If the fleet is at rest, the team asks `plan` first, which must not promise too much.
+    /// A team only edits its range. If nothing else is under way, the team asks `plan` first, which must not promise too much.
     async fn edit_range(&mut self, chart: &'static str) {
         let is_at_rest = self.comes_to_a_standstill(chart).await;
         let app = self.apps.get_mut(chart).unwrap();

@@ -144,7 +144,7 @@ impl Judge {
             }
             self.running.insert((site.name, chart.to_owned()), new);
         }
-        // A workload that was handed over is a stranger when a Release adopts it again.
+        // The controller forgets a workload that it has handed over, including its version.
         self.running.retain(|(name, chart), _| *name != site.name || site.workload(chart).is_some());
         Ok(())
     }
