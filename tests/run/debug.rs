@@ -481,7 +481,7 @@ fn explain_lists_the_next_steps_of_every_actor() {
             ("Target/fleet/edge-1", "Add the finalizer."),
             ("ProfileBindings/fleet/edge-1", "Bind Release fleet/probe for Profile fleet/probe."),
             ("Profile/fleet/probe", write),
-            ("Release/fleet/probe", write),
+            ("Release/fleet/probe", "Protect ComponentVersion fleet/podinfo-6.7.1."),
             ("ReleaseProtection/fleet/probe", "None: the object waits for a change."),
             ("ReleaseBinding/fleet/lab-web-next", write),
             ("RegistryBinding/fleet/new", write),

@@ -73,10 +73,12 @@ fn of_yaml(text: &str, chart: &str) -> Result<Option<Vec<IndexEntry>>, Invalid> 
                     && top == "entries"
                 {
                     let found = found.get_or_insert_default();
-                    if matches!(rest, [Mapping(Some(name)), List] if name == chart)
-                        && found.len() <= MAX_ENTRIES
-                    {
+                    if matches!(rest, [Mapping(Some(name)), List] if name == chart) {
                         found.push(IndexEntry::default());
+                    }
+                    // The caller refuses the index, whatever follows.
+                    if found.len() > MAX_ENTRIES {
+                        break;
                     }
                 }
                 path.push(if matches!(event, Event::MappingStart(..)) { Mapping(None) } else { List });

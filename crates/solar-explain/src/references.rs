@@ -4,7 +4,6 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::source;
-use solar_core::release::shorthand;
 use solar_core::table::IndexKey;
 use solar_core::{names, registry, registry_binding};
 
@@ -65,9 +64,7 @@ pub(crate) fn discoverers(Object { kind, name }: &Object) -> Vec<Object> {
 pub(crate) fn is_generated(cache: &Cache, Object { kind, name }: &Object) -> bool {
     let owner = match *kind {
         "Component" => cache.components.get(name).and_then(|it| Some(&it.release.as_ref()?.0)),
-        "Profile" => {
-            cache.profiles.get(name).map(|it| &it.release).filter(|it| shorthand::profile_name(it) == *name)
-        }
+        "Profile" => cache.profiles.get(name).filter(|it| it.is_generated()).map(|it| &it.release),
         _ => None,
     };
     let is_deleted =

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use solar_api::conditions::profile_ready;
 use solar_core::cache::Cache;
-use solar_core::release::shorthand;
 use solar_core::target::HoldReason;
 
 /// The most Releases in each list.
@@ -45,7 +44,7 @@ pub fn unmatched(cache: &Cache) -> Vec<String> {
     let selectors = cache.profiles.iter().filter_map(|profile| {
         let status = profile.status.get();
         let is_bound = status.conditions.iter().any(|it| it.reason == profile_ready::BOUND);
-        let owner = if profile.meta.name == shorthand::profile_name(&profile.release) {
+        let owner = if profile.is_generated() {
             format!("Release {}", profile.release)
         } else {
             format!("Profile {}", profile.meta.name)

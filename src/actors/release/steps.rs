@@ -52,17 +52,17 @@ pub(super) async fn carry_out(app: &App, release: &CachedRelease, step: Step) ->
 /// Returns a line for the debug dump.
 pub(super) fn describe(step: &Step) -> String {
     match step {
-        Step::CreateComponent(_) => "create its Component".to_owned(),
-        Step::CorrectComponent(it, _) => format!("correct Component {}", it.name),
-        Step::RequestLookup(it, _) => format!("request a scan of Component {}", it.name),
-        Step::ProtectVersion(it) => format!("protect ComponentVersion {}", it.name),
-        Step::CreateProfile(_) => "create its Profile".to_owned(),
-        Step::CorrectProfile(it, _) => format!("correct Profile {}", it.name),
-        Step::DeleteProfile(it) => format!("delete Profile {}", it.name),
-        Step::DeleteRevision(it) => format!("delete ReleaseRevision {}", it.name),
-        Step::ReleaseCopy(it) => format!("delete RenderBinding {}", it.name),
-        Step::DeleteVersion(it) => format!("delete ComponentVersion {}", it.name),
-        Step::DeleteComponent(it) => format!("delete Component {}", it.name),
+        Step::CreateComponent(_) => "Create its Component.".to_owned(),
+        Step::CorrectComponent(it, _) => format!("Correct Component {}.", it.name),
+        Step::RequestLookup(it, _) => format!("Request a scan of Component {}.", it.name),
+        Step::ProtectVersion(it) => format!("Protect ComponentVersion {}.", it.name),
+        Step::CreateProfile(_) => "Create its Profile.".to_owned(),
+        Step::CorrectProfile(it, _) => format!("Correct Profile {}.", it.name),
+        Step::DeleteProfile(it) => format!("Delete Profile {}.", it.name),
+        Step::DeleteRevision(it) => format!("Delete ReleaseRevision {}.", it.name),
+        Step::ReleaseCopy(it) => format!("Delete RenderBinding {}.", it.name),
+        Step::DeleteVersion(it) => format!("Delete ComponentVersion {}.", it.name),
+        Step::DeleteComponent(it) => format!("Delete Component {}.", it.name),
     }
 }
 

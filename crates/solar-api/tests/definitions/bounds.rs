@@ -78,6 +78,8 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
                     "formerDependents",
                     "namespaceLabels",
                     "dependsOn",
+                    "chart",
+                    "withdrawnVersions",
                 ] {
                     entry.remove(large);
                 }

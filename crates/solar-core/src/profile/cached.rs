@@ -31,6 +31,13 @@ pub struct CachedProfile {
     pub status: Packed<api::ProfileStatus>,
 }
 
+impl CachedProfile {
+    /// Returns whether it stands for `spec.targetSelector` of its Release.
+    pub fn is_generated(&self) -> bool {
+        self.meta.name == crate::release::shorthand::profile_name(&self.release)
+    }
+}
+
 impl From<&api::Profile> for CachedProfile {
     fn from(profile: &api::Profile) -> Self {
         let meta = Meta::of(&profile.metadata);

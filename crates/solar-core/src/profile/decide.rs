@@ -183,11 +183,16 @@ pub(super) fn has_counted(profile: &CachedProfile) -> bool {
     profile.status.get().matched_targets > 0
 }
 
-/// Adopts the `bindings` without an owner, so that `profile` can delete them like its others. A Profile that was deleted
-/// after it had counted its bindings has given them up on purpose, as with `--cascade=orphan`.
+/// Returns whether the deleted `profile` has given up its bindings without an owner on purpose, as with `--cascade=orphan`:
+/// it had counted them. The controller never does that to the Profile of a Release.
+fn has_orphaned(profile: &CachedProfile) -> bool {
+    has_counted(profile) && !profile.is_generated()
+}
+
+/// Adopts the `bindings` without an owner, so that `profile` can delete them like its others.
 fn adopt_restored(profile: &CachedProfile, bindings: &[&Arc<CachedReleaseBinding>]) -> Vec<BindingStep> {
     let restored = bindings.iter().filter(|it| it.controller.is_none() && !it.meta.terminating);
-    let restored = restored.filter(|_| !(profile.meta.terminating && has_counted(profile)));
+    let restored = restored.filter(|_| !(profile.meta.terminating && has_orphaned(profile)));
     restored
         .map(|it| BindingStep::Adopt { profile: profile.meta.clone(), binding: it.meta.clone() })
         .collect()
@@ -197,7 +202,7 @@ fn adopt_restored(profile: &CachedProfile, bindings: &[&Arc<CachedReleaseBinding
 pub fn has_restored(cache: &Cache, profile: &CachedProfile) -> bool {
     let namespaces = scope(cache, &profile.meta.name.namespace).into_iter();
     let mut targets = namespaces.flat_map(|namespace| cache.targets.by(&IndexKey::Namespace(namespace)));
-    !has_counted(profile)
+    !has_orphaned(profile)
         && targets.any(|target| {
             let name = &target.meta.name;
             !adopt_restored(profile, &Bound::to(cache, name).take(profile, name)).is_empty()

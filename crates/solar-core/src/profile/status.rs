@@ -101,11 +101,10 @@ fn ready(cache: &Cache, profile: &CachedProfile, refusals: &Refusals) -> Wanted 
         return Wanted::no(reason::TYPE, reason::INVALID_SELECTOR, message);
     }
     if selects_none(cache, profile) {
-        let is_generated = profile.meta.name == crate::release::shorthand::profile_name(&profile.release);
         let message = format!(
             "spec.targetSelector selects no Target any more, and the Targets that are bound stay bound: correct it, or {} \
              to unbind them",
-            if is_generated { "remove it" } else { "delete the Profile" }
+            if profile.is_generated() { "remove it" } else { "delete the Profile" }
         );
         return Wanted::no(reason::TYPE, reason::NO_TARGET_SELECTED, message);
     }

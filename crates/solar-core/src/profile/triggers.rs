@@ -21,7 +21,7 @@ impl Triggers for CachedProfile {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         protect(to, Protected::Release, old, new, |profile| Some(profile.release.clone()));
         let Some(profile) = new.or(old) else { return };
-        if profile.meta.name == crate::release::shorthand::profile_name(&profile.release) {
+        if profile.is_generated() {
             let seen = |it: &Self| (it.meta.generation, it.status.get().conditions);
             if old.map(seen) != new.map(seen) {
                 add(to, crate::release::RELEASE, &profile.release);

@@ -35,6 +35,12 @@ impl Lookup {
     /// Returns the lookup of `chart`.
     pub fn of(cache: &Cache, chart: &Chart) -> Self {
         let component = cache.components.get(&chart.component);
+        if component.is_some_and(|it| it.meta.terminating) {
+            let name = &chart.component;
+            return Self::Failed(format!(
+                "Component {name} is being deleted, and is created again once its versions are gone"
+            ));
+        }
         let component = component.filter(|it| it.semver.as_deref() == Some(&chart.source.version));
         let Some(component) = component else { return Self::Pending };
         let conditions = component.conditions.get();

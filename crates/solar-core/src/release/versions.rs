@@ -162,20 +162,27 @@ impl<'a> History<'a> {
 /// Returns the versions in the Components of `release` that no Release and no revision uses. The best matches stay,
 /// because the next scan would create them again.
 pub(super) fn unused(cache: &Cache, release: &CachedRelease) -> Vec<Arc<CachedComponentVersion>> {
-    // Until a new address or range has a version, a correction may return to the one that runs.
-    let Some(chosen) = release.version() else { return Vec::new() };
-    // The first stable revision will name the version that runs.
-    if release.rollout.is_some() && release.rollout_state().is_none() {
-        return Vec::new();
-    }
-    let listed = release.chart.as_ref().map(|chart| listed(cache, chart)).unwrap_or_default();
-    let best = discovery::best_two(&listed, release.withdrawn_versions());
-    let components = shorthand::components(cache, &release.meta.name);
+    // Until a new address or range has a version, a correction may return to the one that runs. The first stable revision
+    // will name that one, too.
+    let awaits_revision = release.rollout.is_some() && release.rollout_state().is_none();
+    let chosen = release.version().filter(|_| !awaits_revision);
+    let own = release.chart.as_ref().and_then(|chart| cache.components.get(&chart.component));
+    // Versions from a backup have no owner, and would keep the Component of an earlier Release with this name for ever.
+    let obstacle = own.filter(|it| it.meta.terminating && release.version().is_none());
+    let components =
+        shorthand::components(cache, &release.meta.name).filter(|_| chosen.is_some()).chain(obstacle);
     let versions =
         components.flat_map(|it| cache.component_versions.by(&IndexKey::Component(it.meta.name.clone())));
+    let listed = release
+        .chart
+        .as_ref()
+        .filter(|_| chosen.is_some())
+        .map(|chart| listed(cache, chart))
+        .unwrap_or_default();
+    let best = discovery::best_two(&listed, release.withdrawn_versions());
     let is_unused = |version: &&Arc<CachedComponentVersion>| {
         let is_followed = release.chart.as_ref().is_some_and(|chart| chart.component == version.component);
-        let is_kept = version.meta.name == *chosen || is_followed && best.contains(&Some(&version.tag));
+        let is_kept = Some(&version.meta.name) == chosen || is_followed && best.contains(&Some(&version.tag));
         !version.meta.terminating
             && !is_kept
             && Protected::ComponentVersion.users(cache, &version.meta.name).count == 0

@@ -130,7 +130,7 @@ mod tests {
             ("vep", false, true),
             ("ep", true, true),
             ("sep vse", false, false),
-            ("sep ve", false, true),
+            ("ep ve", false, true),
             ("sep v", true, false),
             ("ep se", true, true),
             ("vp", false, true),

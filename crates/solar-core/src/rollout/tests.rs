@@ -315,7 +315,7 @@ fn a_request_withdraws_no_stable_revision_unless_an_earlier_one_takes_its_place(
         ("c", Action::Undo, "b", "c", json!([])),
         ("d", Action::Undo, "c", "c", json!([["d", null]])),
         ("d", Action::Undo, "x", "c", json!([["d", "x"]])),
-        ("c", Action::UndoNow, "a", "a", json!([["c", null]])),
+        ("c", Action::UndoNow, "a", "a", json!([["c", null], ["b", null]])),
         ("d", Action::UndoNow, "b", "b", json!([["d", null], ["c", null]])),
         ("c", Action::UndoNow, "x", "c", json!([])),
     ] {
