@@ -54,8 +54,9 @@ pub fn no_change_is_lost_when_connections_are_cut_every_second(kind: ServerKind)
     });
     until_settled(&cluster, &program.log);
     // Closed connections are normal: watches reconnect without a log line, and are counted.
-    let opened = sum(&program, "solar_api_requests_total", &[("verb", "watch"), ("kind", "Release")]);
-    assert!(opened >= 5.0, "the watches of Releases were opened {opened} times");
+    cluster.until("the watch of Releases has been opened five times", Some(&program.log), || {
+        sum(&program, "solar_api_requests_total", &[("verb", "watch"), ("kind", "Release")]) >= 5.0
+    });
     delete_everything(&cluster, &program.log);
 }
 

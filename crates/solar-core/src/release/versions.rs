@@ -72,10 +72,12 @@ pub fn choose(
     // known version is certain not to be a step back.
     let is_settled = |best: &&Arc<CachedComponentVersion>| {
         let is_highest = || known.keys().all(|it| discovery::version(it) <= discovery::version(&best.tag));
-        chart.is_chosen
-            || *best.tag == *chart.source.version
+        let is_certain = *best.tag == *chart.source.version
             || lookup == Lookup::Done
-            || lookup != Lookup::Pending && is_highest()
+            || lookup != Lookup::Pending && is_highest();
+        // A version in use would keep a deleted Component from being created again.
+        let is_deleted = cache.components.get(&chart.component).is_some_and(|it| it.meta.terminating);
+        chart.is_chosen || is_certain && !is_deleted
     };
     if let Some(best) = likely.as_ref().filter(is_settled) {
         return Ok(best.clone());
@@ -162,8 +164,8 @@ impl<'a> History<'a> {
 /// Returns the versions in the Components of `release` that no Release and no revision uses. The best matches stay,
 /// because the next scan would create them again.
 pub(super) fn unused(cache: &Cache, release: &CachedRelease) -> Vec<Arc<CachedComponentVersion>> {
-    // Until a new address or range has a version, a correction may return to the one that runs. The first stable revision
-    // will name that one, too.
+    // Until a new address or range has a version, a correction may return to the running version. The first stable revision
+    // needs that version, too.
     let awaits_revision = release.rollout.is_some() && release.rollout_state().is_none();
     let chosen = release.version().filter(|_| !awaits_revision);
     let own = release.chart.as_ref().and_then(|chart| cache.components.get(&chart.component));
