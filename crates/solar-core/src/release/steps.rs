@@ -110,7 +110,9 @@ fn delete_version(
     kept: &mut KeptCopies,
 ) -> Vec<Step> {
     let mut steps = Vec::new();
-    if let Some(copy) = version.copy_artifact() {
+    // The charts of a held Release would keep a deleted Component for ever, so its version goes first, and the copy stays.
+    let is_in_the_way = cache.components.get(&version.component).is_some_and(|it| it.meta.terminating);
+    if let Some(copy) = version.copy_artifact().filter(|_| !is_in_the_way) {
         let charts = cache.render_artifacts.by(&IndexKey::Release(release.meta.name.clone()));
         let charts = kept
             .entry(version.meta.uid.clone())
