@@ -133,7 +133,7 @@ impl Subject<'_> {
             said.push(format!("Revision {undone} is withdrawn from {}.", count(&|it| it == undone)));
         }
         let is_proven = rollout::was_stable(state, id);
-        if withdraws && !is_proven {
+        if withdraws && !is_proven && !state.stable.is_empty() {
             let stable = &state.stable;
             said.push(format!(
                 "They get revision {id} where it has passed their stage, and otherwise revision {stable}."
