@@ -165,7 +165,12 @@ pub fn consequence(error: Failed<'_>) -> Consequence {
                 ReconcileError::Outdated(_) => ("outdated", None),
                 ReconcileError::Endless(_) => ("endless", None),
             };
-            let longest = if error.is_api_unavailable() { retry::LONGEST_IN_OUTAGE } else { retry::LONGEST };
+            let is_conflict = api.is_some_and(|it| it.problem == Problem::Conflict);
+            let longest = if error.is_api_unavailable() || is_conflict {
+                retry::LONGEST_IN_OUTAGE
+            } else {
+                retry::LONGEST
+            };
             let retry = if error.is_quiet() { Retry::soon(longest) } else { Retry::backoff(longest) };
             let retry = retry.not_before(api.and_then(throttled));
             Consequence { label, reason: None, event: None, retry: Some(retry) }
@@ -475,7 +480,7 @@ mod tests {
         // The retry of a reconcile, and whether the package's input is the cause.
         let problems = table!(Problem:
             Problem::NotFound = Problem::NotFound => (soon(300), false),
-            Problem::Conflict = Problem::Conflict => (soon(300), false),
+            Problem::Conflict = Problem::Conflict => (soon(30), false),
             Problem::AlreadyExists = Problem::AlreadyExists => (slow(300), false),
             Problem::NamespaceTerminating = Problem::NamespaceTerminating => (soon(300), false),
             Problem::Forbidden(_) = Problem::Forbidden(text()) => (slow(300), false),
@@ -504,7 +509,7 @@ mod tests {
         }
 
         let reconciles = table!(ReconcileError:
-            ReconcileError::Api(_) = api(Problem::Conflict).into() => ("api", soon(300)),
+            ReconcileError::Api(_) = api(Problem::Conflict).into() => ("api", soon(30)),
             ReconcileError::Undelivered { .. } = ReconcileError::Undelivered {
                 to: ActorKey::new(TARGET, one()),
                 undelivered: Undelivered::NotRunning,

@@ -40,7 +40,8 @@ pub const AGENT: Backoff = seconds(1, 60);
 
 /// The longest delay after a failed reconcile.
 pub const LONGEST: Duration = Duration::from_secs(300);
-/// The longest delay while the API server fails every request, because no event announces its recovery.
+/// The longest delay while the API server fails every request, or while a watch is behind and writes conflict. No event need
+/// announce the end of either.
 pub const LONGEST_IN_OUTAGE: Duration = Duration::from_secs(30);
 /// The longest delay after a registry has refused to delete a tag. Later attempts will probably fail, too, and there may
 /// be thousands of such tags.
