@@ -54,7 +54,7 @@ const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41, 2148];
 const TEAM_SEEDS: &[u64] =
     &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248, 5290, 5937, 8312, 8976, 9145, 9992];
 /// The same for the story of versions.
-const VERSION_SEEDS: &[u64] = &[0, 1, 32, 119, 1168, 1289];
+const VERSION_SEEDS: &[u64] = &[0, 1, 32, 119, 1168, 1289, 20039, 20220, 20454, 20688];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 

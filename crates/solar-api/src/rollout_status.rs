@@ -31,7 +31,8 @@ pub struct RolloutStatus {
     /// The last revision that has passed all stages. New Targets get it until their batch starts. Empty during a staged
     /// first installation.
     pub stable: String,
-    /// Whether the stable revision is the first one, and has passed no stages. It replaces no running workload.
+    /// Whether the stable revision has passed no stages, because it is the first one or had no Targets. It replaces no
+    /// running workload.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unproven: bool,
     /// The revision of the spec, while it is being stored.

@@ -222,7 +222,11 @@ impl Progress<'_> {
             Running::Charts(samples) => match self.answers.recovered.clone() {
                 None => return Err(Stop::Ask(Question::Recover(version.clone(), samples))),
                 // Each Target keeps what it runs until the rollout reaches it.
-                Some(Err(Halt::NoCommonRevision(_))) if stages.stages_first_install => (String::new(), false),
+                Some(Err(Halt::NoCommonRevision(_)))
+                    if stages.stages_first_install || samples.iter().any(|it| it.had_stages) =>
+                {
+                    (String::new(), false)
+                }
                 Some(Err(halt)) => return Err(halt.into()),
                 Some(Ok(id)) if self.is_stored(&id) => (id, false),
                 Some(Ok(id)) => return Err(Halt::Storing(id).into()),

@@ -145,7 +145,7 @@ impl<'a> Run<'a> {
             return withdrawn;
         }
         let Err(mut condition) = flow else {
-            complete(&mut self.state, self.now);
+            complete(&mut self.state, self.members.iter().all(|it| it.all.is_empty()), self.now);
             return Wanted::yes(
                 TYPE,
                 COMPLETE,

@@ -191,8 +191,8 @@ pub fn stage_takeover(state: &mut RolloutStatus, stages: &Stages, now: Timestamp
     }
 }
 
-/// Makes the revision the stable one.
-pub(super) fn complete(state: &mut RolloutStatus, now: Timestamp) {
+/// Makes the revision the stable one. Stages that `had_no_targets` have proven nothing.
+pub(super) fn complete(state: &mut RolloutStatus, had_no_targets: bool, now: Timestamp) {
     if state.stable != state.revision {
         let replaced = std::mem::replace(&mut state.stable, state.revision.clone());
         // Nothing was stable before a first installation.
@@ -200,7 +200,7 @@ pub(super) fn complete(state: &mut RolloutStatus, now: Timestamp) {
         state.earlier.splice(0..0, std::mem::replace(&mut state.previous, previous));
         state.earlier.truncate(MAX_EARLIER);
         state.withdrawn.iter_mut().for_each(|it| it.to = None);
-        (state.unproven, state.passed) = (false, Vec::new());
+        (state.unproven, state.passed) = (had_no_targets, Vec::new());
     }
     let without_health = state.without_health;
     restart(state, now);

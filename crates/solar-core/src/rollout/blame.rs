@@ -43,13 +43,6 @@ fn of_revision(
     replaced: &BTreeSet<String>,
 ) -> Option<Blame> {
     let failed = revision::find(cache, &revision::name(release, id))?;
-    if state.stable.is_empty() {
-        // Only the versions of earlier Releases are known. Without them, nothing shows what a first revision has changed.
-        let chart = format!("{}:{}", failed.version.chart, failed.chosen.as_deref().unwrap_or_default());
-        let has_run = replaced.contains(&chart);
-        return Some(Blame { version: !replaced.is_empty() && !has_run, settings: has_run });
-    }
-    revision::find(cache, &revision::name(release, &state.stable))?;
     let compare = |other: &CachedRevision| {
         let id = revision::id_in(&other.meta.name.name);
         Other {
@@ -60,7 +53,14 @@ fn of_revision(
         }
     };
     let others = cache.revisions.by(&IndexKey::Release(release.clone())).map(|it| compare(it));
-    Some(blame(&others.collect::<Vec<_>>()))
+    let own = blame(&others.collect::<Vec<_>>());
+    if !state.stable.is_empty() {
+        return revision::find(cache, &revision::name(release, &state.stable)).map(|_| own);
+    }
+    // Of earlier Releases, only the versions are known. Without them, nothing shows what a first revision has changed.
+    let chart = format!("{}:{}", failed.version.chart, failed.chosen.as_deref().unwrap_or_default());
+    let has_run = !own.version || replaced.contains(&chart);
+    Some(Blame { version: !replaced.is_empty() && !has_run, settings: has_run && own.settings })
 }
 
 /// Gives each new withdrawal its blame, and withdraws the versions that are to blame. The stable version is allowed again.

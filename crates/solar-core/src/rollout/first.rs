@@ -36,6 +36,8 @@ pub struct Sample {
     pub bootstrap: Meta,
     /// The hash of the values that the Release has for it now.
     pub wanted: PayloadHash,
+    /// Whether its chart came from a revision, which is gone. So the Release had stages before, and was created again.
+    pub had_stages: bool,
 }
 
 /// Returns what the Targets of `release` have. `wanted` is the revision of its spec.
@@ -55,7 +57,13 @@ pub fn running(cache: &Cache, release: &CachedRelease, wanted: &str) -> Running 
         let newest = tasks.max_by_key(|task| layout::parse_release_tag(&task.coordinates.tag).map(|it| it.0));
         if let Some(task) = newest {
             let wanted = release.content.values_for(&target.labels).0;
-            let sample = || Sample { release: task.meta.clone(), bootstrap: bootstrap.meta.clone(), wanted };
+            let had_stages = entry.revision.is_some();
+            let sample = || Sample {
+                release: task.meta.clone(),
+                bootstrap: bootstrap.meta.clone(),
+                wanted,
+                had_stages,
+            };
             samples.entry((task.content, wanted)).or_insert_with(sample);
         }
     }

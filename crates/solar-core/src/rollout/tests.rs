@@ -214,6 +214,13 @@ fn a_stage_that_never_had_targets_is_skipped_until_it_gets_one() {
 }
 
 #[test]
+fn a_revision_that_has_had_no_target_is_stable_but_not_proven() {
+    let stages = plain(json!({}), json!({}));
+    assert!(check(&stages, &[(0, "- -", "Complete")]).unproven);
+    assert!(!check(&stages, &[(0, "- d", "Complete")]).unproven);
+}
+
+#[test]
 fn a_failure_stays_until_its_target_is_healthy_or_skipped() {
     let stages = plain(json!({}), json!({}));
     let failed =

@@ -154,13 +154,16 @@ struct Step<'a> {
 impl Step<'_> {
     fn objection(&self, range: &Range) -> Option<String> {
         let running = self.running;
-        let matches = range.candidates([running, self.version]);
-        if self.has_failed && matches.contains(&running) {
+        // The range may have been edited since the version was chosen, and then asks for neither.
+        let is_asked_for = range.candidates([running, self.version]) == [self.version];
+        if is_asked_for {
+            None
+        } else if self.has_failed {
             Some(
                 "which was withdrawn from this workload: to try it again, name it in spec.chart.version"
                     .to_owned(),
             )
-        } else if !self.is_leaving && matches.first() == Some(&running) {
+        } else if !self.is_leaving && discovery::version(self.version) < discovery::version(running) {
             Some(format!("but the Target runs {running}: to go back, exclude that from spec.chart.version"))
         } else {
             None
@@ -183,6 +186,9 @@ mod tests {
             ("1.x", "1.2.0", false, true, Some("was withdrawn")),
             ("1.x", "1.2.0", true, true, Some("was withdrawn")),
             ("1.2.0", "1.2.0", false, true, None),
+            ("1.3.0", "1.0.0", false, false, Some("runs 1.1.0")),
+            ("1.3.0", "1.2.0", false, true, Some("was withdrawn")),
+            ("1.3.0", "1.2.0", false, false, None),
         ] {
             let step = Step { running: "1.1.0", version, is_leaving, has_failed };
             match (step.objection(&Range::parse(range).unwrap()), expected) {
