@@ -1,5 +1,5 @@
 # Commands for contributors and CI, the fastest first.
-.PHONY: help tables check test full test-fast test-build program tools sim lint lint-rest fmt crds docs chart image bench fuzz dev
+.PHONY: help tables check test full test-fast test-build program tools sim lint lint-rest fmt crds docs chart image bench fuzz real-node dev
 
 CARGO ?= cargo
 # The Kubernetes version for the tests, if not the one in tests/tools/kubernetes/go.mod.
@@ -100,6 +100,9 @@ bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages
 
 fuzz: ## Run each fuzz target for SECONDS_EACH seconds (60); needs a C++ compiler
 	@CARGO=$(CARGO) tests/fuzz/run.sh
+
+real-node: program tools ## Try rollouts with a real kubelet in an emulated guest; RECORD=1 also writes the fixtures of solar-report
+	@SOLAR_CONTROLLER=$(PROGRAM) tests/real-node/run.sh
 
 dev: ## Run the controller, an API server and a registry in one process
 	$(CARGO) run -- dev
