@@ -1,5 +1,6 @@
 //! The cost of reports: the memory and the writes of `run` for a fleet before and after it
-//! reports, the memory of an agent with 200 Releases and 5,000 Deployments, its reports while a Pod flaps, and the cost of stages and of `plan`.
+//! reports, the memory of an agent with 200 Releases, 5,000 Deployments and 5,000 Pods, its reports while Pods come, go and
+//! crash, and the cost of stages and of `plan`.
 //! An argument sets the number of Targets; 0 only measures the agent. Asserts nothing.
 #![allow(
     clippy::disallowed_methods,
@@ -19,6 +20,7 @@ mod test_cluster;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use flux_model::kubelet::{Pod, Program as InContainer};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::{Value, json};
 use solar_api::TargetReportSpec;
@@ -64,7 +66,8 @@ fn put(cluster: &TestCluster, object: &Value) {
     let [version, kind, name] =
         [&object["apiVersion"], &object["kind"], &object["metadata"]["name"]].map(|it| it.as_str().unwrap());
     let plural = format!("{}s", kind.to_lowercase()).replace("ys", "ies");
-    let collection = format!("/apis/{version}/namespaces/flux-system/{plural}");
+    let collection =
+        format!("/{}/{version}/namespaces/flux-system/{plural}", if kind == "Pod" { "api" } else { "apis" });
     let path = format!("{collection}/{name}/status");
     let write_status = || cluster.send(merge_patch(&path), &json!({ "status": object["status"] }));
     if write_status().is_err() {
@@ -102,7 +105,18 @@ fn agent() {
         let [name, release] = [format!("release-{release}-{number}"), format!("release-{release}-app")];
         put(&cluster, &flux_objects::deployment(&name, &release, pods));
     };
-    (0..5_000).for_each(|number| set_available(number / 25, number % 25, 3));
+    cluster.ensure(
+        "/api/v1/namespaces/flux-system/serviceaccounts",
+        &json!({ "metadata": { "name": "default" } }),
+    );
+    let now = || jiff::Timestamp::from_second(jiff::Timestamp::now().as_second()).unwrap();
+    let set_pod = |deployment: &str, number: u32, pod: &Pod| {
+        put(&cluster, &flux_objects::pod(deployment, number, &pod.status(&[("app", "app")])));
+    };
+    for (release, number) in (0..5_000).map(|number| (number / 25, number % 25)) {
+        set_available(release, number, 3);
+        set_pod(&format!("release-{release}-{number}"), 0, &Pod::new(InContainer::Serves, now()));
+    }
     install("0.0.1");
     let mut command = program::program();
     command.args(["agent", &format!("{}/lab", cluster.namespace("fleet"))]);
@@ -122,16 +136,33 @@ fn agent() {
     }
     let [resident, peak, own] = ["VmRSS:", "VmHWM:", "RssAnon:"].map(|field| memory(agent.id(), field));
     println!(
-        "an agent with 200 Releases and 5,000 Deployments after five upgrades: {resident:.1} MiB, peak {peak:.1} MiB, without its code {own:.1} MiB"
+        "an agent with 200 Releases, 5,000 Deployments and 5,000 Pods after five upgrades: {resident:.1} MiB, peak {peak:.1} MiB, without its code {own:.1} MiB"
     );
     let report = || cluster.get(&cluster.fleet("targetreports/lab")).unwrap();
     let writes = || report()["metadata"]["generation"].as_i64().unwrap();
     let before = writes();
-    for second in 0..60 {
-        set_available(0, 0, 2 + second % 2);
+    for number in 1..=60 {
+        for (program, available) in [(InContainer::FailsProbe, 2), (InContainer::Serves, 3)] {
+            set_pod("release-0-0", number, &Pod::new(program, now()));
+            set_available(0, 0, available);
+            cluster.pause(Duration::from_millis(500));
+        }
+        cluster.delete(
+            &format!("/api/v1/namespaces/flux-system/pods/release-0-0-1-{}", number - 1),
+            "Background",
+        );
+    }
+    println!("a Pod that is replaced every second: {} reports in a minute", writes() - before);
+    let (before, mut pod) = (writes(), Pod::new(InContainer::CrashesAfter(2), now()));
+    for _ in 0..60 {
+        while pod.step(now()).is_some() {}
+        set_pod("release-0-0", 60, &pod);
         cluster.pause(Duration::from_secs(1));
     }
-    println!("a Pod that flaps every second: {} reports in the first minute", writes() - before);
+    println!(
+        "a container that crashes 2 s after each start: {} reports in the first minute",
+        writes() - before
+    );
 }
 
 fn fleet(targets: usize) {

@@ -1038,6 +1038,15 @@ spec:
                           items:
                             type: string
                           type: array
+                        withoutHealth:
+                          description: >-
+                            The number of Targets that were done without reporting health when the stage
+                            passed.
+                          format: int32
+                          maximum: 2147483647.0
+                          minimum: -2147483648.0
+                          nullable: true
+                          type: integer
                       required:
                       - name
                       - phase
@@ -1090,6 +1099,18 @@ spec:
                       - targets
                       type: object
                     type: array
+                  soakPauseTime:
+                    description: Since when the soak has been paused, because a Target is unhealthy or degraded.
+                    format: date-time
+                    nullable: true
+                    type: string
+                  soakRepeats:
+                    description: How often the soak has begun again because a container was restarted.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    nullable: true
+                    type: integer
                   soakTime:
                     description: When the stage began to soak.
                     format: date-time
@@ -1162,10 +1183,17 @@ spec:
                     format: date-time
                     nullable: true
                     type: string
-                  unproven:
+                  stalledSeconds:
                     description: >-
-                      Whether the stable revision is the first one, and has passed no stages. It
-                      replaces no running workload.
+                      For how many seconds failures have stalled this revision before. They count
+                      towards `undoAfter`.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  unproven:
+                    description: |-
+                      Whether the stable revision has passed no stages, because it is the first one or had no Targets. It replaces no
+                      running workload.
                     type: boolean
                   withdrawn:
                     description: The last revisions that were undone, the newest first.

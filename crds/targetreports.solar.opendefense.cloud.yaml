@@ -59,22 +59,54 @@ spec:
                     nullable: true
                     pattern: ^sha256:[0-9a-f]{64}$
                     type: string
+                  hasDrifted:
+                    description: Whether Flux has found that others have changed the workload's objects.
+                    type: boolean
                   hasTargetValues:
                     description: >-
                       Whether it has values from its Target, which only the current bootstrap chart
                       can bring up to date.
                     type: boolean
                   health:
-                    description: >-
-                      The health of its Deployments, StatefulSets and DaemonSets. Absent if the
-                      reporter cannot read them.
+                    description: |-
+                      The health of its Deployments, StatefulSets and DaemonSets. Absent if the reporter cannot read them. Until it is
+                      installed, this only shows trouble.
                     nullable: true
                     properties:
                       message:
-                        description: The unhealthy object, with its numbers. At most 1024 bytes.
+                        description: The unhealthy object, with its numbers and the cause. At most 1024 bytes.
                         maxLength: 1024
                         nullable: true
                         type: string
+                      reason:
+                        description: "`Failing`, `Unavailable`, `Starting`, `NotUpdated`, `Degraded` or `NothingChecked`. Absent from older agents."
+                        maxLength: 64
+                        nullable: true
+                        type: string
+                      restarts:
+                        description: The container that has crashed last since the installation.
+                        nullable: true
+                        properties:
+                          container:
+                            description: The container, as `NAMESPACE/POD/CONTAINER`.
+                            maxLength: 400
+                            type: string
+                          reason:
+                            description: How it ended the last time, such as `OOMKilled`.
+                            maxLength: 128
+                            type: string
+                          times:
+                            description: When it ended, in seconds since 1970, the oldest first.
+                            items:
+                              format: int64
+                              type: integer
+                            maxItems: 3
+                            type: array
+                        required:
+                        - container
+                        - reason
+                        - times
+                        type: object
                       since:
                         description: Since when it has been unhealthy, by the same clock as `observedAt`.
                         format: date-time
@@ -93,7 +125,9 @@ spec:
                     description: Whether the workload stays if the next bootstrap chart drops the Release.
                     type: boolean
                   message:
-                    description: Why it is not installed, usually in Flux's words. At most 1024 bytes.
+                    description: >-
+                      Why it is not installed or what has drifted, usually in Flux's words. At most
+                      1024 bytes.
                     maxLength: 1024
                     nullable: true
                     type: string
@@ -170,22 +204,54 @@ spec:
                       nullable: true
                       pattern: ^sha256:[0-9a-f]{64}$
                       type: string
+                    hasDrifted:
+                      description: Whether Flux has found that others have changed the workload's objects.
+                      type: boolean
                     hasTargetValues:
                       description: >-
                         Whether it has values from its Target, which only the current bootstrap chart
                         can bring up to date.
                       type: boolean
                     health:
-                      description: >-
-                        The health of its Deployments, StatefulSets and DaemonSets. Absent if the
-                        reporter cannot read them.
+                      description: |-
+                        The health of its Deployments, StatefulSets and DaemonSets. Absent if the reporter cannot read them. Until it is
+                        installed, this only shows trouble.
                       nullable: true
                       properties:
                         message:
-                          description: The unhealthy object, with its numbers. At most 1024 bytes.
+                          description: The unhealthy object, with its numbers and the cause. At most 1024 bytes.
                           maxLength: 1024
                           nullable: true
                           type: string
+                        reason:
+                          description: "`Failing`, `Unavailable`, `Starting`, `NotUpdated`, `Degraded` or `NothingChecked`. Absent from older agents."
+                          maxLength: 64
+                          nullable: true
+                          type: string
+                        restarts:
+                          description: The container that has crashed last since the installation.
+                          nullable: true
+                          properties:
+                            container:
+                              description: The container, as `NAMESPACE/POD/CONTAINER`.
+                              maxLength: 400
+                              type: string
+                            reason:
+                              description: How it ended the last time, such as `OOMKilled`.
+                              maxLength: 128
+                              type: string
+                            times:
+                              description: When it ended, in seconds since 1970, the oldest first.
+                              items:
+                                format: int64
+                                type: integer
+                              maxItems: 3
+                              type: array
+                          required:
+                          - container
+                          - reason
+                          - times
+                          type: object
                         since:
                           description: Since when it has been unhealthy, by the same clock as `observedAt`.
                           format: date-time
@@ -204,7 +270,9 @@ spec:
                       description: Whether the workload stays if the next bootstrap chart drops the Release.
                       type: boolean
                     message:
-                      description: Why it is not installed, usually in Flux's words. At most 1024 bytes.
+                      description: >-
+                        Why it is not installed or what has drifted, usually in Flux's words. At most
+                        1024 bytes.
                       maxLength: 1024
                       nullable: true
                       type: string
@@ -257,6 +325,11 @@ spec:
                 maxLength: 64
                 nullable: true
                 type: string
+              withoutPods:
+                description: >-
+                  Whether the reporter may not read Pods, so that health only comes from their
+                  numbers.
+                type: boolean
             type: object
           status:
             description: What is wrong with the report itself.

@@ -93,7 +93,7 @@ pub(super) async fn deliver(
             match writer.write(&report).await {
                 Ok(()) => {
                     log.succeeded(WHAT);
-                    schedule.sent(report, agent.clock.now());
+                    schedule.sent(report, agent.clock.now(), wall);
                 }
                 Err(problem) => {
                     log.failed(WHAT, problem);
@@ -132,8 +132,13 @@ impl Writer<'_> {
         let now = self.agent.clock.wall();
         let observed = now.saturating_add(self.skew).unwrap_or(now);
         let mut spec = TargetReportSpec { observed_at: Some(Time(observed)), ..report.clone() };
-        for Time(since) in spec.releases.iter_mut().filter_map(|it| it.health.as_mut()?.since.as_mut()) {
-            *since = since.saturating_add(self.skew).unwrap_or(*since);
+        for health in spec.releases.iter_mut().filter_map(|it| it.health.as_mut()) {
+            if let Some(Time(since)) = &mut health.since {
+                *since = since.saturating_add(self.skew).unwrap_or(*since);
+            }
+            for time in health.restarts.iter_mut().flat_map(|it| &mut it.times) {
+                *time += self.skew.as_secs();
+            }
         }
         let stored = store(&client, &self.agent.target, spec).await?;
         let error = arrival(&stored.metadata).map(|arrived| arrived.duration_since(observed));

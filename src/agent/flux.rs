@@ -60,6 +60,16 @@ pub(super) fn missing() -> TargetReportSpec {
 /// # Errors
 /// If the objects cannot be listed.
 pub async fn read(client: &Client, namespace: &str, now: Timestamp) -> Result<TargetReportSpec, Problem> {
+    read_again(client, namespace, &mut Workloads::default(), now).await
+}
+
+/// Like [`read`], and continues what earlier calls have `found`, such as restarts.
+pub(crate) async fn read_again(
+    client: &Client,
+    namespace: &str,
+    found: &mut Workloads,
+    now: Timestamp,
+) -> Result<TargetReportSpec, Problem> {
     let listed = async {
         // In this order, a source or a workload is at least as new as the chart that contains it.
         let releases = list(client, Some(namespace), helm_releases(), ListParams::default()).await?;
@@ -69,7 +79,7 @@ pub async fn read(client: &Client, namespace: &str, now: Timestamp) -> Result<Ta
         Err(Problem::NotFound) => return Ok(missing()),
         listed => listed?,
     };
-    let (flux, mut found) = (Flux { releases: &releases, sources: &sources }, Workloads::default());
+    let flux = Flux { releases: &releases, sources: &sources };
     for &kind in WorkloadKind::ALL {
         let params = ListParams::default().labels(&workloads::selector(namespace));
         match list(client, None, workloads::resource(kind), params).await {
@@ -77,7 +87,11 @@ pub async fn read(client: &Client, namespace: &str, now: Timestamp) -> Result<Ta
             listed => found.list(kind, listed?, now),
         }
     }
-    Ok(report_with_health(flux, &mut found, now).0)
+    match list(client, None, workloads::pods(), ListParams::default()).await {
+        Err(problem) if workloads::is_refusal(&problem) => found.forget_pods(now),
+        listed => found.list_pods(listed?, now),
+    }
+    Ok(report_with_health(flux, found, now).0)
 }
 
 async fn list<T>(

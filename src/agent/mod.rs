@@ -27,6 +27,7 @@ use tokio::sync::watch;
 
 pub use self::delivery::store;
 use self::follow::{Listing, Source, follow};
+pub(crate) use self::schedule::patience;
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Problem;
 use crate::adapters::rng;
@@ -103,7 +104,15 @@ impl Agent {
             let store = workloads::OfKind { kind, to: watched, clock: self.clock };
             follow(source, &store, self.rng(kind.as_str())).await;
         };
+        let pods = Source {
+            connect: &self.cluster,
+            namespace: None,
+            resource: workloads::pods(),
+            config: watcher::Config::default(),
+        };
+        let of_pods = workloads::OfPods { to: watched, clock: self.clock };
         tokio::join!(
+            follow(pods, &of_pods, self.rng("pods")),
             join_all(WorkloadKind::ALL.iter().map(of_kind)),
             follow(of_flux(flux::helm_releases()), &releases, self.rng("releases")),
             follow(of_flux(flux::oci_repositories()), &sources, self.rng("sources")),

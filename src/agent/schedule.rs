@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use solar_api::{ChartState, HealthState, ReportedChart, TargetReportSpec};
+use jiff::Timestamp;
+use solar_api::{ChartState, Health, HealthState, TargetReportSpec};
 use solar_core::moment::Moment;
 use solar_core::retry;
 
@@ -46,6 +47,8 @@ struct Sent {
     at: Moment,
     /// The part of the interval after which it is repeated.
     share: f64,
+    /// When a trouble in it has lasted so long that it counts. Only another report can show that.
+    confirm_at: Option<Moment>,
 }
 
 /// Decides when the next report is due.
@@ -65,7 +68,8 @@ impl Schedule {
     /// Returns when to write `report`, which has no time, unless it changes before.
     pub fn due<'a>(&'a mut self, report: &'a TargetReportSpec, interval: Duration, now: Moment) -> Moment {
         let Some(sent) = &self.sent else { return now.max(self.not_before) };
-        let mut due = sent.at + interval.mul_f64(sent.share);
+        let heartbeat = sent.at + interval.mul_f64(sent.share);
+        let mut due = sent.confirm_at.map_or(heartbeat, |at| at.min(heartbeat));
         if sent.report == *report {
             self.differs_since = None;
         } else if without_numbers(&sent.report) == without_numbers(report) {
@@ -77,16 +81,18 @@ impl Schedule {
             let mut begun = installing.filter(|chart| !charts(&sent.report).any(|before| before == *chart));
             let is_answer = report.requested_at != sent.report.requested_at;
             let is_urgent =
-                is_answer || unhealthy(report).any(|it| unhealthy(&sent.report).all(|name| name != it));
+                is_answer || troubles(report).any(|it| troubles(&sent.report).all(|known| known != it));
             let wait = if begun.next().is_some() && !is_urgent { IN_PROGRESS } else { SETTLED };
             due = due.min(*self.differs_since.get_or_insert(now) + wait);
         }
         due.max(self.not_before)
     }
 
-    pub fn sent(&mut self, report: TargetReportSpec, now: Moment) {
+    /// Notes a stored report, which shows the cluster at the time `observed`.
+    pub fn sent(&mut self, report: TargetReportSpec, now: Moment, observed: Timestamp) {
+        let confirm_at = patience(&report, observed).map(|left| now + left);
         // Agents that started together drift apart.
-        self.sent = Some(Sent { report, at: now, share: 1.0 - self.retries.rng.f64() / 5.0 });
+        self.sent = Some(Sent { report, at: now, share: 1.0 - self.retries.rng.f64() / 5.0, confirm_at });
         (self.differs_since, self.not_before) = (None, now + GAP);
         self.retries.reset();
     }
@@ -98,11 +104,23 @@ impl Schedule {
     }
 }
 
-/// Returns the names of the unhealthy releases.
-fn unhealthy(report: &TargetReportSpec) -> impl Iterator<Item = &str> {
-    let is_unhealthy =
-        |it: &&ReportedChart| it.health.as_ref().is_some_and(|it| it.state != HealthState::Healthy);
-    report.releases.iter().filter(is_unhealthy).map(|release| &*release.name)
+/// Returns the releases that are unhealthy or have had restarts, each with the reason and the time of the last restart.
+fn troubles(report: &TargetReportSpec) -> impl Iterator<Item = (&str, Option<&str>, Option<i64>)> {
+    report.releases.iter().filter_map(|release| {
+        let health =
+            release.health.as_ref().filter(|it| it.state != HealthState::Healthy || it.restarts.is_some())?;
+        let restart = health.restarts.as_ref().and_then(|it| it.times.last().copied());
+        Some((&*release.name, health.reason.as_deref(), restart))
+    })
+}
+
+/// Returns how much longer the first trouble in `report` has to last until it counts.
+pub(crate) fn patience(report: &TargetReportSpec, observed: Timestamp) -> Option<Duration> {
+    let installed = report.releases.iter().filter(|it| it.state == ChartState::Installed);
+    let began = installed.filter_map(|it| Some(it.health.as_ref()?.since.as_ref()?.0));
+    let left = began
+        .map(|since| since.as_second().min(observed.as_second()) + Health::PATIENCE - observed.as_second());
+    Some(Duration::from_secs(left.filter(|left| *left > 0).min()?.unsigned_abs()))
 }
 
 fn without_numbers(report: &TargetReportSpec) -> TargetReportSpec {
@@ -115,6 +133,8 @@ fn without_numbers(report: &TargetReportSpec) -> TargetReportSpec {
 
 #[cfg(test)]
 mod tests {
+    use solar_api::ReportedChart;
+
     use super::*;
 
     const INTERVAL: Duration = Duration::from_secs(300);
@@ -140,7 +160,7 @@ mod tests {
         ] {
             let mut schedule = Schedule::new(fastrand::Rng::with_seed(1));
             assert_eq!(schedule.due(&report(ChartState::Installed), INTERVAL, at(0)), at(0));
-            schedule.sent(report(ChartState::Installed), at(0));
+            schedule.sent(report(ChartState::Installed), at(0), Timestamp::UNIX_EPOCH);
             let due = schedule.due(&report(state), INTERVAL, at(now));
             assert!((at(earliest)..=at(latest)).contains(&due), "{state:?} {due:?}");
             assert_eq!(
@@ -148,6 +168,20 @@ mod tests {
                 due,
                 "later events do not postpone it"
             );
+        }
+    }
+
+    #[test]
+    fn a_trouble_is_reported_again_when_it_has_lasted_long_enough_to_count() {
+        for (observed, earliest, latest) in [(0, 30_000, 30_000), (25, 5_000, 5_000), (30, 240_000, 300_000)]
+        {
+            let mut unhealthy = report(ChartState::Installed);
+            unhealthy.releases[0].health =
+                Some(Health { since: Some(Timestamp::UNIX_EPOCH.into()), ..Health::default() });
+            let mut schedule = Schedule::new(fastrand::Rng::with_seed(1));
+            schedule.sent(unhealthy.clone(), at(0), Timestamp::from_second(observed).unwrap());
+            let due = schedule.due(&unhealthy, INTERVAL, at(1));
+            assert!((at(earliest)..=at(latest)).contains(&due), "{observed} {due:?}");
         }
     }
 

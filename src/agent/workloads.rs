@@ -1,4 +1,4 @@
-//! Reads the Deployments, StatefulSets and DaemonSets that Flux has installed, in all namespaces.
+//! Reads the Deployments, StatefulSets and DaemonSets that Flux has installed, and all Pods, in all namespaces.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use kube::api::{ApiResource, GroupVersionKind};
 use solar_api::TargetReportSpec;
 use solar_report::{
-    FLUX_NAMESPACE_LABEL, Flux, Workload, WorkloadKind, Workloads, report, report_with_health,
+    FLUX_NAMESPACE_LABEL, Flux, Pod, Workload, WorkloadKind, Workloads, report, report_with_health,
 };
 use tokio::sync::watch::Sender;
 
@@ -17,8 +17,16 @@ use crate::adapters::kubernetes::Problem;
 /// How long a refusal must last if the kind could be read before. An API server that has just started may refuse for a moment.
 const LASTING_REFUSAL: SignedDuration = SignedDuration::from_mins(2);
 
+const WITHOUT_PODS: &str =
+    "health has no causes, and misses short crashes: run `solar-controller connect` again";
+
 pub(super) fn resource(kind: WorkloadKind) -> ApiResource {
     ApiResource::from_gvk(&GroupVersionKind::gvk("apps", "v1", kind.as_str()))
+}
+
+/// Flux does not label Pods, so no selector finds those of its workloads.
+pub(super) fn pods() -> ApiResource {
+    ApiResource::from_gvk(&GroupVersionKind::gvk("", "v1", "Pod"))
 }
 
 /// Returns the label selector for the objects of the HelmReleases in `flux_namespace`.
@@ -32,21 +40,42 @@ pub(super) fn is_refusal(problem: &Problem) -> bool {
 }
 
 /// Whether the objects of a kind are known, the best first.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 enum Sight {
     Current,
     /// The first list is not complete, or the watch has failed.
+    #[default]
     Lost,
     Refused,
+}
+
+/// The state of one watch.
+#[derive(Clone, Copy, Debug, Default)]
+struct Watch {
+    sight: Sight,
+    was_read: bool,
+    /// The time of the first refusal since it was read.
+    refused_at: Option<Timestamp>,
+}
+
+impl Watch {
+    const CURRENT: Self = Self { sight: Sight::Current, was_read: true, refused_at: None };
+
+    /// Notes a failure, and returns whether that changes its sight.
+    fn lose(&mut self, problem: &Problem, now: Timestamp) -> bool {
+        let is_refused = is_refusal(problem)
+            && (!self.was_read || now.duration_since(*self.refused_at.get_or_insert(now)) >= LASTING_REFUSAL);
+        let sight = if is_refused { Sight::Refused } else { Sight::Lost };
+        std::mem::replace(&mut self.sight, sight) != sight
+    }
 }
 
 /// The workloads, as far as the watches show them.
 #[derive(Debug, Default)]
 pub(super) struct Watched {
     workloads: Workloads,
-    sights: BTreeMap<WorkloadKind, Sight>,
-    /// The kinds that could be read, with the time of the first refusal since.
-    was_read: BTreeMap<WorkloadKind, Option<Timestamp>>,
+    kinds: BTreeMap<WorkloadKind, Watch>,
+    pods: Watch,
 }
 
 impl Watched {
@@ -58,10 +87,12 @@ impl Watched {
         now: Timestamp,
     ) -> Option<(TargetReportSpec, Option<Timestamp>)> {
         let sights =
-            WorkloadKind::ALL.iter().map(|kind| self.sights.get(kind).copied().unwrap_or(Sight::Lost));
+            WorkloadKind::ALL.iter().map(|kind| self.kinds.get(kind).copied().unwrap_or_default().sight);
         match sights.max()? {
-            Sight::Current => Some(report_with_health(flux, &mut self.workloads, now)),
-            Sight::Lost => None,
+            Sight::Current if self.pods.sight != Sight::Lost => {
+                Some(report_with_health(flux, &mut self.workloads, now))
+            }
+            Sight::Current | Sight::Lost => None,
             Sight::Refused => Some((report(flux), None)),
         }
     }
@@ -80,8 +111,7 @@ impl Store for OfKind<'_> {
     fn list(&self, objects: BTreeMap<String, Workload>) {
         self.to.send_modify(|watched| {
             watched.workloads.list(self.kind, objects, self.clock.wall());
-            watched.sights.insert(self.kind, Sight::Current);
-            watched.was_read.insert(self.kind, None);
+            watched.kinds.insert(self.kind, Watch::CURRENT);
         });
     }
 
@@ -90,18 +120,48 @@ impl Store for OfKind<'_> {
     }
 
     fn lose(&self, problem: Problem) {
-        let now = self.clock.wall();
         self.to.send_if_modified(|watched| {
-            let lasts = |since: &mut Option<Timestamp>| {
-                now.duration_since(*since.get_or_insert(now)) >= LASTING_REFUSAL
-            };
-            let is_refused = is_refusal(&problem) && watched.was_read.get_mut(&self.kind).is_none_or(lasts);
-            let sight = if is_refused { Sight::Refused } else { Sight::Lost };
-            watched.sights.insert(self.kind, sight) != Some(sight)
+            watched.kinds.entry(self.kind).or_default().lose(&problem, self.clock.wall())
         });
     }
 
     fn excuse(problem: &Problem) -> Option<&'static str> {
         is_refusal(problem).then_some("health is not reported")
+    }
+}
+
+/// Where the watch of Pods keeps them.
+pub(super) struct OfPods<'a> {
+    pub to: &'a Sender<Watched>,
+    pub clock: Clock,
+}
+
+impl Store for OfPods<'_> {
+    type Object = Pod;
+
+    fn list(&self, objects: BTreeMap<String, Pod>) {
+        self.to.send_modify(|watched| {
+            watched.workloads.list_pods(objects, self.clock.wall());
+            watched.pods = Watch::CURRENT;
+        });
+    }
+
+    fn change(&self, key: String, object: Option<Pod>) {
+        self.to.send_if_modified(|watched| watched.workloads.set_pod(&key, object, self.clock.wall()));
+    }
+
+    fn lose(&self, problem: Problem) {
+        let now = self.clock.wall();
+        self.to.send_if_modified(|watched| {
+            let has_changed = watched.pods.lose(&problem, now);
+            if watched.pods.sight == Sight::Refused {
+                watched.workloads.forget_pods(now);
+            }
+            has_changed
+        });
+    }
+
+    fn excuse(problem: &Problem) -> Option<&'static str> {
+        is_refusal(problem).then_some(WITHOUT_PODS)
     }
 }

@@ -7,13 +7,13 @@ use clap::Command;
 /// Each heading with its commands. A command that this build lacks is left out.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("For everyone", &["status", "trace", "ui", "docs", "completions"]),
-    ("For those who release applications", &["plan", "rollout", "confirm-removal", "render", "package"]),
+    ("For application teams", &["plan", "rollout", "confirm-removal", "render", "package"]),
     (
-        "For those who run target clusters",
+        "For operators of target clusters",
         &["connect", "bootstrap", "agent-account", "agent", "report", "export", "import"],
     ),
-    ("For those who run the controller", &["run", "crds", "debug"]),
-    ("For those who try it out", &["dev"]),
+    ("For operators of the controller", &["run", "crds", "debug"]),
+    ("For trying it out", &["dev"]),
 ];
 
 /// Returns `program` with a help that lists its commands in groups.

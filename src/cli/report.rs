@@ -1,14 +1,23 @@
 //! `solar-controller report`: prints what runs on a cluster, as a TargetReport.
 
+use std::time::Duration;
+
 use clap::Args;
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
-use solar_api::{TargetReport, TargetReportSpec};
+use solar_api::{ChartState, Health, TargetReport, TargetReportSpec};
 use solar_core::layout;
+use solar_report::Workloads;
 
 use super::connect::{ConnectArgs, TargetArgs, explain, namespace_name};
 use crate::adapters::clock::Clock;
-use crate::agent::flux;
+use crate::adapters::kubernetes::Problem;
+use crate::agent::{flux, patience};
+use crate::terminal::duration;
+
+/// The pause between two looks at the cluster.
+const PAUSE: Duration = Duration::from_secs(3);
 
 /// Flags of `report`.
 #[derive(Debug, Args)]
@@ -19,6 +28,12 @@ pub struct ReportArgs {
     /// Namespace on the target cluster with the objects of Flux
     #[arg(long, default_value = "flux-system", value_parser = namespace_name, value_name = "NAME")]
     pub flux_namespace: String,
+    /// Wait until Flux has finished, and each workload is healthy or has failed
+    #[arg(long)]
+    pub wait: bool,
+    /// How long to wait. The report is printed in any case
+    #[arg(long, default_value = "10m", requires = "wait", value_parser = duration, value_name = "DURATION")]
+    pub timeout: Duration,
     /// The target cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
@@ -31,11 +46,12 @@ pub struct ReportArgs {
 pub fn run(args: &ReportArgs) -> Result<(), String> {
     let name = args.target.full_name()?;
     let connection = args.connect.open()?;
-    let now = Clock::machine().wall();
-    let observed_at = Some(Time(now));
-    let read = connection.runtime.block_on(flux::read(&connection.client, &args.flux_namespace, now));
+    let read = connection.runtime.block_on(observe(&connection.client, args));
     let spec = read
         .map_err(|problem| explain("the objects of Flux and their workloads", &connection.url, &problem))?;
+    if spec.without_pods {
+        super::warn("warning: you may not list Pods, so the report has no causes, and misses short crashes");
+    }
     if spec.bootstrap_version == 0 {
         let url = &connection.url;
         super::warn(&format!(
@@ -48,11 +64,11 @@ pub fn run(args: &ReportArgs) -> Result<(), String> {
             "warning: the cluster pulls {url}, so this report will not count for Target {name}. Check --context"
         ));
     }
-    let mut report = TargetReport::new(&name.name, TargetReportSpec { observed_at, ..spec });
+    let mut report = TargetReport::new(&name.name, spec);
     report.metadata.namespace = Some(name.namespace.to_string());
     let mut report = json!(report);
     // `kubectl apply` would keep the fields that an agent has written, unless they are null.
-    for field in ["targetUID", "reporter", "requestedAt", "bootstrapURL"] {
+    for field in ["targetUID", "reporter", "requestedAt", "bootstrapURL", "withoutPods"] {
         report["spec"][field] = report["spec"][field].take();
     }
     for field in ["since", "digest", "attemptedDigest", "message"] {
@@ -60,4 +76,65 @@ pub fn run(args: &ReportArgs) -> Result<(), String> {
     }
     super::say(&serde_saphyr::to_string(&report).map_err(|error| error.to_string())?);
     Ok(())
+}
+
+/// Returns the report with its time. With `--wait`, it looks again until the cluster has settled.
+async fn observe(client: &kube::Client, args: &ReportArgs) -> Result<TargetReportSpec, Problem> {
+    let (clock, began) = (Clock::machine(), tokio::time::Instant::now());
+    let (mut workloads, mut said) = (Workloads::default(), None);
+    loop {
+        let now = clock.wall();
+        let report = flux::read_again(client, &args.flux_namespace, &mut workloads, now).await?;
+        match unsettled(&report, now).filter(|_| args.wait) {
+            Some(what) if began.elapsed() < args.timeout => {
+                if said.as_ref() != Some(&what) {
+                    super::warn(&format!("Waiting for {what}"));
+                }
+                said = Some(what);
+                tokio::time::sleep(PAUSE).await;
+            }
+            left => {
+                if let Some(what) = left {
+                    super::warn(&format!("warning: the cluster has not settled: it waits for {what}"));
+                }
+                return Ok(TargetReportSpec { observed_at: Some(Time(now)), ..report });
+            }
+        }
+    }
+}
+
+/// Returns what a report does not show the result of.
+fn unsettled(report: &TargetReportSpec, now: Timestamp) -> Option<String> {
+    let is_starting = |health: &Health| health.reason.as_deref() == Some(Health::STARTING);
+    let mut charts = report.bootstrap.iter().chain(&report.releases);
+    let open = charts.find(|it| match it.state {
+        ChartState::Installing => !it.is_handed_over,
+        ChartState::Installed => it.health.as_ref().is_some_and(is_starting),
+        _ => false,
+    });
+    let doubt = || patience(report, now).map(|_| "an unhealthy workload to recover or fail".to_owned());
+    open.map(|chart| format!("the installation of {}", chart.name)).or_else(doubt)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_has_settled_when_nothing_is_installed_or_in_doubt() {
+        let unhealthy = |reason, second| json!({ "state": "Unhealthy", "reason": reason, "since": Timestamp::from_second(second).unwrap() });
+        for (state, health, expected) in [
+            ("Installed", json!({ "state": "Healthy" }), None),
+            ("Installing", json!(null), Some("the installation of web")),
+            ("Failed", unhealthy("Starting", 99), None),
+            ("Installed", unhealthy("Starting", 0), Some("the installation of web")),
+            ("Installed", unhealthy("Failing", 71), Some("an unhealthy workload to recover or fail")),
+            ("Installed", unhealthy("Failing", 70), None),
+        ] {
+            let report = json!({ "releases": [{ "name": "web", "state": state, "health": health }] });
+            let found =
+                unsettled(&serde_json::from_value(report).unwrap(), Timestamp::from_second(100).unwrap());
+            assert_eq!(found.as_deref(), expected, "{state} {health}");
+        }
+    }
 }

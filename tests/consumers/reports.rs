@@ -95,9 +95,11 @@ fn with_an_agent_a_soak_ends_on_time_and_a_crash_is_reported() {
     story.play("soaked:1.0.0", Behaviour::Crashing);
     story.until("the crash is reported", || health(&story)["state"] == "Unhealthy");
     println!("from the crash of a Pod to the report: {:.1?}", began.elapsed());
-    let crashed = "Deployment health-apps/bootstrap-app-app has 0 of 1 Pods available";
-    assert_eq!(health(&story)["message"], crashed);
-    assert!(story.solar(&["report", "edge"]).contains(crashed));
+    let names_crash =
+        |text: &str| text.contains("container main of Pod") && text.contains("(Error, exit code 1)");
+    story.until("the report names the container", || names_crash(&health(&story)["message"].to_string()));
+    let carried: Value = serde_saphyr::from_str(&story.solar(&["report", "edge"])).unwrap();
+    assert!(names_crash(&carried["spec"]["releases"][0]["health"].to_string()), "{carried}");
     story.until_installed_is("Target", "edge", "Installing");
 }
 

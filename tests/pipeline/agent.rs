@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use flux_model::kubelet::{Pod, Program};
 use futures::FutureExt as _;
 use kube_embedded::{Fault, FaultPlan, FaultRule, Server, Verb};
 use object_actors::{Spawner, TaskHandle};
@@ -12,16 +13,16 @@ use solar_controller::adapters::kubernetes::bounded;
 use solar_controller::agent::{Agent, Connect};
 use solar_core::object::ObjectName;
 
-use crate::flux_objects::{crds, deployment, flux_crds, level, release};
+use crate::flux_objects::{crds, deployment, flux_crds, level, pod, release};
 use crate::scene::pass;
 use crate::support::{object, on_paused_time, test_servers};
 
-/// The embedded API server lacks the group `apps`, so CRDs in this group stand in for it.
+/// The embedded API server lacks Pods and the group `apps`, so CRDs in this group stand in for them.
 const APPS: &str = "apps.test";
 
 fn to_stand_in<B>(mut request: http::Request<B>) -> http::Request<B> {
-    *request.uri_mut() =
-        request.uri().to_string().replace("/apis/apps/", &format!("/apis/{APPS}/")).parse().unwrap();
+    let uri = request.uri().to_string().replace("/api/v1/pods", "/apis/apps/v1/pods");
+    *request.uri_mut() = uri.replace("/apis/apps/", &format!("/apis/{APPS}/")).parse().unwrap();
     request
 }
 
@@ -75,6 +76,21 @@ impl Scene {
 
     fn set_available(&self, pods: u32) {
         let mut object = deployment("app", "web-app", pods);
+        object["apiVersion"] = format!("{APPS}/v1").into();
+        self.cluster.install(object).unwrap();
+    }
+
+    /// Lets the agent read Pods, as a new role does.
+    async fn allow_pods(&self) {
+        assert_eq!(self.report()["withoutPods"], true);
+        let [crd] = crds([(APPS, "v1", "Pod", "pods")]);
+        self.cluster.apply_crd(crd).unwrap();
+        pass(Duration::from_secs(70)).await;
+        assert_eq!(self.report()["withoutPods"], Value::Null);
+    }
+
+    fn set_pod(&self, number: u32, played: &Pod) {
+        let mut object = pod("app", number, &played.status(&[("main", "app")]));
         object["apiVersion"] = format!("{APPS}/v1").into();
         self.cluster.install(object).unwrap();
     }
@@ -264,6 +280,38 @@ fn an_unavailable_deployment_is_reported_at_once_and_a_flapping_one_rarely() {
         assert_eq!(scene.health()["state"], "Unhealthy");
         pass(Duration::from_secs(4)).await;
         assert_eq!(scene.health()["state"], "Healthy");
+    });
+}
+
+#[test]
+fn pods_that_come_and_go_cause_no_report_and_a_crash_is_confirmed_when_it_has_lasted() {
+    on_paused_time(|| async {
+        let scene = Scene::with_workload().await;
+        scene.allow_pods().await;
+        scene.management.reset_requests();
+        let now = || scene.cluster.now();
+        for number in 0..20 {
+            for (program, available) in [(Program::FailsProbe, 2), (Program::Serves, 3)] {
+                scene.set_pod(number, &Pod::new(program, now()));
+                scene.set_available(available);
+                pass(Duration::from_secs(1)).await;
+            }
+        }
+        assert_eq!(scene.reports(), 0);
+
+        let mut played = Pod::new(Program::Serves, now());
+        played.set(Program::Crashes, now());
+        scene.set_pod(0, &played);
+        pass(Duration::from_secs(1)).await;
+        let health = scene.health();
+        assert_eq!(
+            [&health["reason"], &health["restarts"]["container"]],
+            ["Failing", "flux-system/app-1-0/main"]
+        );
+        pass(Duration::from_secs(31)).await;
+        let time = |value: &Value| value.as_str().unwrap().parse::<jiff::Timestamp>().unwrap().as_second();
+        assert!(time(&scene.report()["observedAt"]) >= time(&health["since"]) + 30, "{}", scene.report());
+        assert_eq!(scene.reports(), 2);
     });
 }
 

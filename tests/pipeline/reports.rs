@@ -146,7 +146,8 @@ fn an_unhealthy_release_fails_after_30_seconds_whatever_the_clock_of_its_cluster
                     Some(Time(sim.running.app.clock.wall() + SignedDuration::from_secs(ahead - seconds)));
                 let mut report = healthy.clone();
                 let message = Some("Deployment web/app has 0 of 3 Pods available".to_owned());
-                report.releases[0].health = Some(Health { state: HealthState::Unhealthy, since, message });
+                report.releases[0].health =
+                    Some(Health { state: HealthState::Unhealthy, since, message, ..Health::default() });
                 report
             };
             try_send(&sim, "one", &unhealthy_for(10), ahead).await.unwrap();

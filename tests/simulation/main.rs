@@ -50,6 +50,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65, 100];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
 const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41, 2148];
+/// The same for the story of health.
+const HEALTH_SEEDS: &[u64] = &[0, 1, 2, 3];
 /// The same for the story of teams.
 const TEAM_SEEDS: &[u64] =
     &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248, 5290, 5937, 8312, 8976, 9145, 9992];
@@ -66,6 +68,8 @@ fn number(variable: &str) -> Option<u64> {
 enum Story {
     Fleet,
     Rollouts,
+    /// The story of rollouts, with lost nodes, old reports and restarts.
+    Health,
     Teams,
     /// The story of teams, with ranges, publishers and undos.
     Versions,
@@ -76,6 +80,7 @@ impl Story {
         match self {
             Self::Fleet => "fleet",
             Self::Rollouts => "rollouts",
+            Self::Health => "health",
             Self::Teams => "teams",
             Self::Versions => "versions",
         }
@@ -84,11 +89,11 @@ impl Story {
     /// Returns the story in `STORY`, or all.
     fn selected() -> Vec<Self> {
         let wanted = std::env::var("STORY").unwrap_or_default();
-        let mut stories = vec![Self::Fleet, Self::Rollouts, Self::Teams, Self::Versions];
+        let mut stories = vec![Self::Fleet, Self::Rollouts, Self::Health, Self::Teams, Self::Versions];
         stories.retain(|story| wanted.is_empty() || story.name() == wanted);
         assert!(
             !stories.is_empty(),
-            "there is no story {wanted}: set STORY to fleet, rollouts, teams or versions"
+            "there is no story {wanted}: set STORY to fleet, rollouts, health, teams or versions"
         );
         stories
     }
@@ -97,7 +102,7 @@ impl Story {
     fn run(self, seed: u64, keep: Keep) -> Result<String, String> {
         match self {
             Self::Fleet => story::run(seed, keep).map(|report| format!("{:?}", report.summary)),
-            Self::Rollouts => rollouts::run(seed),
+            Self::Rollouts | Self::Health => rollouts::run(seed, self == Self::Health),
             Self::Teams | Self::Versions => teams::run(seed, keep, self == Self::Versions),
         }
     }
@@ -112,6 +117,12 @@ fn known_seeds_converge() {
 #[test]
 fn known_seeds_keep_the_promises_of_rollouts() {
     let failed = all(&[Story::Rollouts], ROLLOUT_SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_only_withdraw_a_revision_for_its_own_faults() {
+    let failed = all(&[Story::Health], HEALTH_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 

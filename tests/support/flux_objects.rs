@@ -82,3 +82,14 @@ pub fn level(name: &str, annotations: &Value, version: &str) -> [Value; 2] {
         })
     })
 }
+
+/// A Pod of the Deployment `name`, with a spec of the usual size.
+pub fn pod(name: &str, number: u32, status: &Value) -> Value {
+    let owner = json!({ "apiVersion": "apps/v1", "kind": "ReplicaSet", "name": format!("{name}-1"), "uid": name, "controller": true });
+    let metadata = json!({
+        "name": format!("{name}-1-{number}"), "namespace": "flux-system", "labels": { "pod-template-hash": "1" },
+        "ownerReferences": [owner],
+    });
+    let spec = deployment(name, "", 0)["spec"]["template"]["spec"].take();
+    json!({ "apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec, "status": status })
+}

@@ -21,6 +21,7 @@ mod chart;
 mod cluster;
 mod event;
 mod guard;
+pub mod kubelet;
 mod mirror;
 
 use bytes::Bytes;

@@ -74,7 +74,8 @@ pub use rollout_status::{
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 pub use target::{HeldRelease, Target, TargetSpec, TargetStatus};
 pub use target_report::{
-    ChartState, Health, HealthState, ReportedChart, TargetReport, TargetReportSpec, TargetReportStatus,
+    ChartState, Health, HealthState, ReportedChart, Restarts, TargetReport, TargetReportSpec,
+    TargetReportStatus,
 };
 pub use values::{Override, TargetValues, ValueFromTarget};
 pub use workload::{

@@ -64,6 +64,13 @@ pub struct RolloutStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub soak_time: Option<Time>,
+    /// Since when the soak has been paused, because a Target is unhealthy or degraded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub soak_pause_time: Option<Time>,
+    /// How often the soak has begun again because a container was restarted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub soak_repeats: Option<i32>,
     /// When the time of the soak ran out. It ends with reports that are not older.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
@@ -72,6 +79,9 @@ pub struct RolloutStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub stall_time: Option<Time>,
+    /// For how many seconds failures have stalled this revision before. They count towards `undoAfter`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stalled_seconds: Option<i64>,
     /// `NAMESPACE/NAME` of the Release. Another one means that the Release is a copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub release: Option<String>,
@@ -135,6 +145,9 @@ pub struct StageRecord {
     #[serde(default, rename = "passTime", skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub pass_time: Option<Time>,
+    /// The number of Targets that were done without reporting health when the stage passed.
+    #[serde(default, rename = "withoutHealth", skip_serializing_if = "Option::is_none")]
+    pub without_health: Option<i32>,
 }
 
 /// How far a revision has come in one stage.

@@ -56,6 +56,9 @@ pub struct TargetReportSpec {
     /// The bootstrap chart.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bootstrap: Option<ReportedChart>,
+    /// Whether the reporter may not read Pods, so that health only comes from their numbers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub without_pods: bool,
     /// The release charts with their workloads.
     #[serde(default)]
     #[schemars(length(max = TargetReportSpec::MAX_RELEASES))]
@@ -108,11 +111,15 @@ pub struct ReportedChart {
     /// Whether the workload stays if the next bootstrap chart drops the Release.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_handed_over: bool,
-    /// Why it is not installed, usually in Flux's words. At most 1024 bytes.
+    /// Whether Flux has found that others have changed the workload's objects.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_drifted: bool,
+    /// Why it is not installed or what has drifted, usually in Flux's words. At most 1024 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
     pub message: Option<String>,
-    /// The health of its Deployments, StatefulSets and DaemonSets. Absent if the reporter cannot read them.
+    /// The health of its Deployments, StatefulSets and DaemonSets. Absent if the reporter cannot read them. Until it is
+    /// installed, this only shows trouble.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<Health>,
 }
@@ -122,23 +129,66 @@ pub struct ReportedChart {
 pub struct Health {
     /// `Healthy` or `Unhealthy`.
     pub state: HealthState,
+    /// `Failing`, `Unavailable`, `Starting`, `NotUpdated`, `Degraded` or `NothingChecked`. Absent from older agents.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 64))]
+    pub reason: Option<String>,
     /// Since when it has been unhealthy, by the same clock as `observedAt`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub since: Option<Time>,
-    /// The unhealthy object, with its numbers. At most 1024 bytes.
+    /// The unhealthy object, with its numbers and the cause. At most 1024 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
     pub message: Option<String>,
+    /// The container that has crashed last since the installation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restarts: Option<Restarts>,
 }
 
-/// Whether workloads have enough available Pods.
+impl Health {
+    /// A reason: the Pods of the revision have a fault of their own.
+    pub const FAILING: &str = "Failing";
+    /// A reason: a workload was deleted or has too few Pods, and no Pod shows why.
+    pub const UNAVAILABLE: &str = "Unavailable";
+    /// A reason: the Pods of the revision are on their way.
+    pub const STARTING: &str = "Starting";
+    /// A reason: Kubernetes waits for a person before it replaces the Pods of another revision.
+    pub const NOT_UPDATED: &str = "NotUpdated";
+    /// A reason: Pods are missing because of a node, an eviction or a drain.
+    pub const DEGRADED: &str = "Degraded";
+    /// A reason: the release has no Deployment, StatefulSet or DaemonSet.
+    pub const NOTHING_CHECKED: &str = "NothingChecked";
+    /// For how many seconds a release may be unhealthy before that counts as a failure. A restart of a Pod takes less.
+    pub const PATIENCE: i64 = 30;
+}
+
+/// The last restarts of a container after it had been ready. Restarts that its node has caused are left out.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+pub struct Restarts {
+    /// The container, as `NAMESPACE/POD/CONTAINER`.
+    #[schemars(length(max = 400))]
+    pub container: String,
+    /// How it ended the last time, such as `OOMKilled`.
+    #[schemars(length(max = 128))]
+    pub reason: String,
+    /// When it ended, in seconds since 1970, the oldest first.
+    #[schemars(length(max = Restarts::TOO_MANY))]
+    pub times: Vec<i64>,
+}
+
+impl Restarts {
+    /// So many restarts in a short time are a failure. No more are reported.
+    pub const TOO_MANY: usize = 3;
+}
+
+/// Whether the Pods of the installed revision run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[non_exhaustive]
 pub enum HealthState {
-    /// All of them have.
+    /// They do.
     Healthy,
-    /// One of them has too few, or was deleted.
+    /// Those of one workload do not.
     #[default]
     Unhealthy,
 }

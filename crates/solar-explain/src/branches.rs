@@ -5,7 +5,7 @@ use solar_api::{ChartState, RenderTaskType};
 use solar_core::object::ObjectName;
 use solar_core::render_task::{self, CachedRenderTask};
 use solar_core::table::IndexKey;
-use solar_core::target_report::{Chart, Health};
+use solar_core::target_report::{Chart, Health, Trouble};
 use solar_core::{condition, layout, target};
 
 use crate::finding::{detail, findings};
@@ -350,8 +350,16 @@ fn describe(chart: &Chart) -> String {
     let app = chart.app_version.iter().map(|version| format!(", app {version}"));
     let rest: String =
         version.chain(app).chain(chart.message.iter().map(|message| format!(": {message}"))).collect();
+    let crashes = chart.restarts.iter().map(|it| format!("; {}", it.describe()));
+    let rest = rest + &crashes.collect::<String>();
     match chart.health {
-        Health::Unhealthy(_) => format!("{}: {}{rest}", chart.name, installed::UNHEALTHY),
+        _ if chart.is_unhealthy() => {
+            format!("{}: {}{rest}", chart.name, chart.trouble().map_or("", Trouble::word))
+        }
+        _ if chart.has_drifted && chart.state == ChartState::Installed => {
+            format!("{}: Drifted{rest}", chart.name)
+        }
+        Health::NothingChecked => format!("{}: Installed{rest}; nothing checked", chart.name),
         Health::Unreported if chart.state == ChartState::Installed => {
             format!("{}: Installed{rest}; health is not reported", chart.name)
         }

@@ -205,6 +205,12 @@ pub struct Summary {
     /// How many of the installed ones do not report the health of a workload.
     #[serde(rename = "withoutHealth")]
     pub without_health: usize,
+    /// How many Targets have a reporter that may not read Pods.
+    #[serde(rename = "withoutPods", skip_serializing_if = "Option::is_none")]
+    pub without_pods: Option<usize>,
+    /// The workloads whose objects others have changed, as `UNIQUENAME on NAMESPACE/TARGET`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub drifted: Vec<String>,
     /// How many have a cluster that has stopped reporting.
     pub silent: usize,
     /// How many are being rendered, installed or deleted.

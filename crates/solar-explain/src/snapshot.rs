@@ -238,6 +238,27 @@ impl Snapshot {
         report.is_some_and(|report| report.releases.iter().any(|chart| chart.health == Health::Unreported))
     }
 
+    /// Returns the number of Targets whose reporters may not read Pods.
+    pub fn without_pods(&self) -> usize {
+        self.cache
+            .reports
+            .iter()
+            .filter(|it| it.observation.as_ref().is_some_and(|it| it.without_pods))
+            .count()
+    }
+
+    /// Returns each workload whose objects others have changed, as `UNIQUENAME on NAMESPACE/TARGET`.
+    pub fn drifted(&self) -> Vec<String> {
+        let reports =
+            self.cache.reports.iter().filter_map(|it| Some((&it.meta.name, it.observation.as_ref()?)));
+        let charts =
+            reports.flat_map(|(target, report)| report.releases.iter().map(move |chart| (target, chart)));
+        charts
+            .filter(|(_, it)| it.has_drifted)
+            .map(|(target, it)| format!("{} on {target}", it.name))
+            .collect()
+    }
+
     /// Returns the state of a Target. A status that cannot be written does not count.
     pub fn state(&self, target: &ObjectName) -> Option<Cow<'_, State>> {
         let version = || Some(&self.cache.targets.get(target)?.meta.resource_version);

@@ -119,9 +119,8 @@ fn put_report(to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>) {
         let mut cached = target_report::CachedReport::from(report);
         let charts = cached.observation.iter_mut().flat_map(|observation| &mut observation.releases);
         for (chart, reported) in charts.zip(&report.spec.releases) {
-            let of_health = reported.health.as_ref().filter(|_| chart.is_unhealthy());
-            let message = of_health.map_or(&reported.message, |health| &health.message);
-            chart.message = message.as_deref().map(|message| escape::line(message).into());
+            chart.message =
+                target_report::Chart::message_of(reported).map(|message| escape::line(message).into());
         }
         cached
     });

@@ -25,6 +25,20 @@ pub(crate) fn message(release: &HelmRelease, failed: &Condition) -> String {
     format!("{advice}. {cause}")
 }
 
+fn is_timeout(message: &str) -> bool {
+    ["timeout waiting", "timed out", "deadline"].iter().any(|it| message.contains(it))
+}
+
+/// Returns whether the last action of a HelmRelease has failed in the wait for its Pods, and not in a hook.
+pub(crate) fn has_waited_in_vain(release: &HelmRelease) -> bool {
+    let is_hook = |message: &str| {
+        ["pre-install", "post-install", "pre-upgrade", "post-upgrade"].iter().any(|it| message.contains(it))
+    };
+    release.released.iter().chain(&release.common.ready).filter(|it| it.holds == Some(false)).any(|it| {
+        (is_timeout(&it.message) || it.message.contains("stalled resources")) && !is_hook(&it.message)
+    })
+}
+
 /// Returns the object that Helm refuses to take from another owner.
 fn foreign_object(message: &str) -> Option<&str> {
     let (start, _) = message.split_once(" exists and cannot be imported into the current release")?;
@@ -43,7 +57,7 @@ fn without_values(release: &HelmRelease, failed: &Condition) -> String {
         };
         return format!("{reference}': {cause}");
     }
-    let is_late = ["timeout waiting", "timed out", "deadline"].iter().any(|it| message.contains(it));
+    let is_late = is_timeout(message);
     format!(
         "{reason}{}. Flux's message may quote a Secret, so read it on the cluster, in the HelmRelease {}",
         if is_late { " after the timeout" } else { "" },

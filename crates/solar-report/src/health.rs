@@ -1,28 +1,45 @@
-//! The workloads of a cluster, and from them the health of each release.
+//! The workloads and Pods of a cluster, and from them the health of each release.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::{Health, HealthState};
+use solar_api::{Health, HealthState, ReportedChart};
 
 use crate::objects::HelmRelease;
+use crate::pod::Pod;
+use crate::pods::PodIndex;
+use crate::report::fit;
 use crate::trouble::{Trouble, after};
-use crate::workload::{Id, Pods, Workload, WorkloadKind};
+use crate::verdict::{Case, Finding, Kind, Verdict, judge, worst};
+use crate::workload::{Id, Workload, WorkloadKind};
 
-/// A deletion this soon after a Helm action is taken as part of it, because two watches keep no order.
-const HELM_DELETES: SignedDuration = SignedDuration::from_secs(10);
+/// A change this soon after a Helm action is taken as part of it, because two watches keep no order.
+const HELM_CHANGES: SignedDuration = SignedDuration::from_secs(10);
 
-/// The Deployments, StatefulSets and DaemonSets with Flux's labels, and what has recently happened to them.
+/// The Deployments, StatefulSets and DaemonSets with Flux's labels, their Pods, and what has recently happened to them.
 #[derive(Debug, Default)]
 pub struct Workloads {
     objects: BTreeMap<Id, Workload>,
-    /// Only for the objects that are not healthy, or recently were not.
-    troubles: BTreeMap<Id, Trouble>,
+    /// The number of objects of each HelmRelease.
+    counts: BTreeMap<Box<str>, usize>,
+    /// `None` if Pods cannot be read.
+    pods: Option<PodIndex>,
+    /// The objects that a report has to look at. All others are healthy.
+    suspects: BTreeMap<Id, Suspect>,
     /// The HelmRelease of each deleted object, and the time of the deletion.
     deleted: BTreeMap<Id, (Box<str>, Timestamp)>,
     /// The Helm revision that each HelmRelease was last seen to have installed, and since when.
     installed: BTreeMap<String, (i64, Timestamp)>,
+}
+
+#[derive(Debug, Default)]
+struct Suspect {
+    trouble: Trouble,
+    /// When it was last seen complete, before it stopped being so.
+    last_complete: Option<Timestamp>,
+    /// The last finding during an outage. It holds until the outage no longer counts.
+    last_finding: Option<Finding>,
 }
 
 impl Workloads {
@@ -41,101 +58,211 @@ impl Workloads {
     pub fn set(&mut self, kind: WorkloadKind, name: &str, object: Option<Workload>, now: Timestamp) -> bool {
         let id = Id(kind, name.into());
         let before = self.objects.remove(&id);
+        if let Some(count) = before.as_ref().and_then(|it| self.counts.get_mut(&it.release)) {
+            *count -= 1;
+        }
         let Some(mut object) = object else {
-            self.troubles.remove(&id);
+            self.suspects.remove(&id);
             self.deleted.extend(before.filter(|it| !it.has_owner).map(|it| (id, (it.release, now))));
             return true;
         };
         self.deleted.remove(&id);
-        let before = before.map(|it| it.pods);
-        if let Some(before) = before.filter(|_| object.is_stale) {
-            object.pods.wanted = object.pods.wanted.min(before.wanted);
+        *self.counts.entry(object.release.clone()).or_default() += 1;
+        if let Some(before) = before.as_ref().filter(|_| object.is_stale) {
+            object.pods.wanted = object.pods.wanted.min(before.pods.wanted);
         }
-        let is_troubled = !object.pods.are_healthy() || self.troubles.contains_key(&id);
-        if is_troubled {
+        let is_suspect = before.is_none() || !object.is_complete() || self.suspects.contains_key(&id);
+        if is_suspect {
+            let counted = |it: &Workload| it.pods.counted(self.pods.is_some());
             // What is found unhealthy, as after a restart, has been so for a while.
             let since = object.since.filter(|_| before.is_none()).map_or(now, |since| since.min(now));
-            self.troubles.entry(id.clone()).or_default().note(before, object.pods, since);
+            let suspect = self.suspects.entry(id.clone()).or_default();
+            suspect.trouble.note(before.as_ref().map(counted), counted(&object), since);
+            if before.is_some_and(|it| it.is_complete()) {
+                suspect.last_complete = Some(now);
+            }
         }
         self.objects.insert(id, object);
-        is_troubled || before.is_none()
+        is_suspect
+    }
+
+    /// Replaces all Pods with `listed`, whose keys are `NAMESPACE/NAME`. Until then, health only comes from their numbers.
+    pub fn list_pods(&mut self, listed: BTreeMap<String, Pod>, now: Timestamp) {
+        if self.pods.is_none() {
+            self.pods = Some(PodIndex::default());
+            self.count_again(now);
+        }
+        let known = self.pods.iter().flat_map(PodIndex::keys).filter(|key| !listed.contains_key(*key));
+        for key in known.map(str::to_owned).collect::<Vec<_>>() {
+            self.set_pod(&key, None, now);
+        }
+        for (key, pod) in listed {
+            self.set_pod(&key, Some(pod), now);
+        }
+    }
+
+    /// Notes the new state of the Pod `NAMESPACE/NAME`, or its deletion. Returns whether a report may change.
+    pub fn set_pod(&mut self, key: &str, pod: Option<Pod>, now: Timestamp) -> bool {
+        let Some((owner, is_notable)) = self.pods.as_mut().and_then(|pods| pods.set(key, pod, now)) else {
+            return false;
+        };
+        if is_notable && self.objects.contains_key(&owner) {
+            self.suspects.entry(owner.clone()).or_default();
+        }
+        self.suspects.contains_key(&owner)
+    }
+
+    /// Notes that Pods can no longer be read.
+    pub fn forget_pods(&mut self, now: Timestamp) {
+        if self.pods.take().is_some() {
+            self.count_again(now);
+        }
+    }
+
+    /// Applies the other rule for enough Pods.
+    fn count_again(&mut self, now: Timestamp) {
+        for (id, suspect) in &mut self.suspects {
+            let pods = self.objects[id].pods.counted(self.pods.is_some());
+            suspect.trouble.note(None, pods, now);
+        }
     }
 
     /// Begins a report, and forgets what no longer matters.
-    pub(crate) fn examine<'a>(
-        &'a mut self,
+    pub(crate) fn examine(
+        &mut self,
         releases: &BTreeMap<String, HelmRelease>,
         now: Timestamp,
-    ) -> Examination<'a> {
-        let Self { objects, troubles, deleted, installed } = self;
-        troubles.retain(|_, trouble| !trouble.is_over(now));
+    ) -> Examination<'_> {
+        let Self { objects, counts, pods, suspects, deleted, installed } = self;
+        suspects.retain(|id, suspect| {
+            let has_notable = || pods.iter().flat_map(|it| it.of(id)).any(|(_, pod)| pod.is_notable());
+            !suspect.trouble.is_over(now) || !objects[id].is_complete() || has_notable()
+        });
+        counts.retain(|_, count| *count > 0);
         installed
             .retain(|name, (revision, _)| releases.get(name).is_some_and(|it| it.revision() == *revision));
         deleted.retain(|_, (release, at)| {
-            installed.get(&**release).is_some_and(|(_, since)| *at > after(*since, HELM_DELETES))
+            installed.get(&**release).is_some_and(|(_, since)| *at > after(*since, HELM_CHANGES))
         });
-        let mut suspects: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for (id, trouble) in &*troubles {
-            let Some(object) = objects.get(id) else { continue };
-            suspects.entry(&*object.release).or_default().push((id, object.pods, trouble));
+        let mut by_release: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        for id in suspects.keys() {
+            by_release.entry(objects[id].release.clone()).or_default().insert(id.clone());
         }
-        Examination { objects, suspects, deleted, installed, now, until: None }
+        Examination { workloads: self, by_release, now, until: None }
     }
 }
 
 /// The health of the releases in one report.
 pub(crate) struct Examination<'a> {
-    objects: &'a BTreeMap<Id, Workload>,
-    /// The objects with a trouble, by HelmRelease.
-    suspects: BTreeMap<&'a str, Vec<(&'a Id, Pods, &'a Trouble)>>,
-    deleted: &'a BTreeMap<Id, (Box<str>, Timestamp)>,
-    installed: &'a mut BTreeMap<String, (i64, Timestamp)>,
+    workloads: &'a mut Workloads,
+    /// The suspects of each HelmRelease.
+    by_release: BTreeMap<Box<str>, BTreeSet<Id>>,
     now: Timestamp,
     /// When a health changes without an event.
     pub until: Option<Timestamp>,
 }
 
 impl Examination<'_> {
-    /// Returns the health of a release whose workloads have the HelmReleases `inners`, and are installed.
-    pub fn health(&mut self, inners: &[&HelmRelease]) -> Health {
-        let problems: Vec<_> = inners.iter().flat_map(|inner| self.problems(inner)).collect();
-        let Some((since, first)) = problems.iter().min() else {
-            return Health { state: HealthState::Healthy, ..Health::default() };
-        };
-        let message = match problems.len() {
-            1 => first.clone(),
-            count => format!("{first}; {count} objects are unhealthy"),
-        };
-        // The time before the installation was that of another revision.
-        let installed = inners.iter().filter_map(|inner| inner.common.ready.as_ref()?.since).max();
-        let since = since.map(|since| Time(since.max(installed.unwrap_or(since))));
-        Health { state: HealthState::Unhealthy, since, message: Some(message) }
+    pub fn reads_pods(&self) -> bool {
+        self.workloads.pods.is_some()
     }
 
-    /// Returns a sentence for each unhealthy object of a HelmRelease, after the time since when it has been so.
-    fn problems(&mut self, inner: &HelmRelease) -> Vec<(Option<Timestamp>, String)> {
-        let name = &inner.common.name;
-        self.installed.entry(name.clone()).or_insert((inner.revision(), self.now));
-        let missing: Vec<_> = match &inner.inventory {
-            Some(inventory) => inventory.iter().filter(|id| !self.objects.contains_key(id)).collect(),
-            None => self.deleted.iter().filter(|(_, (of, _))| **of == **name).map(|(id, _)| id).collect(),
-        };
-        let deletion = |id: &Id| (self.deleted.get(id).map(|(_, at)| *at), format!("{id} was deleted"));
-        let mut problems: Vec<_> = missing.into_iter().map(deletion).collect();
-        // Helm never deletes what a failed upgrade has added, or what it was told to keep.
-        let is_leftover = |id: &Id| {
-            let is_unlisted = inner.inventory.as_ref().is_some_and(|inventory| !inventory.contains(id));
-            is_unlisted && self.objects.get(id).is_some_and(|object| !object.has_owner)
-        };
-        for (id, pods, trouble) in
-            self.suspects.get(&**name).into_iter().flatten().filter(|it| !is_leftover(it.0))
-        {
-            let verdict = trouble.verdict(*pods, inner.timeout, self.now);
-            self.until = self.until.into_iter().chain(verdict.until).min();
-            if let Some((since, Pods { available, wanted, .. })) = verdict.unhealthy {
-                problems.push((Some(since), format!("{id} has {available} of {wanted} Pods available")));
+    /// Returns the health of a release whose workloads have the HelmReleases `inners`, and are installed.
+    pub fn health(&mut self, inners: &[&HelmRelease]) -> Health {
+        let (mut findings, mut restarts) = (Vec::new(), Vec::new());
+        for inner in inners {
+            self.workloads.installed.entry(inner.common.name.clone()).or_insert((inner.revision(), self.now));
+            findings.extend(self.deletions(inner));
+            for verdict in self.verdicts(inner, true) {
+                findings.extend(verdict.finding);
+                restarts.extend(verdict.restarts);
             }
         }
-        problems
+        let restarts = restarts.into_iter().max_by_key(|it| it.times.last().copied());
+        let count = findings.len();
+        let Some(mut first) = worst(findings) else {
+            let is_empty = inners.iter().all(|it| !self.workloads.counts.contains_key(&*it.common.name));
+            let reason = is_empty.then(|| Health::NOTHING_CHECKED.to_owned());
+            return Health { state: HealthState::Healthy, reason, restarts, ..Health::default() };
+        };
+        if count > 1 {
+            first.message = format!("{}; {count} objects are unhealthy", first.message);
+        }
+        // The time before the installation was that of another revision.
+        let installed = inners.iter().filter_map(|inner| inner.common.ready.as_ref()?.since).max();
+        first.since = first.since.map(|since| since.max(installed.unwrap_or(since)));
+        Health { restarts, ..unhealthy(first) }
+    }
+
+    /// Returns what keeps the Pods of `inners` from becoming ready while Helm waits for them, or has waited in vain.
+    pub fn obstacle(&mut self, inners: &[&HelmRelease]) -> Option<Health> {
+        let verdicts: Vec<_> = inners.iter().flat_map(|inner| self.verdicts(inner, false)).collect();
+        let is_news = |it: &Finding| matches!(it.kind, Kind::Failing | Kind::Struggling | Kind::NotUpdated);
+        worst(verdicts.into_iter().filter_map(|it| it.finding.filter(is_news).or(it.lost))).map(unhealthy)
+    }
+
+    fn deletions(&self, inner: &HelmRelease) -> Vec<Finding> {
+        let Workloads { objects, deleted, .. } = &*self.workloads;
+        let missing: Vec<_> = match &inner.inventory {
+            Some(inventory) => inventory.iter().filter(|id| !objects.contains_key(id)).collect(),
+            None => {
+                deleted.iter().filter(|(_, (of, _))| **of == inner.common.name).map(|(id, _)| id).collect()
+            }
+        };
+        let finding = |id: &Id| {
+            let since = deleted.get(id).map(|(_, at)| *at);
+            Finding { kind: Kind::Unavailable, since, message: format!("{id} was deleted") }
+        };
+        missing.into_iter().map(finding).collect()
+    }
+
+    /// Judges the suspects of a HelmRelease.
+    fn verdicts(&mut self, inner: &HelmRelease, is_installed: bool) -> Vec<Verdict> {
+        let Workloads { objects, pods, suspects, installed, .. } = &mut *self.workloads;
+        let seen = installed
+            .get(&inner.common.name)
+            .filter(|_| is_installed)
+            .map(|(_, at)| after(*at, HELM_CHANGES));
+        let mut verdicts = Vec::new();
+        for id in self.by_release.get(&*inner.common.name).into_iter().flatten() {
+            let (object, Some(suspect)) = (&objects[id], suspects.get_mut(id)) else { continue };
+            // Helm never deletes what a failed upgrade has added, or what it was told to keep.
+            let is_unlisted = inner.inventory.as_ref().is_some_and(|inventory| !inventory.contains(id));
+            if is_installed && is_unlisted && !object.has_owner {
+                continue;
+            }
+            let counted = object.pods.counted(pods.is_some());
+            let shortage = suspect.trouble.verdict(counted, inner.timeout, self.now);
+            let last_complete = if object.is_complete() { Some(self.now) } else { suspect.last_complete };
+            let mut verdict = judge(&Case {
+                id,
+                object,
+                pods: pods.iter().flat_map(|pods| pods.of(id)).collect(),
+                outage: shortage.unhealthy,
+                is_settled: seen.is_some() && last_complete > seen,
+                was_awaited: is_installed && inner.waits,
+                installed: inner.last_action,
+                timeout: inner.timeout,
+                now: self.now,
+            });
+            let is_on_probation = shortage.unhealthy.is_some() && counted.are_healthy();
+            if is_on_probation && suspect.last_finding.is_some() {
+                verdict.finding.clone_from(&suspect.last_finding);
+            }
+            suspect.last_finding = verdict.finding.clone().filter(|_| shortage.unhealthy.is_some());
+            self.until = self.until.into_iter().chain(shortage.until).chain(verdict.until).min();
+            verdicts.push(verdict);
+        }
+        verdicts
+    }
+}
+
+fn unhealthy(Finding { kind, since, message }: Finding) -> Health {
+    Health {
+        state: HealthState::Unhealthy,
+        reason: Some(kind.reason().to_owned()),
+        since: since.map(Time),
+        message: Some(fit(&message, ReportedChart::MAX_MESSAGE)),
+        restarts: None,
     }
 }

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use solar_api::ChartState;
 
 use crate::advice;
-use crate::objects::{BOOTSTRAP, Common, Condition, HelmRelease, OciRepository};
+use crate::objects::{BOOTSTRAP, Common, Condition, Deployed, HelmRelease, OciRepository};
 
 /// How the reasons begin that report the result of a Helm action. Other failures keep Flux from trying one.
 const ACTIONS: [&str; 5] = ["Install", "Upgrade", "Test", "Rollback", "Uninstall"];
@@ -97,8 +97,13 @@ pub(crate) fn of(release: &HelmRelease, source: Option<&OciRepository>) -> Findi
     }
     let wanted = source.map_or(release.attempted_digest.as_deref(), OciRepository::digest);
     let has_tried = release.has_tried_spec && release.attempted_digest.as_deref() == wanted;
+    // With `DisableChartDigestTracking`, the version has no digest at its end, and Flux ignores a new digest.
+    let has_version = |it: &Deployed| {
+        it.chart_version.is_some() && source.is_some_and(|source| source.version == it.chart_version)
+    };
     let is_deployed = release.has_finished_spec
-        && release.deployed.as_ref().is_some_and(|it| it.is_latest && it.digest.as_deref() == wanted);
+        && (release.deployed.as_ref())
+            .is_some_and(|it| it.is_latest && (it.digest.as_deref() == wanted || has_version(it)));
     // `Released` keeps the cause during a retry or a rollback, but also during the first attempt with the next chart.
     let names_attempt =
         |it: &&Condition| release.attempted_version.as_ref().is_some_and(|v| it.message.contains(v));

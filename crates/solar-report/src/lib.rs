@@ -7,14 +7,19 @@
 //! Flux does not look at a workload again once Helm has finished. So its health comes from [`Workloads`].
 
 mod advice;
+mod container;
 mod health;
 mod level;
 mod objects;
+mod pod;
+mod pods;
 mod report;
 mod trouble;
+mod verdict;
 mod workload;
 
 pub use health::Workloads;
 pub use objects::{BOOTSTRAP, HelmRelease, OciRepository, REQUESTED_AT_ANNOTATION};
+pub use pod::Pod;
 pub use report::{Flux, report, report_with_health, without_flux};
 pub use workload::{FLUX_NAMESPACE_LABEL, Workload, WorkloadKind};

@@ -155,6 +155,12 @@ pub struct HelmRelease {
     pub(crate) deployed: Option<Deployed>,
     pub(crate) attempted_version: Option<String>,
     pub(crate) attempted_digest: Option<String>,
+    /// When Helm's last installation, upgrade or rollback began.
+    pub(crate) last_action: Option<Timestamp>,
+    /// What others have changed in its objects, if Flux has found something.
+    pub(crate) drift: Option<String>,
+    /// Whether Helm waits for Pods.
+    pub(crate) waits: bool,
     /// How long Helm waits for Pods.
     pub(crate) timeout: SignedDuration,
     /// The Deployments, StatefulSets and DaemonSets that it has installed. Older versions of Flux do not list them.
@@ -198,6 +204,11 @@ impl From<&Value> for HelmRelease {
             deployed,
             attempted_version: text(&status["lastAttemptedRevision"]),
             attempted_digest: text(&status["lastAttemptedRevisionDigest"]),
+            last_action: time(&status["history"][0]["lastDeployed"]),
+            drift: Condition::current(object, "Drifted")
+                .filter(|it| it.holds == Some(true))
+                .map(|it| it.message),
+            waits: object["spec"]["upgrade"]["disableWait"] != true,
             timeout: object["spec"]["timeout"]
                 .as_str()
                 .and_then(solar_core::duration::parse)
@@ -254,6 +265,8 @@ pub struct OciRepository {
     pub(crate) pinned: Option<String>,
     /// What it has fetched: `TAG@DIGEST`, or a digest.
     revision: Option<String>,
+    /// The version of that chart, if its manifest or its tag shows it.
+    pub(crate) version: Option<String>,
     /// Whether it has fetched that for its current spec, and still has it.
     pub(crate) has_artifact: bool,
 }
@@ -265,6 +278,8 @@ impl From<&Value> for OciRepository {
             url: text(&object["spec"]["url"]),
             pinned: text(&object["spec"]["ref"]["digest"]),
             revision: text(&object["status"]["artifact"]["revision"]),
+            version: text(&object["status"]["artifact"]["metadata"]["org.opencontainers.image.version"])
+                .or_else(|| Some(text(&object["spec"]["ref"]["tag"])?.replace('_', "+"))),
             has_artifact: Condition::current(object, "ArtifactInStorage")
                 .is_some_and(|it| it.holds == Some(true)),
         }

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::{ChartState, Health, HealthState, ReportedChart, TargetReportSpec};
+use solar_api::{ChartState, HealthState, ReportedChart, TargetReportSpec};
 use solar_core::hash::PayloadHash;
 use solar_core::{condition, escape};
 
-use crate::health::Workloads;
+use crate::advice;
+use crate::health::{Examination, Workloads};
 use crate::level::{self, Finding};
 use crate::objects::{BOOTSTRAP, HelmRelease, OciRepository};
 
@@ -23,7 +24,7 @@ pub struct Flux<'a> {
 
 /// Returns the report of a cluster, without its time and without health.
 pub fn report(flux: Flux<'_>) -> TargetReportSpec {
-    combine(flux, |_| None)
+    combine(flux, None)
 }
 
 /// Returns the report of a cluster without its time, and when it changes even if no object does.
@@ -33,12 +34,11 @@ pub fn report_with_health(
     now: Timestamp,
 ) -> (TargetReportSpec, Option<Timestamp>) {
     let mut examination = workloads.examine(flux.releases, now);
-    let report = combine(flux, |inners| Some(examination.health(inners)));
-    (report, examination.until)
+    let report = combine(flux, Some(&mut examination));
+    (TargetReportSpec { without_pods: !examination.reads_pods(), ..report }, examination.until)
 }
 
-/// `health` gets the inner HelmReleases of each installed release.
-fn combine(flux: Flux<'_>, mut health: impl FnMut(&[&HelmRelease]) -> Option<Health>) -> TargetReportSpec {
+fn combine(flux: Flux<'_>, mut examination: Option<&mut Examination<'_>>) -> TargetReportSpec {
     let Some(top) = flux.releases.get(BOOTSTRAP) else {
         return without_flux(
             "the HelmRelease bootstrap does not exist: apply the output of `solar-controller bootstrap`",
@@ -52,8 +52,12 @@ fn combine(flux: Flux<'_>, mut health: impl FnMut(&[&HelmRelease]) -> Option<Hea
     for middle in flux.releases.values().filter(|it| it.owner.as_deref() == Some(BOOTSTRAP)) {
         let inners = workloads.remove(&*middle.common.name).unwrap_or_default();
         let mut release = flux.release(middle, &inners);
-        if release.state == ChartState::Installed {
-            release.health = health(&inners);
+        if let Some(examination) = &mut examination {
+            add_health(&mut release, &inners, examination);
+        }
+        if let Some(drift) = inners.iter().find_map(|it| it.drift.as_ref()) {
+            release.has_drifted = true;
+            release.message.get_or_insert_with(|| fit(drift, ReportedChart::MAX_MESSAGE));
         }
         releases.push(release);
     }
@@ -92,6 +96,24 @@ fn combine(flux: Flux<'_>, mut health: impl FnMut(&[&HelmRelease]) -> Option<Hea
         bootstrap: Some(flux.with_digests(chart(BOOTSTRAP, flux.level(top)), top)),
         releases,
         ..TargetReportSpec::default()
+    }
+}
+
+/// Gives an installed release its health, and any other one the trouble of its Pods as a cause.
+fn add_health(release: &mut ReportedChart, inners: &[&HelmRelease], examination: &mut Examination<'_>) {
+    release.health = match release.state {
+        ChartState::Installed => Some(examination.health(inners)),
+        ChartState::Installing if release.waits_for.is_none() && !release.is_handed_over => {
+            examination.obstacle(inners)
+        }
+        ChartState::Failed if inners.iter().any(|it| advice::has_waited_in_vain(it)) => {
+            examination.obstacle(inners)
+        }
+        _ => None,
+    };
+    let cause = release.health.as_ref().and_then(|it| it.message.as_ref());
+    if let (ChartState::Failed, Some(cause), Some(message)) = (release.state, cause, &mut release.message) {
+        *message = fit(&format!("{cause}. {message}"), ReportedChart::MAX_MESSAGE);
     }
 }
 
@@ -205,6 +227,6 @@ fn with_versions(chart: ReportedChart, workload: &HelmRelease) -> ReportedChart 
     ReportedChart { chart_version, app_version, ..chart }
 }
 
-fn fit(text: &str, limit: usize) -> String {
+pub(crate) fn fit(text: &str, limit: usize) -> String {
     condition::fit_text(&escape::line(text), limit)
 }

@@ -1,4 +1,4 @@
-//! What has recently been wrong with one workload, and what that means now.
+//! Whether one workload has too few Pods, given how many it has recently had.
 
 use jiff::{SignedDuration, Timestamp};
 
@@ -52,9 +52,9 @@ impl Outage {
     }
 }
 
-/// The health of a workload.
+/// Whether a workload has too few Pods.
 #[derive(Debug)]
-pub(crate) struct Verdict {
+pub(crate) struct Shortage {
     /// Since when it has been unhealthy, and with which numbers.
     pub unhealthy: Option<(Timestamp, Pods)>,
     /// When that changes without an event.
@@ -90,13 +90,13 @@ impl Trouble {
     }
 
     /// Judges a workload that has `pods`. The Pods of a scale-up get the time `timeout`.
-    pub fn verdict(&self, pods: Pods, timeout: SignedDuration, now: Timestamp) -> Verdict {
+    pub fn verdict(&self, pods: Pods, timeout: SignedDuration, now: Timestamp) -> Shortage {
         if let Some(outage) = self.outage.filter(|it| it.lasts(now)) {
-            return Verdict { unhealthy: Some((outage.since, outage.pods)), until: outage.end() };
+            return Shortage { unhealthy: Some((outage.since, outage.pods)), until: outage.end() };
         }
         match self.scale_up.map(|it| after(it.at, timeout)) {
-            Some(due) if due <= now => Verdict { unhealthy: Some((due, pods)), until: None },
-            until => Verdict { unhealthy: None, until },
+            Some(due) if due <= now => Shortage { unhealthy: Some((due, pods)), until: None },
+            until => Shortage { unhealthy: None, until },
         }
     }
 }

@@ -1,4 +1,4 @@
-//! The few numbers that decide whether a Deployment, StatefulSet or DaemonSet is healthy.
+//! What the status of a Deployment, StatefulSet or DaemonSet says about its Pods.
 
 use std::fmt;
 
@@ -71,8 +71,97 @@ impl Pods {
         self.wanted == 0 || self.available > 0 && self.are_enough.unwrap_or(self.are_half_of(self.wanted))
     }
 
+    /// Returns the numbers that count. If Pods are read, they show their own faults, and half of them are enough for any kind.
+    pub fn counted(self, reads_pods: bool) -> Self {
+        Self { are_enough: self.are_enough.filter(|_| !reads_pods), ..self }
+    }
+
     pub fn are_half_of(self, wanted: u32) -> bool {
         self.available >= wanted.div_ceil(2)
+    }
+}
+
+/// Why Kubernetes keeps Pods of an earlier template.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Brake {
+    OnDelete,
+    /// With the number of Pods that it keeps.
+    Partition(u32),
+    Paused,
+}
+
+/// What a Deployment says about its last change. The other kinds say nothing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Progress {
+    Open,
+    /// All its new Pods were available at one time.
+    Finished,
+    /// It has given up, at this time.
+    DeadlineExceeded(Option<Timestamp>),
+}
+
+/// How far the Pods of a workload have its current template.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Update {
+    /// The hash of that template, if the status has it.
+    pub revision: Option<Box<str>>,
+    pub updated: u32,
+    pub outdated: u32,
+    pub brake: Option<Brake>,
+    pub progress: Progress,
+}
+
+fn number(value: &Value) -> Option<u32> {
+    value.as_u64().map(|it| u32::try_from(it).unwrap_or(u32::MAX))
+}
+
+impl Update {
+    fn of(object: &Value) -> Self {
+        let (spec, status) = (&object["spec"], &object["status"]);
+        let progressing = condition(object, "Progressing").unwrap_or(&Value::Null);
+        // Only the message names the current ReplicaSet, whose name ends in the hash.
+        let replica_set = progressing["message"].as_str().and_then(|it| it.split('"').nth(1));
+        let revision = status["updateRevision"].as_str().or(replica_set.and_then(|it| it.rsplit('-').next()));
+        let partition = number(&spec["updateStrategy"]["rollingUpdate"]["partition"]).filter(|it| *it > 0);
+        let brake = (spec["paused"] == true)
+            .then_some(Brake::Paused)
+            .or((spec["updateStrategy"]["type"] == "OnDelete").then_some(Brake::OnDelete))
+            .or(partition.map(Brake::Partition));
+        let daemons = number(&status["currentNumberScheduled"]);
+        let total = daemons.or(number(&status["replicas"])).unwrap_or(0);
+        // Kubernetes leaves out a zero, but only a status that tracks templates means it.
+        let is_tracked =
+            progressing.is_object() || revision.is_some() || daemons.is_some() || brake.is_some();
+        let updated = number(&status["updatedReplicas"]).or(number(&status["updatedNumberScheduled"]));
+        let updated = updated.unwrap_or(if is_tracked { 0 } else { total });
+        let progress = match progressing["reason"].as_str() {
+            Some("NewReplicaSetAvailable") => Progress::Finished,
+            Some("ProgressDeadlineExceeded") => {
+                Progress::DeadlineExceeded(time(&progressing["lastTransitionTime"]))
+            }
+            _ => Progress::Open,
+        };
+        Self {
+            revision: revision.map(Into::into),
+            updated,
+            outdated: total.saturating_sub(updated),
+            brake,
+            progress,
+        }
+    }
+
+    /// Returns the number of outdated Pods that Kubernetes is going to replace by itself.
+    pub fn to_replace(&self) -> u32 {
+        match self.brake {
+            None => self.outdated,
+            Some(Brake::Partition(kept)) => self.outdated.saturating_sub(kept),
+            Some(Brake::OnDelete | Brake::Paused) => 0,
+        }
+    }
+
+    /// Returns what keeps every Pod from getting the current template.
+    pub fn standstill(&self) -> Option<Brake> {
+        self.brake.filter(|_| self.updated == 0 && self.outdated > 0 && self.to_replace() == 0)
     }
 }
 
@@ -82,6 +171,7 @@ pub struct Workload {
     /// The name of its HelmRelease.
     pub(crate) release: Box<str>,
     pub(crate) pods: Pods,
+    pub(crate) update: Update,
     /// Whether its status was written for an earlier spec.
     pub(crate) is_stale: bool,
     /// Whether an operator has created it, and has copied the labels. The operator may also delete it.
@@ -90,10 +180,18 @@ pub struct Workload {
     pub(crate) since: Option<Timestamp>,
 }
 
+impl Workload {
+    /// Returns whether it has all its Pods, as they are specified.
+    pub(crate) fn is_complete(&self) -> bool {
+        let is_updated = self.update.to_replace() == 0 && self.update.standstill().is_none();
+        let has_given_up = matches!(self.update.progress, Progress::DeadlineExceeded(_));
+        !self.is_stale && is_updated && !has_given_up && self.pods.available >= self.pods.wanted
+    }
+}
+
 impl From<&Value> for Workload {
     fn from(object: &Value) -> Self {
         let (metadata, status) = (&object["metadata"], &object["status"]);
-        let number = |value: &Value| value.as_u64().map(|it| u32::try_from(it).unwrap_or(u32::MAX));
         let observed = status["observedGeneration"].as_i64();
         // A DaemonSet has no number before its controller has seen it.
         let scheduled = number(&status["desiredNumberScheduled"]).filter(|_| observed.is_some());
@@ -112,6 +210,7 @@ impl From<&Value> for Workload {
         Self {
             release: metadata["labels"][FLUX_NAME_LABEL].as_str().unwrap_or_default().into(),
             pods,
+            update: Update::of(object),
             is_stale: observed < metadata["generation"].as_i64(),
             has_owner: !metadata["ownerReferences"][0].is_null(),
             since: unavailable.and_then(|it| time(&it["lastTransitionTime"])).or_else(|| status_writes.max()),

@@ -10,6 +10,10 @@ use solar_report::{Flux, report};
 
 #[path = "report/health.rs"]
 mod health;
+#[path = "report/pods.rs"]
+mod pods;
+#[path = "report/real_node.rs"]
+mod real_node;
 
 fn of_kind<'a, T: From<&'a Value>>(objects: &'a [Value], kind: &str) -> BTreeMap<String, T> {
     let found = objects.iter().filter(|object| object["kind"] == kind);

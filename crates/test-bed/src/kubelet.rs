@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use flux_model::kubelet::{Pod, Program};
 use http::Method;
+use jiff::Timestamp;
 use kube::{Client, Config};
 use serde_json::{Value, json};
 use tokio::sync::oneshot;
@@ -22,7 +24,7 @@ pub enum Behaviour {
     Ready,
     /// The Pod runs, but neither becomes ready nor ends until the image gets another behaviour.
     Slow,
-    /// The Pod is in `CrashLoopBackOff`. If it runs to completion, it fails.
+    /// The Pod crashes at each start, and is restarted after growing delays. If it runs to completion, it fails.
     Crashing,
 }
 
@@ -42,7 +44,8 @@ impl Kubelet {
         let thread = thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
             runtime.expect("a runtime").block_on(async {
-                let node = Node { client: Client::try_from(config).expect("a client"), images: shared };
+                let client = Client::try_from(config).expect("a client");
+                let node = Node { client, images: shared };
                 tokio::select! {
                     biased;
                     _ = stopped => {}
@@ -79,10 +82,11 @@ impl Node {
         while self.register().await.is_err() {
             tokio::time::sleep(PAUSE).await;
         }
+        let mut played = BTreeMap::new();
         loop {
             let pods = self.send(Method::GET, "pods", &Value::Null).await.unwrap_or_default();
             for pod in pods["items"].as_array().into_iter().flatten() {
-                self.advance(pod).await.ok();
+                self.advance(pod, &mut played).await.ok();
             }
             tokio::time::sleep(PAUSE).await;
         }
@@ -95,7 +99,7 @@ impl Node {
         self.send(Method::PATCH, &format!("nodes/{NODE}"), &json!({ "spec": { "taints": null } })).await
     }
 
-    async fn advance(&self, pod: &Value) -> kube::Result<()> {
+    async fn advance(&self, pod: &Value, played: &mut BTreeMap<String, Played>) -> kube::Result<()> {
         let metadata = &pod["metadata"];
         let [namespace, name] = ["namespace", "name"].map(|it| metadata[it].as_str().unwrap_or_default());
         let path = format!("namespaces/{namespace}/pods/{name}");
@@ -109,9 +113,15 @@ impl Node {
             let binding = json!({ "metadata": { "name": name, "uid": uid }, "target": { "name": NODE } });
             self.send(Method::POST, &format!("{path}/binding"), &binding).await?;
         }
-        if let Some(status) = next_status(pod, self.behaviour(pod)) {
+        let (behaviour, now) =
+            (self.behaviour(pod), Timestamp::from_second(Timestamp::now().as_second()).unwrap_or_default());
+        let played = played.entry(uid.to_string()).or_insert_with(|| Played::new(behaviour, now));
+        let status = played.status(pod, behaviour, now);
+        if status != played.written && !["Succeeded", "Failed"].iter().any(|it| pod["status"]["phase"] == *it)
+        {
             let patch = json!({ "metadata": { "uid": uid }, "status": status });
             self.send(Method::PATCH, &format!("{path}/status"), &patch).await?;
+            played.written = status;
         }
         Ok(())
     }
@@ -134,31 +144,48 @@ fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
     pod["spec"]["containers"].as_array().into_iter().flatten()
 }
 
-/// Returns the status that a Pod with this behaviour must get, or `None` if it has that status or has ended.
-fn next_status(pod: &Value, behaviour: Behaviour) -> Option<Value> {
-    let exit = |code: u8| json!({ "terminated": { "exitCode": code } });
-    let ends = pod["spec"]["restartPolicy"] != "Always";
-    let (phase, state) = match (behaviour, ends) {
-        (Behaviour::Ready, true) => ("Succeeded", exit(0)),
-        (Behaviour::Crashing, true) => ("Failed", exit(1)),
-        (Behaviour::Crashing, false) => ("Running", json!({ "waiting": { "reason": "CrashLoopBackOff" } })),
-        (Behaviour::Ready, false) | (Behaviour::Slow, _) => ("Running", json!({ "running": {} })),
-    };
-    let is_ready = behaviour == Behaviour::Ready && !ends;
-    // The free-text field shows which behaviour the status is for.
-    let (message, current) = (format!("played as {behaviour:?}"), &pod["status"]);
-    if current["message"] == message || current["phase"] == "Succeeded" || current["phase"] == "Failed" {
-        return None;
+/// A Pod on the node.
+struct Played {
+    behaviour: Behaviour,
+    pod: Pod,
+    /// Its status on the API server.
+    written: Value,
+}
+
+impl Behaviour {
+    fn program(self) -> Program {
+        match self {
+            Self::Ready => Program::Serves,
+            Self::Slow => Program::FailsProbe,
+            Self::Crashing => Program::Crashes,
+        }
     }
-    let (status, now) = (if is_ready { "True" } else { "False" }, format!("{:.0}", jiff::Timestamp::now()));
-    let conditions = ["ContainersReady", "Ready"]
-        .map(|type_| json!({ "type": type_, "status": status, "lastTransitionTime": now }));
-    let of_container = |container: &Value| {
-        let (name, image) = (&container["name"], &container["image"]);
-        json!({ "name": name, "image": image, "imageID": "", "ready": is_ready, "restartCount": 0, "state": state })
-    };
-    let statuses: Vec<Value> = containers(pod).map(of_container).collect();
-    Some(
-        json!({ "phase": phase, "message": message, "conditions": conditions, "containerStatuses": statuses }),
-    )
+}
+
+impl Played {
+    fn new(behaviour: Behaviour, now: Timestamp) -> Self {
+        Self { behaviour, pod: Pod::new(behaviour.program(), now), written: Value::Null }
+    }
+
+    /// Returns the status that `object` has `now`.
+    fn status(&mut self, object: &Value, behaviour: Behaviour, now: Timestamp) -> Value {
+        while self.pod.step(now).is_some() {}
+        if std::mem::replace(&mut self.behaviour, behaviour) != behaviour {
+            self.pod.set(behaviour.program(), now);
+        }
+        let names = containers(object).filter_map(|it| it["name"].as_str().zip(it["image"].as_str()));
+        let names: Vec<_> = names.collect();
+        let (phase, code) = match behaviour {
+            _ if object["spec"]["restartPolicy"] == "Always" => return self.pod.status(&names),
+            Behaviour::Slow => return self.pod.status(&names),
+            Behaviour::Ready => ("Succeeded", 0),
+            Behaviour::Crashing => ("Failed", 1),
+        };
+        let mut status = Pod::new(Program::FailsProbe, now).status(&names);
+        status["phase"] = phase.into();
+        for container in status["containerStatuses"].as_array_mut().into_iter().flatten() {
+            container["state"] = json!({ "terminated": { "exitCode": code } });
+        }
+        status
+    }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use k8s_openapi::api::core::v1::ServiceAccount;
+use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
 use rustls::pki_types::CertificateDer;
@@ -25,6 +25,8 @@ use crate::terminal::duration;
 
 /// The longest name of an object.
 const MAX_NAME: usize = 253;
+/// How often, and after which pause, to look for the token in a new Secret.
+const LOOKS: (u32, Duration) = (60, Duration::from_millis(250));
 
 /// Flags of `agent-account`.
 #[derive(Debug, Args)]
@@ -42,7 +44,7 @@ pub struct AccountArgs {
     #[command(flatten)]
     pub access: AccessArgs,
     /// Delete the account instead, which revokes all its tokens
-    #[arg(long, conflicts_with_all = ["secret", "server", "server_ca", "proxy", "duration"])]
+    #[arg(long, conflicts_with_all = ["secret", "server", "server_ca", "proxy", "duration", "permanent"])]
     pub revoke: bool,
     /// The management cluster.
     #[command(flatten)]
@@ -64,6 +66,9 @@ pub struct AccessArgs {
     /// How long a token is valid. The API server may shorten this
     #[arg(long, default_value = "365d", value_parser = duration, value_name = "DURATION")]
     pub duration: Duration,
+    /// Use a token that never expires, from a Secret on the management cluster. For clusters that are away for longer than a token lasts
+    #[arg(long, conflicts_with = "duration")]
+    pub permanent: bool,
 }
 
 impl AccessArgs {
@@ -108,13 +113,18 @@ pub fn run(args: &AccountArgs) -> Result<(), String> {
         let address = args.access.address(&args.connect).await?;
         bootstrap::get::<Target>(&connection, &target).await?;
         account.create().await?;
-        let token = account.token(args.access.duration).await?;
-        let advice = if args.secret {
-            "The agent renews it in its Secret"
+        let token = if args.access.permanent {
+            account.permanent_token().await?
         } else {
-            "Run this command again before then"
+            let token = account.token(args.access.duration).await?;
+            let advice = if args.secret {
+                "The agent renews it in its Secret"
+            } else {
+                "Run this command again before then"
+            };
+            warn(&format!("The token expires at {}. {advice}.", token.validity.expires));
+            token.text
         };
-        warn(&format!("The token expires at {}. {advice}.", token.validity.expires));
         let kubeconfig = account.kubeconfig(&address, &token)?;
         say(&if args.secret { yaml(&token::secret(&args.flux_namespace, &kubeconfig))? } else { kubeconfig });
         Ok(())
@@ -125,7 +135,7 @@ pub(in crate::cli) fn yaml(value: &Value) -> Result<String, String> {
     serde_saphyr::to_string(value).map_err(|error| error.to_string())
 }
 
-/// A ServiceAccount with a Role and a RoleBinding of the same name.
+/// A ServiceAccount with a Role and a RoleBinding of the same name, and perhaps a Secret.
 pub(in crate::cli) struct Account<'a> {
     connection: &'a Connection,
     target: &'a ObjectName,
@@ -197,6 +207,15 @@ impl<'a> Account<'a> {
     pub async fn token(&self, duration: Duration) -> Result<Token, String> {
         let client = &self.connection.client;
         let token = Token::request(client, &self.name, duration).await?;
+        let granted = token.validity.lifetime().unsigned_abs();
+        if granted.as_secs() < duration.as_secs() {
+            warn(&format!(
+                "warning: the API server has shortened the token from {} to {} seconds. A cluster that is away for most of \
+                 that time is locked out: use --permanent for such a cluster",
+                duration.as_secs(),
+                granted.as_secs()
+            ));
+        }
         if let Err(problem) = token::announce(client, self.target, Some(token.validity)).await {
             warn(&format!(
                 "warning: cannot note the token's validity in TargetReport {}: {problem}",
@@ -206,13 +225,33 @@ impl<'a> Account<'a> {
         Ok(token)
     }
 
+    /// Returns the token that never expires. Kubernetes writes it to a Secret, and it is valid as long as that exists.
+    pub async fn permanent_token(&self) -> Result<String, String> {
+        let mut secret = self.object::<Secret>(json!({ "type": "kubernetes.io/service-account-token" }));
+        secret["metadata"]["annotations"] = json!({ "kubernetes.io/service-account.name": self.name.name });
+        for _ in 0..LOOKS.0 {
+            let data = self.apply::<Secret>(secret.clone()).await?.data.unwrap_or_default();
+            if let Some(token) = data.get("token").and_then(|it| String::from_utf8(it.0.clone()).ok()) {
+                // No expiry has to be announced any more.
+                let _ = token::announce(&self.connection.client, self.target, None).await;
+                warn("The token does not expire. `agent-account --revoke` ends it.");
+                return Ok(token);
+            }
+            tokio::time::sleep(LOOKS.1).await;
+        }
+        Err(format!(
+            "Kubernetes has put no token into Secret {}: check its token controller, or leave out --permanent",
+            self.name
+        ))
+    }
+
     /// Returns the agent's kubeconfig.
-    pub fn kubeconfig(&self, address: &kube::config::Cluster, token: &Token) -> Result<String, String> {
+    pub fn kubeconfig(&self, address: &kube::config::Cluster, token: &str) -> Result<String, String> {
         yaml(&json!({
             "apiVersion": "v1",
             "kind": "Config",
             "clusters": [{ "name": "management", "cluster": address }],
-            "users": [{ "name": NAME, "user": { "token": token.text } }],
+            "users": [{ "name": NAME, "user": { "token": token } }],
             "contexts": [{
                 "name": "management",
                 "context": { "cluster": "management", "user": NAME, "namespace": self.name.namespace },
@@ -225,7 +264,7 @@ impl<'a> Account<'a> {
         let existed = self.delete::<ServiceAccount>().await?;
         self.delete::<RoleBinding>().await?;
         self.delete::<Role>().await?;
-        // The tokens are revoked, whether or not there still is a report.
+        // The tokens are revoked, whether or not there still is a report. Kubernetes deletes the Secret of a permanent one.
         let _ = token::announce(&self.connection.client, self.target, None).await;
         let outcome = if existed { "is deleted" } else { "does not exist, so no token was revoked" };
         say(&format!("The account {} {outcome}.", self.name));

@@ -342,21 +342,8 @@ impl Job<'_> {
             self.cluster.apply_exactly(self.trust_secret().await?).await?;
         }
         let account_uid = self.account.create().await?;
-        let secret = self.cluster.get::<Secret>(NAME).await?;
-        let now = self.clock.wall();
-        let working = secret.as_ref().and_then(token::kubeconfig_in).and_then(Token::of_kubeconfig);
-        let working = working.filter(|it| it.account_uid == account_uid && now < it.validity.expires);
-        let mut needs_new_report = working.is_none();
-        let token = if let Some(token) = working.filter(|it| !it.validity.is_due(now)) {
-            token
-        } else {
-            let token = self.account.token(self.args.access.duration).await?;
-            note(&format!(
-                "The agent gets a token until {}, and renews it by itself.",
-                token.validity.expires
-            ));
-            token
-        };
+        let (token, has_worked) = self.token(&account_uid).await?;
+        let mut needs_new_report = !has_worked;
         let earlier = self.find::<TargetReport>().await?.and_then(|it| it.spec.observed_at);
         let kubeconfig = self.account.kubeconfig(&plan.address, &token)?;
         self.cluster.apply(&token::secret(self.cluster.namespace, &kubeconfig)).await?;
@@ -364,6 +351,26 @@ impl Job<'_> {
             needs_new_report |= self.cluster.apply(object).await? && object["kind"] == "Deployment";
         }
         self.wait(&target, earlier.map(|it| it.0).filter(|_| needs_new_report)).await
+    }
+
+    /// Returns the agent's token, and whether the one that it had so far works.
+    async fn token(&self, account_uid: &str) -> Result<(String, bool), String> {
+        let (secret, now) = (self.cluster.get::<Secret>(NAME).await?, self.clock.wall());
+        let stored = secret.as_ref().and_then(token::kubeconfig_in);
+        if self.args.access.permanent {
+            let token = self.account.permanent_token().await?;
+            let has_worked = stored.is_some_and(|it| it.contains(&token));
+            return Ok((token, has_worked));
+        }
+        let working = stored.and_then(Token::of_kubeconfig);
+        let working = working.filter(|it| it.account_uid == account_uid && now < it.validity.expires);
+        let has_worked = working.is_some();
+        if let Some(token) = working.filter(|it| !it.validity.is_due(now)) {
+            return Ok((token.text, has_worked));
+        }
+        let token = self.account.token(self.args.access.duration).await?;
+        note(&format!("The agent gets a token until {}, and renews it by itself.", token.validity.expires));
+        Ok((token.text, has_worked))
     }
 
     async fn write_target(&self, plan: &Plan) -> Result<Target, String> {

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use flux_model::kubelet::Program;
 use flux_model::{Charts, Event, Reference, Refusal, Release, Workload};
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use oci_embedded::RegistryStore;
 use oci_registry::{Address, Digest, chart_layer};
 use serde_json::Value;
 use solar_api::{ChartState, Health, HealthState, ReportedChart, TargetReportSpec};
+
+use super::pods::SimulatedWorkload;
 
 /// A workload with this value fails, with the value as its message.
 const FAILURE_VALUE: &str = "simulatedFailure";
@@ -108,8 +110,15 @@ pub struct SimulatedCluster {
     installed: Option<String>,
     /// The digest of a later one that its guard has refused.
     refused: Option<String>,
-    /// When workloads crash, by their uid and their Helm revision.
-    crashes: BTreeMap<(u64, u64), Timestamp>,
+    /// The workloads that crash, by their uid and their Helm revision.
+    crashes: BTreeMap<(u64, u64), Crash>,
+}
+
+#[derive(Debug)]
+struct Crash {
+    workload: SimulatedWorkload,
+    /// When it begins; `None` once it has.
+    begins: Option<Timestamp>,
 }
 
 impl SimulatedCluster {
@@ -148,7 +157,7 @@ impl SimulatedCluster {
         &self.model
     }
 
-    /// Adds the crashes until `now` to its `report`, and returns when the next workload crashes. The time of a workload
+    /// Adds the crashes until `now` to its `report`, and returns when the next report is due. The time of a workload
     /// runs from the first call that finds it. If the cluster `is_crashing`, all its workloads crash at once.
     pub fn crash(
         &mut self,
@@ -156,7 +165,7 @@ impl SimulatedCluster {
         is_crashing: bool,
         now: Timestamp,
     ) -> Option<Timestamp> {
-        let known = std::mem::take(&mut self.crashes);
+        let (mut known, mut due) = (std::mem::take(&mut self.crashes), Vec::new());
         for (release, entry) in self.model.releases().zip(&mut report.releases) {
             let (Some(workload), Some(health)) = (release.workload, &mut entry.health) else { continue };
             let (at, cause) = match &workload.values[CRASH_VALUE] {
@@ -165,14 +174,20 @@ impl SimulatedCluster {
                 value => (now.saturating_add(BEFORE_CRASH).unwrap_or(now), text(value)),
             };
             let key = (workload.uid, workload.revision);
-            let at = known.get(&key).map_or(at, |known| at.min(*known));
-            self.crashes.insert(key, at);
-            if at <= now {
-                let message = Some(simulated(&cause));
-                *health = Health { state: HealthState::Unhealthy, since: Some(Time(at)), message };
+            let mut crash = known.remove(&key).unwrap_or_else(|| Crash {
+                workload: SimulatedWorkload::new(release.unique_name, Program::Serves, now),
+                begins: Some(at),
+            });
+            if crash.begins.take_if(|begins| at.min(*begins) <= now).is_some() {
+                crash.workload.change(now, |pod, now| pod.set(Program::Crashes, now));
             }
+            let (found, next) = crash.workload.health(now);
+            let message = found.message.map(|it| fit(&format!("{it}; {}", simulated(&cause))));
+            *health = Health { message, ..found };
+            due.extend(next.into_iter().chain(crash.begins));
+            self.crashes.insert(key, crash);
         }
-        self.crashes.values().copied().filter(|at| *at > now).min()
+        due.into_iter().min()
     }
 
     /// Returns its report, without a time and before any crash. If the cluster `is_failing`, all its workloads fail.
@@ -269,5 +284,9 @@ fn text(value: &Value) -> String {
 }
 
 fn simulated(cause: &str) -> String {
-    solar_core::condition::fit_text(&format!("simulated: {cause}"), ReportedChart::MAX_MESSAGE)
+    fit(&format!("simulated: {cause}"))
+}
+
+fn fit(message: &str) -> String {
+    solar_core::condition::fit_text(message, ReportedChart::MAX_MESSAGE)
 }

@@ -6,6 +6,7 @@ mod command;
 pub mod component;
 mod examples;
 mod folder;
+pub mod pods;
 mod private;
 mod progress;
 mod versions;

@@ -151,6 +151,8 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     let installed =
         snapshot.targets().filter(|(_, state)| state.phase == Phase::Ready && !state.is_unconfirmed());
     summary.without_health = installed.filter(|(name, _)| snapshot.lacks_health(name)).count();
+    (summary.without_pods, summary.drifted) =
+        (Some(snapshot.without_pods()).filter(|it| *it > 0), snapshot.drifted());
     let examples = summary.examples(now);
     let current = explained.iter().filter(|it| examples.contains(&it.path[0].object.name));
     // These come first, because a wrong clock or an outdated CRD may be behind the other causes.

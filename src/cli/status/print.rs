@@ -94,6 +94,16 @@ fn targets(summary: &Summary, terminal: Terminal, now: Timestamp, shows_all: boo
             counted(summary.without_health, "installed Target")
         )]);
     }
+    if let Some(count) = summary.without_pods {
+        text.extend([format!(
+            "Pods are not checked for {}: run `connect` again\n",
+            counted(count, "Target")
+        )]);
+    }
+    if let Some(first) = summary.drifted.first() {
+        let all = counted(summary.drifted.len(), "workload");
+        text.extend([format!("Drifted: {all}, such as {first}. `trace` shows what others have changed\n")]);
+    }
     if summary.updating > 0 {
         text.push_str(&progress(summary));
     }

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use solar_api::Health;
 use solar_api::conditions::installed::UNHEALTHY;
-use solar_core::delivery::{Contact, Delivery, State};
+use solar_core::delivery::{Checks, Contact, Delivery, State};
 use solar_core::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_core::table::IndexKey;
 use solar_core::target::CachedTarget;
-use solar_core::target_report::Chart;
+use solar_core::target_report::{Chart, Trouble};
 use solar_explain::fleet::Phase;
 use solar_explain::{Object, Query, Snapshot};
 
@@ -118,7 +119,7 @@ impl<'s> Grid<'s> {
 /// Returns the word for the problem of a chart in a report.
 fn problem(chart: &Chart) -> Option<&'static str> {
     if chart.is_unhealthy() {
-        Some(UNHEALTHY)
+        chart.trouble().map(Trouble::word)
     } else {
         chart.state.is_problem().then(|| chart.state.as_str())
     }
@@ -134,13 +135,18 @@ fn describe(
         (State::Refused(_), _) => (Phase::Idle, "Not accepted"),
         (State::Suspended, _) => (Phase::Idle, "Suspended"),
         (State::Failed(_), Some(problem)) => (Phase::Failed, problem),
+        (State::Obstructed(_), Some(problem)) if delivery.seen.is_tried => (Phase::Failed, problem),
         (State::Failed(_) | State::Blocked(_) | State::Stopped(_) | State::Obstructed(_), _) => {
             (Phase::Failed, "Blocked")
         }
         (State::Waiting(_), _) => (Phase::Updating, "Waiting"),
-        (State::Installed, _) if !delivery.has_health => (Phase::Ready, "Installed; health is not reported"),
-        (State::Installed, _) => (Phase::Ready, INSTALLED),
-        (State::Unhealthy(_), _) => (Phase::Updating, UNHEALTHY),
+        (State::Installed, _) => match delivery.seen.checks {
+            Checks::Unreported => (Phase::Ready, "Installed; health is not reported"),
+            Checks::Nothing => (Phase::Ready, "Installed; nothing checked"),
+            Checks::Workloads => (Phase::Ready, INSTALLED),
+        },
+        (State::Unhealthy(_), problem) => (Phase::Updating, problem.unwrap_or(UNHEALTHY)),
+        (State::Degraded(_), _) => (Phase::Updating, Health::DEGRADED),
         (State::Installing, _) => (Phase::Updating, "Installing"),
         (State::Rendered, _) => (Phase::Idle, "Rendered, no report"),
         (State::Rendering, _) if !matches!(delivery.contact, Contact::Lost(_)) => match wanted {
@@ -154,6 +160,8 @@ fn describe(
 
 #[cfg(test)]
 mod tests {
+    use solar_core::delivery::Seen;
+
     use super::*;
 
     #[test]
@@ -179,7 +187,7 @@ mod tests {
                 since: None,
                 contact: Contact::Live,
                 baseline: Default::default(),
-                has_health: true,
+                seen: Seen { checks: Checks::Workloads, ..Seen::default() },
                 report: None,
             };
             assert_eq!(describe(&delivery, wanted, reported), expected, "{delivery:?}");

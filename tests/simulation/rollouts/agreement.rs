@@ -22,8 +22,8 @@ pub fn check(sim: &Simulation) -> Verdict {
         {
             continue;
         }
-        let reported =
-            cache.reports.get(&target.meta.name).and_then(|it| Some(it.observation.as_ref()?.version));
+        let report = cache.reports.get(&target.meta.name).and_then(|it| it.observation.as_ref());
+        let reported = report.map(|it| it.version);
         let [delivery] = &deliveries(&cache, target, app.clock.wall())[..] else {
             return Err(format!("{name} does not have one delivery"));
         };
@@ -35,11 +35,16 @@ pub fn check(sim: &Simulation) -> Verdict {
             (_, Contact::None) => &[""],
             (_, Contact::Lost(_)) => &["Silent"],
             // The condition also covers the bootstrap chart.
+            _ if report.is_some_and(|it| it.bootstrap.state.is_problem()) => {
+                &["Failed", "Installing", "Unhealthy"]
+            }
             (State::Installed, _) if reported != Some(target.status.get().bootstrap_version) => {
                 &["Installing"]
             }
             (State::Installed, _) => &["UpToDate"],
             (State::Failed(_), _) => &["Failed", "Unhealthy"],
+            (State::Obstructed(_), _) => &["Failed"],
+            (State::Degraded(_), _) => &["Installing", "Unhealthy"],
             _ => &["Installing"],
         };
         if !expected.contains(&shown.as_str()) {

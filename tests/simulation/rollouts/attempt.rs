@@ -112,7 +112,7 @@ impl Attempt {
             Some(Outcome::Unhealthy(since)) => {
                 since.max(started) + UNHEALTHY_FOR <= second && site.cluster.is_responsive()
             }
-            Some(Outcome::Healthy) | None => false,
+            Some(Outcome::Healthy | Outcome::Degraded) | None => false,
         };
         has_failed
             && site.given.get() == Some(self.revision)

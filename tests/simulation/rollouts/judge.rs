@@ -2,6 +2,7 @@
 //!
 //! - A revision only leaves a stage on evidence, so one that is unhealthy everywhere stays in its first stage.
 //! - No Target gets a revision before its approval, outside its window, beyond its batch, or in a pause or a stall.
+//! - Only a revision that has failed on a cluster withdraws itself. A lost node or an old report never withdraws one.
 //! - No Target keeps a withdrawn revision, or changes in an undo that did not concern it.
 //!
 //! The [ending](super::ending) checks that a healthy revision reaches all Targets.
@@ -32,6 +33,8 @@ pub struct Judge {
     disapproved: BTreeSet<Revision>,
     /// The revision that a revert withdraws, if the controller sees it before the next edit.
     reverted: Option<Revision>,
+    /// The revisions that a cluster has reported with a fault of their own.
+    faulty: BTreeSet<Revision>,
     /// The withdrawn revisions in the status.
     listed: BTreeSet<Revision>,
 }
@@ -48,6 +51,7 @@ impl Judge {
             undone: BTreeMap::new(),
             disapproved: BTreeSet::new(),
             reverted: None,
+            faulty: BTreeSet::new(),
             listed: BTreeSet::new(),
         }
     }
@@ -131,8 +135,10 @@ impl Judge {
 
     /// A report of the Target `name` has reached the API server.
     pub fn heard(&mut self, name: &str, news: News) {
-        if news.outcome == Outcome::Healthy {
-            self.attempt(news.revision).note_healthy(name, news.age);
+        match news.outcome {
+            Outcome::Healthy => self.attempt(news.revision).note_healthy(name, news.age),
+            Outcome::Failed | Outcome::Unhealthy(_) => drop(self.faulty.insert(news.revision)),
+            Outcome::Degraded => {}
         }
     }
 
@@ -141,6 +147,9 @@ impl Judge {
         for revision in listed.difference(&self.listed) {
             if !self.undone.contains_key(revision) && !facts.plan.undoes_by_itself {
                 return Err(format!("{revision} is withdrawn, but nobody has undone it"));
+            }
+            if !self.undone.contains_key(revision) && !self.faulty.contains(revision) {
+                return Err(format!("{revision} is withdrawn, but has failed on no cluster"));
             }
             self.undone.entry(*revision).or_default();
             self.withdrawn.entry(*revision).or_insert(facts.now);

@@ -24,11 +24,11 @@ use world::World;
 const STEPS: u32 = 20;
 
 /// Runs the story of `seed`. Returns what has happened, or the message of the failed check.
-pub fn run(seed: u64) -> Result<String, String> {
+pub fn run(seed: u64, is_about_health: bool) -> Result<String, String> {
     on_own_thread(seed, move || {
         let (runtime, mut steps_left) = (paused_runtime(), STEPS);
         let mut world = in_system(&runtime, async {
-            let mut world = World::new(seed).await;
+            let mut world = World::new(seed, is_about_health).await;
             tell(&mut world, &mut steps_left).await;
             world
         });

@@ -47,12 +47,15 @@ pub struct Stage {
 }
 
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent parts of a story")]
 pub struct Plan {
     pub stages: Vec<Stage>,
     pub undoes_by_itself: bool,
     /// Whether a Profile binds the Release.
     pub has_profile: bool,
     pub has_api_faults: bool,
+    /// Whether nodes fail, clusters leave an old report behind, and revisions restart.
+    pub is_about_health: bool,
 }
 
 impl Stage {
@@ -101,11 +104,12 @@ impl Stage {
 }
 
 impl Plan {
-    pub fn of(seed: u64, rng: &mut fastrand::Rng) -> Self {
+    pub fn of(seed: u64, is_about_health: bool, rng: &mut fastrand::Rng) -> Self {
         let names = if rng.u32(0..3) == 0 { &["canary", "early", "rest"][..] } else { &["canary", "rest"] };
         Self {
             stages: names.iter().map(|name| Stage::of(name, rng)).collect(),
-            undoes_by_itself: rng.u32(0..4) == 0,
+            undoes_by_itself: rng.u32(0..4) == 0 || is_about_health,
+            is_about_health,
             has_profile: rng.bool(),
             has_api_faults: seed % 2 == 1,
         }

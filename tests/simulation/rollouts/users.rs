@@ -52,6 +52,11 @@ impl World {
 
     async fn act(&mut self) {
         match self.rng.u32(0..100) {
+            _ if self.plan.is_about_health && self.rng.u32(0..3) == 0 => {
+                let Some(name) = self.pick_target() else { return };
+                let trouble = if self.rng.u32(0..3) == 0 { Trouble::SailsAway } else { Trouble::LostNode };
+                self.trouble(&name, trouble).await;
+            }
             _ if self.qualities.len() == 1 && self.rng.bool() => self.change().await,
             0..10 => self.change().await,
             10..40 => self.disturb_a_target().await,
@@ -91,12 +96,15 @@ impl World {
         let quality = match self.rng.u32(0..10) {
             0..2 => Quality::FailsToInstall,
             2..4 => Quality::Crashes(self.rng.u64(0..10)),
+            4..6 if self.plan.is_about_health => Quality::Restarts,
             _ => Quality::Good,
         };
         if quality == Quality::Good && self.rng.u32(0..3) == 0 {
             let first = self.sites.iter().min_by_key(|(_, site)| site.stage.get());
             if let Some(name) = first.map(|(name, _)| name.clone()) {
-                self.trouble(&name, Trouble::FailsToInstall).await;
+                let trouble =
+                    if self.plan.is_about_health { Trouble::LostNode } else { Trouble::FailsToInstall };
+                self.trouble(&name, trouble).await;
             }
         }
         self.edit(quality).await;

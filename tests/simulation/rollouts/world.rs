@@ -75,7 +75,7 @@ fn options(seed: u64) -> Options {
 
 impl World {
     /// Starts a controller whose Targets run the first revision.
-    pub async fn new(seed: u64) -> Self {
+    pub async fn new(seed: u64, is_about_health: bool) -> Self {
         let (mut rng, epoch) = (fastrand::Rng::with_seed(seed), EPOCH.parse().unwrap());
         let clock = Arc::new(TokioClock::starting_at(epoch));
         let server = Server::builder().clock(clock).seed(seed).request_log_capacity(5).build();
@@ -84,7 +84,7 @@ impl World {
         let shared = weather.clone();
         server.set_faults(FaultPlan::new().decide(move |request| shared.lock().unwrap().fault(request)));
         let store = RegistryStore::new(Behaviour::default(), Access::Open);
-        let plan = Plan::of(seed, &mut rng);
+        let plan = Plan::of(seed, is_about_health, &mut rng);
         let mut world = Self {
             sim: Simulation::over(server, store, options(seed)),
             log: vec![plan.spec().to_string()],

@@ -56,7 +56,11 @@ fn reported_chart() -> Value {
     json!({
         "name": "web", "state": "Failed", "since": "2026-01-02T03:04:05Z", "digest": digest, "attemptedDigest": digest,
         "chartVersion": "1.0.0", "appVersion": "1.0", "message": "why", "waitsFor": "db", "isHandedOver": true,
-        "health": { "state": "Unhealthy", "since": "2026-01-02T03:04:05Z", "message": "why" },
+        "hasDrifted": true,
+        "health": {
+            "state": "Unhealthy", "reason": "Failing", "since": "2026-01-02T03:04:05Z", "message": "why",
+            "restarts": { "container": "web/web-0/main", "reason": "OOMKilled", "times": [1_767_323_045] },
+        },
     })
 }
 
@@ -145,10 +149,11 @@ fn rollout_status() -> Value {
         "earlier": ["r9"], "reportRequestTime": time, "stallTime": time, "release": "a/web", "lastRequest": "1",
         "records": [{
             "name": "canary", "phase": "Passed", "targets": ["a/b"], "failed": ["a/b"],
-            "startTime": "2026-01-02T03:04:05Z", "passTime": "2026-01-02T03:04:06Z",
+            "startTime": "2026-01-02T03:04:05Z", "withoutHealth": 1, "passTime": "2026-01-02T03:04:06Z",
         }],
         "withdrawn": [{ "revision": "r3", "to": "r0", "cause": "why", "blame": { "version": true, "settings": true } }],
         "revisions": [{ "revision": "r2", "targets": 4, "pending": 1 }], "withoutHealth": 1,
+        "soakPauseTime": "2026-01-02T03:04:05Z", "soakRepeats": 1, "stalledSeconds": 12,
         "unproven": true, "next": "r4", "withdrawnVersions": withdrawn_versions(),
         "passed": [{ "revision": "r8", "stages": ["canary"] }],
     })
@@ -462,7 +467,7 @@ fn rendering() -> Vec<Full> {
                 "requestedAt": "2026-01-02T03:04:05Z",
                 "targetUID": "uid",
                 "reporter": "agent",
-                "bootstrapURL": "oci://registry.example/default/bootstrap-t",
+                "withoutPods": true, "bootstrapURL": "oci://registry.example/default/bootstrap-t",
                 "bootstrapVersion": 3,
                 "bootstrap": reported_chart(),
                 "releases": [reported_chart()],

@@ -14,4 +14,4 @@ mod state;
 
 pub use content::Content;
 pub use roster::Roster;
-pub use state::{Baseline, Contact, Count, Delivery, Evidence, Facts, Pushed, State};
+pub use state::{Baseline, Checks, Contact, Count, Delivery, Evidence, Facts, Pushed, Seen, State};

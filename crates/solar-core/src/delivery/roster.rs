@@ -6,16 +6,17 @@ use std::sync::Arc;
 
 use solar_api::{Gate, RevisionCount, RolloutPhase, TargetCounts, WithdrawnVersion};
 
-use super::state::{Contact, Count, Delivery, State};
+use super::state::{Checks, Contact, Count, Delivery, Seen, State};
 use crate::cache::Cache;
 use crate::journal::Bookmark;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::rollout::members::{Members, Position};
-use crate::rollout::{self, Handed, Handout, Stages};
+use crate::rollout::{self, Handed, Handout, Stage, Stages};
 use crate::table::IndexKey;
 use crate::target::CachedTarget;
+use crate::target_report::Silence;
 
 /// The most revisions that the status counts.
 const MAX_REVISIONS: usize = 10;
@@ -59,8 +60,8 @@ pub struct Roster {
 struct Basis {
     /// The id of the Release's current content.
     content: Option<String>,
-    /// The hash of the stages, and their gates.
-    stages: Option<(String, Vec<Gate>)>,
+    /// The hash of the stages, and for each its gate and whether it has a window.
+    stages: Option<(String, Vec<(Gate, bool)>)>,
     /// Whether the controller may not read some reports.
     is_hidden: bool,
 }
@@ -183,8 +184,9 @@ impl Roster {
                 .map(|it| release.content.id(it))
                 // While the spec has no version, the failures of the open revision still count.
                 .or_else(|| Some(open?.revision.clone())),
-            stages: stages
-                .map(|stages| (stages.hash.clone(), stages.list.iter().map(|stage| stage.gate).collect())),
+            stages: stages.map(|stages| {
+                (stages.hash.clone(), stages.list.iter().map(|it| (it.gate, it.window.is_some())).collect())
+            }),
             is_hidden,
         };
         if self.basis != basis {
@@ -238,11 +240,13 @@ impl Roster {
         };
         let place = stages.filter(|_| is_member).map(|stages| {
             let at = stages.of(&target.labels);
-            if target.suspended || !self.stages[at].contains(&name) {
+            let absence = absence(target, delivery.as_ref(), &stages.list[at]);
+            if absence.is_some() || !self.stages[at].contains(&name) {
                 self.take_back(&name);
             }
-            let position =
-                delivery.as_ref().and_then(|it| self.position(cache, target, it, stages.list[at].gate));
+            let position = delivery
+                .as_ref()
+                .and_then(|it| self.position(cache, target, it, stages.list[at].gate, absence));
             (at, position.unwrap_or(Position::Unheard))
         });
         if place.is_none() && self.is_first && !target.meta.terminating {
@@ -252,6 +256,11 @@ impl Roster {
             self.place(&name, place);
         }
         let wanted = self.basis.content.as_deref();
+        if let Some((stages, delivery)) = stages.zip(delivery.as_ref()).filter(|_| is_member) {
+            let of_other = Seen::default();
+            let seen = if delivery.content.as_deref() == wanted { &delivery.seen } else { &of_other };
+            self.stages[stages.of(&target.labels)].note(&name, seen);
+        }
         let unheard = if has_report { Count::Installing } else { Count::Unknown };
         let count = is_member.then(|| delivery.as_ref().map_or(unheard, |it| it.count(wanted)));
         let entry = Entry { delivery, count, has_report };
@@ -266,6 +275,7 @@ impl Roster {
         target: &CachedTarget,
         delivery: &Delivery,
         gate: Gate,
+        absence: Option<&'static str>,
     ) -> Option<Position> {
         let (wanted, name) = (self.basis.content.as_deref()?, &target.meta.name);
         let in_chart = || {
@@ -273,27 +283,23 @@ impl Roster {
         };
         let has_it = delivery.content.as_deref().or_else(in_chart) == Some(wanted);
         if !(has_it || self.is_for_all || self.handed.allows(wanted, &target.meta)) {
-            return Some(if target.suspended {
-                Position::Suspended
-            } else {
-                Position::Waiting(target.created)
-            });
+            return Some(absence.map_or(Position::Waiting(target.created), Position::Absent));
         }
         let report = cache.reports.get(name);
         // The Target has not seen its newest report yet, which may show a failure.
         let is_stale = delivery.report != report.map(|it| it.version);
         Some(match delivery.before(gate, wanted) {
             Some(state) => Position::Open(state, delivery.since),
-            None if is_stale && gate == Gate::Installed => Position::Open(State::Installing, None),
+            None if is_stale => Position::Open(State::Installing, None),
             None if matches!(
                 delivery.state,
-                State::Failed(_) | State::Obstructed(_) | State::Unhealthy(_)
+                State::Obstructed(_) | State::Unhealthy(_) | State::Degraded(_)
             ) =>
             {
                 Position::DoneAnyway
             }
             None => {
-                let evidence = report.filter(|_| !is_stale && delivery.state == State::Installed);
+                let evidence = report.filter(|_| delivery.state == State::Installed);
                 Position::Done(evidence.and_then(|it| Some(it.observation.as_ref()?.covers())))
             }
         })
@@ -331,12 +337,19 @@ impl Roster {
         }
         self.takeovers +=
             sign * i32::from(entry.delivery.as_ref().is_some_and(|it| it.baseline.awaits_stages));
-        let lacks_health =
-            entry.count == Some(Count::Installed) && entry.delivery.as_ref().is_some_and(|it| !it.has_health);
+        let lacks_health = entry.count == Some(Count::Installed)
+            && entry.delivery.as_ref().is_some_and(|it| it.seen.checks == Checks::Unreported);
         self.without_health += sign * i32::from(lacks_health);
         self.reports.0 += sign * i32::from(entry.has_report);
         self.reports.1 += sign * i32::from(entry.has_report && entry.delivery.is_some());
     }
+}
+
+/// Returns why `target` cannot be given a revision now. A silent cluster would install it whenever it returns.
+fn absence(target: &CachedTarget, delivery: Option<&Delivery>, stage: &Stage) -> Option<&'static str> {
+    let is_silent = delivery.is_some_and(|it| matches!(it.contact, Contact::Lost(Silence::Since(_))));
+    let misses_window = is_silent && stage.window_of_clusters().is_some();
+    target.suspended.then_some("is suspended").or(misses_window.then_some("is silent"))
 }
 
 /// Returns the bindings between `release` and `target`.

@@ -1,17 +1,13 @@
 //! The state of a delivery. This is the only place that compares a report with charts.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use jiff::Timestamp;
 use solar_api::{ChartState, Gate, WithdrawnVersion};
 
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
-use crate::target_report::{Chart, Health, Observation, Silence};
-
-/// An unhealthy release counts as failed after this long. A restart of its only Pod takes less.
-const UNHEALTHY_LIMIT: Duration = Duration::from_secs(30);
+use crate::target_report::{Chart, Health, Observation, Restarts, Silence, TroubleKind};
 
 /// One Release on one Target.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,12 +24,49 @@ pub struct Delivery {
     pub since: Option<Timestamp>,
     /// Whether the cluster reports.
     pub contact: Contact,
-    /// Whether the last report has its health. Only an installed release has one, and only from a reporter that may read it.
-    pub has_health: bool,
+    /// What the last report shows besides the state.
+    pub seen: Seen,
     /// The [version](crate::target_report::CachedReport::version) of the report that the state is based on.
     pub report: Option<i64>,
     /// What the Target knows from earlier Releases of the workload.
     pub baseline: Baseline,
+}
+
+/// What a report shows about a release, besides its state.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Seen {
+    /// Whether the cluster has begun to install the content. Until then, the content is the cause of nothing.
+    pub is_tried: bool,
+    /// What its health is based on.
+    pub checks: Checks,
+    /// The last crashes of the content.
+    pub restarts: Option<Box<Restarts>>,
+}
+
+/// What the health of a release is based on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Checks {
+    /// The report has none. Only an installed release has one, and only from a reporter that may read it.
+    #[default]
+    Unreported,
+    /// The release has no workload.
+    Nothing,
+    /// Its workloads.
+    Workloads,
+}
+
+impl Seen {
+    /// Returns what the report in `facts` shows.
+    pub fn of(Facts { pushed, evidence, chart, .. }: Facts<'_>) -> Self {
+        let Some((evidence, chart)) = evidence.zip(chart) else { return Self::default() };
+        let is_tried = evidence.is_about(chart, pushed);
+        let checks = match chart.health {
+            Health::Unreported => Checks::Unreported,
+            Health::NothingChecked => Checks::Nothing,
+            Health::Healthy | Health::Unhealthy(_) => Checks::Workloads,
+        };
+        Self { is_tried, checks, restarts: chart.restarts.clone().filter(|_| is_tried) }
+    }
 }
 
 /// What a Target runs is the baseline of a Release, whichever Release has put it there.
@@ -56,9 +89,9 @@ pub enum State {
     Blocked(Arc<str>),
     /// The Target gets no chart with this content, for this cause, which says nothing about the content.
     Stopped(Arc<str>),
-    /// It waits for a dependency, a stage or another Release.
+    /// It waits for a dependency, a stage, another Release, or a person who replaces its Pods.
     Waiting(Arc<str>),
-    /// The cluster cannot install the bootstrap chart, for this cause, which says nothing about the content.
+    /// The cluster cannot install it, for this cause, which says nothing about the content.
     Obstructed(Arc<str>),
     /// The Target is suspended, and has no chart with this content.
     Suspended,
@@ -70,9 +103,11 @@ pub enum State {
     Installing,
     /// The cluster runs it, and reports nothing unhealthy.
     Installed,
-    /// The cluster runs it, and a workload has just become unhealthy. If that lasts, it has failed.
+    /// Its Pods are not ready. If that lasts, it has failed.
     Unhealthy(Arc<str>),
-    /// It fails on the cluster, stays unhealthy, or was suspended or edited there.
+    /// Too many of its Pods are missing, through no fault of theirs.
+    Degraded(Arc<str>),
+    /// It fails on the cluster, or stays unhealthy.
     Failed(Arc<str>),
     /// Its charts are in the registry, and no report says what runs.
     Silent(Silence),
@@ -134,6 +169,7 @@ impl Delivery {
     /// Returns the state that keeps the content with the id `wanted` from passing `gate`, or `None` if it has passed.
     pub fn before(&self, gate: Gate, wanted: &str) -> Option<State> {
         match (gate, self.towards(Some(wanted))) {
+            (_, failed @ State::Failed(_)) if self.is_pushed => Some(failed),
             (Gate::Rendered, _) if self.is_pushed && self.content.as_deref() == Some(wanted) => None,
             (Gate::Rendered, State::Failed(_) | State::Obstructed(_)) => Some(State::Rendering),
             (_, State::Installed) => None,
@@ -160,6 +196,8 @@ pub struct Evidence<'a> {
     pub report: &'a Observation,
     /// The digest of the bootstrap chart, if it is known.
     pub bootstrap: Option<PayloadHash>,
+    /// When that chart was pushed, if it is known.
+    pub pushed_at: Option<Timestamp>,
     /// Whether any bootstrap chart was pushed. Until then, Flux fails to find one.
     pub has_chart: bool,
     /// The time of the comparison.
@@ -194,36 +232,67 @@ impl Evidence<'_> {
         let chart = &self.report.bootstrap;
         // A cluster that cannot fetch its bootstrap charts gets no later version either.
         let fails = compare(chart, self.bootstrap).is_problem() || chart.state == ChartState::FetchFailed;
-        (fails && self.has_chart).then(|| chart.describe_problem("The bootstrap chart"))
+        (fails && self.has_chart && !self.has_missed_push())
+            .then(|| chart.describe_problem("The bootstrap chart"))
+    }
+
+    /// Returns whether the cluster has failed to fetch a bootstrap chart before the last one was pushed.
+    pub fn has_missed_push(&self) -> bool {
+        let (chart, time) = (&self.report.bootstrap, Some(self.report.time()));
+        // Times are whole seconds. In the second of the first push, the failure of a new cluster is no news.
+        let is_earlier = time < self.pushed_at || time == self.pushed_at && self.report.version == 0;
+        chart.state == ChartState::FetchFailed && is_earlier && !self.has_bootstrap()
+    }
+
+    /// Returns the digest that a release's entry must have, and whether the report is older than that chart.
+    fn wanted(&self, chart: &Chart, pushed: Option<Pushed>) -> (Option<PayloadHash>, bool) {
+        let has_bootstrap = self.has_bootstrap();
+        let pushed = pushed.filter(|it| has_bootstrap || !(it.takes_values || chart.has_target_values));
+        (
+            pushed.map(|it| it.digest),
+            !has_bootstrap && Some(self.report.time()) < pushed.and_then(|it| it.since),
+        )
+    }
+
+    /// Returns whether `chart`, the entry of a release in the report, describes the chart that was pushed.
+    fn is_about(&self, chart: &Chart, pushed: Option<Pushed>) -> bool {
+        let (wanted, is_earlier) = self.wanted(chart, pushed);
+        wanted.is_some() && chart.subject() == wanted && !is_earlier
     }
 
     /// Returns the state of a release's own chart. `chart` is its entry in the report.
     pub fn of_chart(&self, chart: &Chart, pushed: Option<Pushed>) -> ChartState {
-        let has_bootstrap = self.has_bootstrap();
-        let pushed = pushed.filter(|it| has_bootstrap || !(it.takes_values || chart.has_target_values));
-        let is_earlier = !has_bootstrap && Some(self.report.time()) < pushed.and_then(|it| it.since);
-        match compare(chart, pushed.map(|it| it.digest)) {
-            ChartState::Installed if is_earlier => ChartState::Installing,
+        let (wanted, is_earlier) = self.wanted(chart, pushed);
+        match compare(chart, wanted) {
+            ChartState::Installed | ChartState::FetchFailed if is_earlier => ChartState::Installing,
+            ChartState::Failed if is_earlier && chart.subject().is_none() => ChartState::Installing,
             state => state,
         }
     }
 
-    /// Returns for how much longer an unhealthy chart does not count as failed.
-    pub fn patience(&self, chart: &Chart) -> Option<Duration> {
-        let Health::Unhealthy(since) = chart.health else { return None };
-        let lasted = Duration::try_from(self.now.duration_since(since)).unwrap_or_default();
-        UNHEALTHY_LIMIT.checked_sub(lasted).filter(|left| !left.is_zero())
+    /// Returns the state that the entry `chart` decides by itself: a result, or a trouble of its Pods.
+    fn of_entry(&self, chart: &Chart, pushed: Option<Pushed>) -> Option<State> {
+        use ChartState::{Edited, Failed, FetchFailed, Installed, Installing, Suspended};
+        use TroubleKind::{Degraded, Failing, NotUpdated, Starting};
+        let trouble = chart.trouble().filter(|_| self.is_about(chart, pushed));
+        let has_lasted = trouble.is_some_and(|it| it.has_lasted(self.now));
+        let state: fn(Arc<str>) -> State = match (self.of_chart(chart, pushed), trouble.map(|it| it.kind)) {
+            (Installed, None) => return Some(State::Installed),
+            (Installing, None) => return None,
+            (Installed, Some(Failing)) if has_lasted => State::Failed,
+            (Installed | Installing, Some(Failing | Starting)) => State::Unhealthy,
+            (Installed | Installing, Some(NotUpdated)) => State::Waiting,
+            (Installed | Installing, Some(Degraded)) => State::Degraded,
+            (Suspended | Edited, _) | (Failed, Some(NotUpdated | Degraded)) => State::Obstructed,
+            (Failed | FetchFailed, _) => State::Failed,
+        };
+        Some(state(chart.describe_problem("It").into()))
     }
 
     /// Returns what the report says about a release. `chart` is its entry in the report.
     fn of_release(&self, chart: Option<&Chart>, pushed: Option<Pushed>) -> State {
-        match chart.map(|chart| (chart, self.of_chart(chart, pushed))) {
-            Some((chart, ChartState::Installed)) if chart.is_unhealthy() => {
-                let why = chart.describe_problem("It").into();
-                if self.patience(chart).is_some() { State::Unhealthy(why) } else { State::Failed(why) }
-            }
-            Some((_, ChartState::Installed)) => State::Installed,
-            Some((chart, state)) if state.is_problem() => State::Failed(chart.describe_problem("It").into()),
+        match chart.map(|chart| (chart, self.of_entry(chart, pushed))) {
+            Some((_, Some(state))) => state,
             Some((chart, _))
                 if let Some(dependency) = &chart.waits_for
                     && pushed.is_some_and(|it| chart.subject() == Some(it.digest)) =>
@@ -285,8 +354,9 @@ mod tests {
     }
 
     fn observed(bootstrap: serde_json::Value, release: serde_json::Value) -> Observation {
-        let spec =
-            json!({ "observedAt": "1970-01-01T00:00:10Z", "bootstrap": bootstrap, "releases": [release] });
+        let spec = json!({
+            "observedAt": "1970-01-01T00:00:10Z", "reporter": "agent", "bootstrap": bootstrap, "releases": [release],
+        });
         Observation::of(&serde_json::from_value(spec).unwrap()).unwrap()
     }
 
@@ -295,7 +365,7 @@ mod tests {
 
     fn facts(report: &Observation) -> Facts<'_> {
         let (bootstrap, now) = (Some(PayloadHash([4; 32])), report.observed_at);
-        let evidence = Some(Evidence { report, bootstrap, has_chart: true, now });
+        let evidence = Some(Evidence { report, bootstrap, pushed_at: None, has_chart: true, now });
         let chart = report.releases.first();
         Facts { pushed: Some(PUSHED), standstill: None, contact: Contact::Live, evidence, chart }
     }
@@ -317,8 +387,8 @@ mod tests {
             (Failed, 1, 2, "Failed"),
             (Failed, 1, 0, "Installing"),
             (Failed, 0, 0, "Failed"),
-            (Suspended, 1, 0, "Failed"),
-            (Edited, 2, 0, "Failed"),
+            (Suspended, 1, 0, "Obstructed"),
+            (Edited, 2, 0, "Obstructed"),
         ] {
             let report = observed(chart(Installed, 4, 0), chart(state, installed, attempted));
             assert_eq!(word(facts(&report)), expected, "{state:?} {installed} {attempted}");
@@ -326,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unhealthy_release_is_not_done_and_fails_after_30_seconds() {
+    fn an_unhealthy_release_of_an_older_agent_is_not_done_and_fails_after_30_seconds() {
         let unhealthy =
             |since| json!({ "state": "Unhealthy", "since": Timestamp::from_second(since).unwrap() });
         for (health, installed, now, expected) in [
@@ -346,6 +416,48 @@ mod tests {
             let now = Timestamp::from_second(now).unwrap();
             let evidence = facts(&report).evidence.map(|it| Evidence { now, ..it });
             assert_eq!(word(Facts { evidence, ..facts(&report) }), expected, "{health} {installed} {now}");
+        }
+    }
+
+    #[test]
+    fn only_a_lasting_fault_of_its_own_pods_fails_a_release() {
+        for (state, attempted, reason, expected) in [
+            (Installed, 0, "Failing", "Failed"),
+            (Installed, 0, "Unavailable", "Failed"),
+            (Installed, 0, "Later", "Failed"),
+            (Installed, 0, "Starting", "Unhealthy"),
+            (Installed, 0, "NotUpdated", "Waiting"),
+            (Installed, 0, "Degraded", "Degraded"),
+            (Installing, 0, "Failing", "Unhealthy"),
+            (Installing, 1, "Failing", "Installing"),
+            (Installing, 0, "Degraded", "Degraded"),
+            (Failed, 0, "Failing", "Failed"),
+            (Failed, 0, "Degraded", "Obstructed"),
+            (Failed, 0, "NotUpdated", "Obstructed"),
+        ] {
+            let mut release = chart(state, 2, attempted);
+            release["health"] =
+                json!({ "state": "Unhealthy", "reason": reason, "since": "1969-12-31T23:00:00Z" });
+            let report = observed(chart(Installed, 4, 0), release);
+            assert_eq!(word(facts(&report)), expected, "{state:?} {attempted} {reason}");
+        }
+    }
+
+    #[test]
+    fn a_failure_to_fetch_says_nothing_about_a_chart_that_was_pushed_later() {
+        for (bootstrap, release, second, expected) in [
+            (FetchFailed, chart(Installed, 1, 0), 9, "Obstructed"),
+            (FetchFailed, chart(Installed, 1, 0), 11, "Installing"),
+            (Installed, chart(FetchFailed, 1, 2), 9, "Failed"),
+            (Installed, chart(FetchFailed, 1, 2), 11, "Installing"),
+            (Installed, chart(Failed, 0, 0), 11, "Installing"),
+            (Installed, chart(Failed, 2, 0), 11, "Failed"),
+        ] {
+            let (report, since) =
+                (observed(chart(bootstrap, 3, 0), release), Timestamp::from_second(second).ok());
+            let evidence = facts(&report).evidence.map(|it| Evidence { pushed_at: since, ..it });
+            let found = word(Facts { evidence, pushed: Some(Pushed { since, ..PUSHED }), ..facts(&report) });
+            assert_eq!(found, expected, "{report:?} {second}");
         }
     }
 
@@ -404,7 +516,8 @@ mod tests {
             (State::Installed, true, "newer", [false, false], Count::Installing),
             (State::Installing, true, "new", [true, false], Count::Installing),
             (State::Unhealthy("why".into()), true, "new", [true, false], Count::Installing),
-            (failed(), true, "new", [true, false], Count::Failed),
+            (failed(), true, "new", [false, false], Count::Failed),
+            (State::Obstructed("why".into()), true, "new", [true, false], Count::Failed),
             (failed(), true, "newer", [false, false], Count::Installing),
             (failed(), false, "new", [false, false], Count::Failed),
         ] {
@@ -415,7 +528,7 @@ mod tests {
                 is_pushed,
                 since: None,
                 contact: Contact::Live,
-                has_health: true,
+                seen: Seen::default(),
                 report: Some(1),
                 baseline: Baseline::default(),
             };

@@ -8,31 +8,29 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::conditions::STALLED;
 use solar_api::conditions::rolled_out::{
-    AWAITING_APPROVAL, COMPLETE, OUTSIDE_WINDOW, PAUSED, PROGRESSING, SOAKING, TYPE, WITHDRAWN,
+    AWAITING_APPROVAL, COMPLETE, OUTSIDE_WINDOW, PAUSED, PROGRESSING, TYPE, WITHDRAWN,
 };
-use solar_api::{Gate, RolloutPhase, RolloutStatus, StagePhase, StageRecord};
+use solar_api::{RolloutPhase, RolloutStatus, StagePhase, StageRecord};
 
 use super::begin::{complete, was_stable, withdrawal};
 use super::members::{Members, Position};
 use super::pick::{is_up_to, position};
 use super::records::{self, Failures};
 use super::stages::{OTHERS, Stages};
-use super::tally::{Tally, listed};
+use super::tally::listed;
 use crate::condition::Wanted;
 use crate::delivery::{Roster, State};
 use crate::object::ObjectName;
 
 /// How long a restored rollout waits for the rest of the backup. A stage could pass with only some of its Targets.
 const AFTER_RESTORE: SignedDuration = SignedDuration::from_mins(5);
-/// How long connected agents have to answer at the end of a soak, before `maxSilent` excuses them.
-const FOR_ANSWERS: SignedDuration = SignedDuration::from_secs(10);
 /// How often to look for the end of a removal. A Target without a binding does not tell the Release.
 const DURING_REMOVAL: SignedDuration = SignedDuration::from_secs(10);
 /// How long the Targets of a first installation must stay the same before it starts. Bindings arrive one by one, and a stage
 /// without Targets would be skipped.
 const FOR_BINDINGS: SignedDuration = SignedDuration::from_secs(10);
 /// How to end the wait for a Target.
-const SKIP: &str = "`rollout skip` goes on without a Target";
+pub(super) const SKIP: &str = "`rollout skip` goes on without a Target";
 
 /// The next status of a rollout.
 #[derive(Clone, Debug, PartialEq)]
@@ -78,6 +76,7 @@ pub fn advance(
         now,
         state,
         batch: BTreeSet::new(),
+        late: BTreeSet::new(),
         empty_stages: Vec::new(),
         due: None,
     };
@@ -110,6 +109,8 @@ pub(super) struct Run<'a> {
     pub state: RolloutStatus,
     /// The Targets of the batches that this decision starts.
     pub batch: BTreeSet<&'a ObjectName>,
+    /// The Targets whose clusters have not even tried the revision within their deadline.
+    pub late: BTreeSet<&'a ObjectName>,
     pub now: Timestamp,
     empty_stages: Vec<String>,
     due: Option<Timestamp>,
@@ -149,7 +150,7 @@ impl<'a> Run<'a> {
             return Wanted::yes(
                 TYPE,
                 COMPLETE,
-                format!("Revision {} is the stable one", self.state.revision),
+                format!("Revision {} is the stable one{}", self.state.revision, self.latecomers()),
             );
         };
         self.count();
@@ -177,6 +178,19 @@ impl<'a> Run<'a> {
             self.state.records = stamped.filter(records::is_used).collect();
         }
         condition
+    }
+
+    /// Returns a sentence about the Targets that have missed their window.
+    fn latecomers(&self) -> String {
+        let with_window =
+            self.stages.list.iter().zip(self.members).filter(|(it, _)| it.window_of_clusters().is_some());
+        let lacks_it =
+            |it: &Position| matches!(it, Position::Absent(_) | Position::Open(State::Rendering, _));
+        let late = with_window.flat_map(|(_, members)| members.unfinished()).filter(|(_, it)| lacks_it(it));
+        match listed(late.map(|(name, _)| name)) {
+            names if names.is_empty() => names,
+            names => format!(". A later window brings it to {names}"),
+        }
     }
 
     /// A pause or a failure also stops the rest of a batch. Failed Targets keep trying, so that they can recover.
@@ -234,18 +248,37 @@ impl<'a> Run<'a> {
 
     pub(super) fn reopen(&mut self, at: usize) {
         self.records[at].phase = StagePhase::Started;
-        (self.state.soak_time, self.state.report_request_time) = (None, None);
+        (self.state.soak_time, self.state.soak_pause_time, self.state.report_request_time) =
+            (None, None, None);
     }
 
     /// Silent Targets do not matter here, because no later stage depends on them.
     fn at_once(&mut self) -> Flow {
         self.check_failures()?;
         let pending = (0..self.stages.list.len()).flat_map(|at| self.tally(at).pending);
-        let names = listed(pending.filter(|name| self.find(name) != Some(&Position::Unbound)));
-        if names.is_empty() {
+        let pending: Vec<_> = pending.filter(|name| self.find(name) != Some(&Position::Unbound)).collect();
+        if pending.is_empty() {
             return Ok(());
         }
-        self.waits(PROGRESSING, &format!("goes to all Targets at once, and waits for {names}; {SKIP}"))
+        self.waits(
+            PROGRESSING,
+            &format!("goes to all Targets at once, and waits for {}", self.awaited(&pending)),
+        )
+    }
+
+    /// Names the `pending` Targets, with the cause of one. A revision whose Pods have trouble must not be skipped past.
+    fn awaited(&self, pending: &[&ObjectName]) -> String {
+        let names = listed(pending.iter().copied());
+        let causes = pending.iter().filter_map(|name| match self.find(name)? {
+            Position::Open(State::Unhealthy(why), _) => Some((true, name, why)),
+            Position::Open(State::Waiting(why) | State::Degraded(why), _) => Some((false, name, why)),
+            _ => None,
+        });
+        match causes.min_by_key(|(is_own, ..)| !is_own) {
+            Some((true, name, why)) => format!("{names}. {name}: {why}"),
+            Some((false, name, why)) => format!("{names}; {SKIP}. {name}: {why}"),
+            None => format!("{names}; {SKIP}"),
+        }
     }
 
     /// `awaited` is the stage that has waited for its approval so far.
@@ -261,6 +294,7 @@ impl<'a> Run<'a> {
         }
         self.state.restore_time = None;
         self.check_failures()?;
+        self.watch_soak();
         self.unless_paused()?;
         self.await_targets()?;
         // The last stage that has passed is watched until the next one starts.
@@ -337,6 +371,10 @@ impl<'a> Run<'a> {
             }
             self.soak(at, &tally)?;
         }
+        if self.records[at].phase != StagePhase::Passed {
+            let count = self.members[at].without_health.len();
+            self.records[at].without_health = i32::try_from(count).ok().filter(|count| *count > 0);
+        }
         self.records[at].phase = StagePhase::Passed;
         Ok(())
     }
@@ -360,17 +398,17 @@ impl<'a> Run<'a> {
     fn start(&mut self, at: usize) -> Flow {
         self.check_approval(at)?;
         self.state.stage = Some(self.stages.name(at).to_owned());
-        (self.state.cursor, self.state.previous_cursor) = (None, None);
+        (self.state.cursor, self.state.previous_cursor, self.state.soak_repeats) = (None, None, None);
         self.reopen(at);
         Ok(())
     }
 
-    /// Returns the Targets that need a batch, by name. A suspended Target takes a place once.
+    /// Returns the Targets that need a batch, by name. An absent Target takes a place once.
     pub(super) fn queue(&self, at: usize) -> impl Iterator<Item = &'a ObjectName> {
         let members = &self.members[at];
         members.waiting.iter().filter(move |name| {
-            let is_suspended = members.open.contains(*name);
-            !(self.batch.contains(name) || is_suspended && self.is_behind_cursor(at, name))
+            let is_absent = members.open.contains(*name);
+            !(self.batch.contains(name) || is_absent && self.is_behind_cursor(at, name))
         })
     }
 
@@ -381,17 +419,12 @@ impl<'a> Run<'a> {
         loop {
             let pending = if is_current { self.check_silence(at)? } else { self.tally(at) }.pending;
             if !pending.is_empty() {
-                let mut what =
-                    format!("waits in stage {} for {}; {SKIP}", stage.name, listed(pending.iter().copied()));
+                let awaited = self.awaited(&pending.iter().copied().collect::<Vec<_>>());
+                let mut what = format!("waits in stage {} for {awaited}", stage.name);
                 if let Some(name) = pending.iter().find(|name| self.find(name) == Some(&Position::Unbound)) {
                     self.until(self.now, DURING_REMOVAL);
                     let _ = write!(what, ". {name} has lost its ReleaseBinding, and still has the Release");
                 }
-                let waiting = pending.iter().find_map(|name| match self.find(name)? {
-                    Position::Open(State::Waiting(why), _) => Some(format!(". {name}: {why}")),
-                    _ => None,
-                });
-                what.extend(waiting);
                 return self.waits(PROGRESSING, &what);
             }
             if self.queue(at).next().is_none() {
@@ -426,37 +459,5 @@ impl<'a> Run<'a> {
             self.state.batch_time = Some(Time(self.now));
             self.batch.extend(batch.into_iter().filter(|name| !self.members[at].open.contains(name)));
         }
-    }
-
-    /// Waits for the time of the soak, and then for reports from its end.
-    fn soak(&mut self, at: usize, tally: &Tally<'_>) -> Flow {
-        let stage = &self.stages.list[at];
-        let Some(soak) = stage.soak else { return Ok(()) };
-        let since = self.state.soak_time.get_or_insert(Time(self.now)).0;
-        if let Some(end) = self.until(since, soak) {
-            self.state.report_request_time = None;
-            self.records[at].phase = StagePhase::Started;
-            let what = format!("soaks in stage {} until {end}, unless you shorten its soak", stage.name);
-            return self.waits(SOAKING, &what);
-        }
-        if stage.gate == Gate::Rendered {
-            return Ok(());
-        }
-        let asked = self.state.report_request_time.get_or_insert(Time(self.now)).0;
-        let most = stage.max_silent.of(tally.total);
-        let earlier =
-            self.members[at].done.iter().take_while(|(time, _)| *time < Some(asked)).map(|it| &it.1);
-        let missing: Vec<_> = earlier.filter(|name| !self.skipped.contains(name)).take(most + 2).collect();
-        let is_excused = missing.len() + tally.silent.len() <= most
-            && (missing.len() < tally.done || self.is_proven_before(at));
-        if missing.is_empty() || is_excused && self.until(asked, FOR_ANSWERS).is_none() {
-            return Ok(());
-        }
-        let (first, others) = (missing[0], if missing.len() > 1 { " and others" } else { "" });
-        let what = format!(
-            "has soaked in stage {}, and waits for a report from {first}{others} that is not older than {asked}; {SKIP}",
-            stage.name
-        );
-        self.waits(SOAKING, &what)
     }
 }

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use crate::delivery::State;
+use crate::delivery::{Checks, Seen, State};
 use crate::object::ObjectName;
+use crate::target_report::Restarts;
 
 /// Where a Target is on its way through the gate of its stage.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -16,13 +17,13 @@ pub(crate) enum Position {
     Unbound,
     /// It waits for its batch. It was created at this time, in seconds since 1970.
     Waiting(i64),
-    /// It lacks the revision, and cannot take it.
-    Suspended,
+    /// It lacks the revision, and cannot take it now. With the predicate that says why.
+    Absent(&'static str),
     /// It was given the revision, and has not passed the gate. With the time since which it has been behind.
     Open(State, Option<Timestamp>),
     /// It has passed the gate. With the time that its report covers, if that shows the revision as healthy.
     Done(Option<Timestamp>),
-    /// It has passed the gate `Rendered`, although its report shows a problem.
+    /// It has passed the gate `Rendered`, although its report shows a problem that is no failure.
     DoneAnyway,
 }
 
@@ -36,6 +37,12 @@ pub(crate) struct Members {
     pub(super) open: BTreeSet<ObjectName>,
     /// The Targets that are done, the oldest report first.
     pub(super) done: BTreeSet<(Option<Timestamp>, ObjectName)>,
+    /// The open Targets whose clusters have not begun to install the revision.
+    pub(super) untried: BTreeSet<ObjectName>,
+    /// The Targets that are done, and do not report health.
+    pub(super) without_health: BTreeSet<ObjectName>,
+    /// The Targets on which the revision has crashed.
+    pub(super) restarts: BTreeMap<ObjectName, Restarts>,
 }
 
 impl Members {
@@ -47,15 +54,32 @@ impl Members {
             Some(_) => drop((self.waiting.remove(name), self.open.remove(name))),
             None => {}
         }
+        self.untried.remove(name);
+        self.without_health.remove(name);
+        self.restarts.remove(name);
         let Some(position) = position else { return };
         match position {
             Position::Done(time) => self.done.insert((time, name.clone())),
             Position::DoneAnyway => self.done.insert((None, name.clone())),
             Position::Waiting(_) => self.waiting.insert(name.clone()),
-            Position::Suspended => self.waiting.insert(name.clone()) && self.open.insert(name.clone()),
+            Position::Absent(_) => self.waiting.insert(name.clone()) && self.open.insert(name.clone()),
             Position::Unheard | Position::Unbound | Position::Open(..) => self.open.insert(name.clone()),
         };
         self.all.insert(name.clone(), position);
+    }
+
+    /// Adds what the report of a Target shows about the revision, until the Target is set again.
+    pub(crate) fn note(&mut self, name: &ObjectName, seen: &Seen) {
+        match self.all.get(name) {
+            Some(Position::Open(..)) if !seen.is_tried => drop(self.untried.insert(name.clone())),
+            Some(Position::Done(_) | Position::DoneAnyway)
+                if !seen.is_tried || seen.checks == Checks::Unreported =>
+            {
+                self.without_health.insert(name.clone());
+            }
+            _ => {}
+        }
+        self.restarts.extend(seen.restarts.clone().map(|it| (name.clone(), *it)));
     }
 
     /// Returns whether it has this Target.

@@ -22,6 +22,7 @@ pub(crate) mod members;
 mod pick;
 mod records;
 mod revision;
+mod soak;
 mod stages;
 mod stalls;
 mod tally;
@@ -41,4 +42,5 @@ pub use records::Failures;
 pub use revision::{
     CHANGE_CAUSE, CachedRevision, change_cause, find, id_in, id_of_spec, name, objects, unused,
 };
+pub(crate) use stages::Stage;
 pub use stages::{Stages, target_name};

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::names::{ROLLOUT_ANNOTATION, ROLLOUT_REQUEST_ANNOTATION};
 use solar_api::{self as api, RolloutPhase, RolloutStatus, StageRecord};
 
-use super::begin::{Request, may_skip_batches, withdrawal};
+use super::begin::{Request, may_skip_batches, was_stable, withdrawal};
 use super::revision;
 use super::stages::Stages;
+use super::window::Window;
 use crate::cache::Cache;
 use crate::layout;
 use crate::object::{Meta, ObjectName, annotation};
@@ -17,6 +19,7 @@ use crate::release::{CachedRelease, RELEASE};
 use crate::render_task::InstalledRelease;
 use crate::table::IndexKey;
 use crate::target::{CachedTarget, TARGET, newest_bootstrap};
+use crate::target_report::{Silence, standing};
 use crate::triggers::{Affected, add};
 
 /// The rollout of a Release.
@@ -59,6 +62,7 @@ pub fn durable(state: &RolloutStatus) -> String {
         next: None,
         batch_time: None,
         soak_time: None,
+        soak_pause_time: None,
         report_request_time: None,
         stall_time: None,
         awaits_approval: None,
@@ -143,9 +147,40 @@ impl CachedRollout {
         release: &ObjectName,
         target: &CachedTarget,
         has: Option<&ObjectName>,
+        now: Timestamp,
     ) -> Option<ObjectName> {
+        if let Some(window) = self.missed_window(cache, target, has) {
+            let report = cache.reports.get(&target.meta.name);
+            let is_silent =
+                report.is_some_and(|it| matches!(standing(it, target, now), Err(Silence::Since(_))));
+            if is_silent || window.opens(now).is_some() {
+                return has.cloned();
+            }
+        }
         let id = self.pick_id(cache.handed.get(release).map(AsRef::as_ref), target, has)?;
         Some(revision::name(release, id))
+    }
+
+    /// Returns the window in which `target` catches up, if it `has` an earlier revision than the stable one. An undo never
+    /// waits for a window.
+    pub(crate) fn missed_window(
+        &self,
+        cache: &Cache,
+        target: &CachedTarget,
+        has: Option<&ObjectName>,
+    ) -> Option<&Window> {
+        let (state, stages, has) = (self.state.as_ref()?, self.stages.as_ref().ok()?, has?);
+        let id = revision::id_in(&has.name);
+        let is_late = match state.phase {
+            RolloutPhase::Staged => false,
+            RolloutPhase::AtOnce => was_stable(state, id),
+            RolloutPhase::Complete => true,
+        };
+        if !is_late || id == state.revision || withdrawal(state, id).is_some() {
+            return None;
+        }
+        revision::find(cache, has)?;
+        stages.list[stages.of(&target.labels)].window_of_clusters()
     }
 
     /// Returns the time from which the soak wants a report from `target`.
@@ -158,10 +193,9 @@ impl CachedRollout {
     /// Returns all that the Targets act on.
     fn orders(&self) -> Option<impl PartialEq + use<'_>> {
         let state = self.state.as_ref()?;
-        let is_staged = state.phase == RolloutPhase::Staged;
         Some((
             &state.revision,
-            is_staged,
+            state.phase,
             &state.stable,
             state.unproven,
             &state.withdrawn,
@@ -223,7 +257,11 @@ pub(crate) fn wake_passed(
             let is_asked =
                 new.report_request(target).is_some_and(|time| Some(time) != old.report_request(target));
             let is_proven = |it: &CachedRollout| it.state.as_ref().is_some_and(|state| !state.unproven);
-            picked == old.pick_id(handed, target, has) && !is_asked && is_proven(old) == is_proven(new)
+            let is_late = |it: &CachedRollout| it.missed_window(cache, target, has).is_some();
+            picked == old.pick_id(handed, target, has)
+                && !is_asked
+                && is_late(old) == is_late(new)
+                && is_proven(old) == is_proven(new)
         });
         if !is_same {
             add(to, TARGET, &target.meta.name);

@@ -45,6 +45,11 @@ pub fn target_name(text: &str, namespace: &str) -> ObjectName {
 }
 
 impl Stage {
+    /// Returns the window in which its clusters change. With `gate: Rendered`, it only says when their charts do.
+    pub fn window_of_clusters(&self) -> Option<&Window> {
+        self.window.as_ref().filter(|_| self.gate == api::Gate::Installed)
+    }
+
     fn parse(stage: &api::Stage, gate: api::Gate) -> Result<Self, String> {
         let share = |field: &str, value: &Option<IntOrString>, default| match value {
             None => Ok(default),

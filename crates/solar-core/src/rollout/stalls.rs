@@ -1,5 +1,6 @@
 //! What stalls a rollout: too many failed or silent Targets, or too few Targets.
 
+use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::conditions::rolled_out::{BUDGET_EXCEEDED, TOO_FEW_TARGETS};
 use solar_api::{RolloutPhase, StagePhase};
@@ -10,6 +11,7 @@ use super::members::Position;
 use super::pick::position;
 use super::stages::{OTHERS, target_name};
 use super::tally::{Tally, listed};
+use crate::delivery::State;
 use crate::object::ObjectName;
 
 impl<'a> Run<'a> {
@@ -21,21 +23,33 @@ impl<'a> Run<'a> {
         self.waits(BUDGET_EXCEEDED, &format!("has stopped in stage {}, because {why}", self.stages.name(at)))
     }
 
-    /// Stalls if the failures of any stage exceed its budget. Withdraws the revision after `undoAfter`, if its own failures do.
+    /// Stalls if the failures of any stage exceed its budget. Withdraws the revision once its own failures have done so for
+    /// `undoAfter` in all.
     pub(super) fn check_failures(&mut self) -> Flow {
         self.update_failures();
         let since = self.state.stall_time.take().map_or(self.now, |time| time.0);
+        let before = SignedDuration::from_secs(self.state.stalled_seconds.unwrap_or_default());
         let tallies: Vec<_> = (0..self.stages.list.len()).map(|at| self.tally(at)).collect();
         for (at, tally) in tallies.iter().enumerate() {
             let failed: Vec<_> = tally.failed.iter().collect();
             let is_all = tally.stopped.is_empty();
             let Some((fails, cause)) = self.beyond_budget(at, tally, &failed, is_all) else { continue };
             self.state.stall_time = Some(Time(since));
-            let mut remedy = "correct the Release, or run `rollout undo` or `rollout skip`".to_owned();
+            // Only another Target can show that the cluster is the cause.
+            let is_everywhere = tally.done == 0 && !self.is_proven_before(at);
+            let fails_now = |name: &&ObjectName| {
+                let position = self.find(name);
+                matches!(
+                    position,
+                    Some(Position::Open(State::Failed(_) | State::Unhealthy(_), _) | Position::Done(_))
+                )
+            };
+            let skip = if is_everywhere && failed.iter().any(fails_now) { "" } else { " or `rollout skip`" };
+            let mut remedy = format!("correct the Release, or run `rollout undo`{skip}");
             if let Some(delay) = self.stages.undo_after.filter(|_| self.state.phase == RolloutPhase::Staged) {
                 // After a restart, the Targets may have recovered.
                 let is_known = failed.iter().any(|name| self.find(name) != Some(&Position::Unheard));
-                match self.until(since, delay) {
+                match self.until(since, delay.saturating_sub(before)) {
                     Some(end) => remedy = format!("{remedy}. It is withdrawn at {end}"),
                     None if is_known => {
                         let (revision, cause) = (self.state.revision.clone(), format!("It {fails}. {cause}"));
@@ -45,6 +59,10 @@ impl<'a> Run<'a> {
                 }
             }
             return self.stall(at, &format!("it {fails}: {remedy}. {cause}"));
+        }
+        let stalled = self.now.duration_since(since).as_secs();
+        if stalled > 0 && self.state.phase == RolloutPhase::Staged {
+            self.state.stalled_seconds = Some(before.as_secs().saturating_add(stalled));
         }
         for (at, tally) in tallies.iter().enumerate().filter(|(_, tally)| !tally.stopped.is_empty()) {
             let all: Vec<_> = tally.stopped.iter().copied().chain(&tally.failed).collect();

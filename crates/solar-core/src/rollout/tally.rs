@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
-use solar_api::{Gate, StagePhase, StageStatus};
+use solar_api::{Gate, RolloutPhase, StagePhase, StageStatus};
 
 use super::advance::Run;
 use super::members::Position;
@@ -79,7 +79,10 @@ impl<'a> Run<'a> {
         for (stage, members) in stages.list.iter().zip(self.members) {
             for (name, position) in members.unfinished() {
                 let Position::Open(state, since) = position else { continue };
-                let waits = matches!(state, State::Waiting(_) | State::Stopped(_) | State::Obstructed(_));
+                let waits = matches!(
+                    state,
+                    State::Waiting(_) | State::Stopped(_) | State::Obstructed(_) | State::Degraded(_)
+                );
                 if waits {
                     self.failures.waits.insert(name.clone(), None);
                 }
@@ -101,10 +104,24 @@ impl<'a> Run<'a> {
                         false
                     }
                     _ if waits || silence(state).is_some() => false,
-                    _ => since.zip(stage.deadline).is_some_and(|limit| is_overdue(self, limit)),
+                    _ if !since.zip(stage.deadline).is_some_and(|limit| is_overdue(self, limit)) => false,
+                    _ if members.untried.contains(name) => {
+                        self.late.insert(name);
+                        false
+                    }
+                    _ => true,
                 };
                 if has_failed && !failures.contains_key(name) {
                     failures.insert(name.clone(), stage.name.clone());
+                }
+            }
+            let Some(soak) = stage.soak.filter(|_| self.state.phase == RolloutPhase::Staged) else {
+                continue;
+            };
+            for (name, restarts) in members.restarts.iter().filter(|(_, it)| it.are_too_many(soak)) {
+                // It has recovered once it has lasted for a whole soak.
+                if self.until(restarts.last(), soak).is_some() {
+                    failures.entry(name.clone()).or_insert_with(|| stage.name.clone());
                 }
             }
         }
@@ -124,14 +141,26 @@ impl<'a> Run<'a> {
     }
 
     /// Returns a sentence about a Target that counts as failed.
-    pub(super) fn why_failed(&self, name: &ObjectName) -> &'a str {
+    pub(super) fn why_failed(&self, name: &ObjectName) -> String {
         let has_deadline = |at: usize| self.stages.list[at].deadline.is_some();
         let stage = self.members.iter().position(|members| members.all.contains_key(name));
+        let restarts = stage.and_then(|at| self.members[at].restarts.get(name));
         match self.find(name) {
             Some(Position::Open(
-                State::Failed(why) | State::Blocked(why) | State::Stopped(why) | State::Obstructed(why),
+                State::Failed(why)
+                | State::Blocked(why)
+                | State::Stopped(why)
+                | State::Obstructed(why)
+                | State::Unhealthy(why)
+                | State::Degraded(why),
                 _,
             )) => why,
+            Some(_) if self.late.contains(name) => {
+                "It has not begun to install the revision within the deadline of the stage"
+            }
+            Some(_) if let Some(restarts) = restarts => {
+                return format!("On the cluster, {}", restarts.describe());
+            }
             Some(Position::Open(State::Rendering | State::Installing, _))
                 if stage.is_some_and(has_deadline) =>
             {
@@ -140,6 +169,7 @@ impl<'a> Run<'a> {
             Some(_) => "It has failed, and has not reported this revision as healthy since",
             None => "It has failed, and has left the rollout since",
         }
+        .to_owned()
     }
 
     /// Counts the Targets of the stage at `at`. Visits only the unfinished and the skipped ones.
@@ -153,21 +183,30 @@ impl<'a> Run<'a> {
             counts(name) && (is_here || self.stages.named(stage) == at)
         });
         tally.failed = failed.map(|(name, _)| name.clone()).collect();
+        tally.done -= tally.failed.iter().filter(|name| members.is_done(name)).count();
+        let mut degraded = Vec::new();
         let began = self.state.batch_time.as_ref().map_or(self.now, |time| time.0);
         let is_settled = self.now.duration_since(began) >= STALE_FAILURE;
         let batch = self.batch.iter().filter_map(|name| members.all.get_key_value(*name));
         for (name, position) in members.unfinished().chain(batch) {
             match position {
                 _ if !counts(name) || tally.failed.binary_search(name).is_ok() => {}
-                Position::Suspended if self.is_behind_cursor(at, name) => {
-                    tally.silent.push((name, "is suspended"));
-                }
-                Position::Suspended => {}
+                Position::Absent(why) if self.is_behind_cursor(at, name) => tally.silent.push((name, why)),
+                Position::Absent(_) => {}
+                Position::Open(State::Degraded(_), _) => degraded.push(name),
+                Position::Open(..) if self.late.contains(name) => tally.stopped.push(name),
                 Position::Open(State::Obstructed(_), _) => tally.stopped.push(name),
                 Position::Open(State::Stopped(_), _) if is_settled => tally.stopped.push(name),
                 Position::Open(state, _) if let Some(why) = silence(state) => tally.silent.push((name, why)),
                 _ => drop(tally.pending.insert(name)),
             }
+        }
+        // In a large stage, some node always fails. Beyond the budget, the stage waits for them.
+        let troubled = degraded.len() + tally.stopped.len() + tally.failed.len();
+        if tally.done > 0 && troubled <= self.stages.list[at].max_failed.of(tally.total) {
+            tally.stopped.extend(degraded);
+        } else {
+            tally.pending.extend(degraded);
         }
         tally
     }

@@ -6,7 +6,7 @@ use solar_api::RolloutStatus;
 
 use super::members::{Members, Position};
 use super::*;
-use crate::delivery::{Roster, State};
+use crate::delivery::{Checks, Roster, Seen, State};
 use crate::object::ObjectName;
 
 /// The stages `canary` and `rest`, with these further fields.
@@ -32,7 +32,8 @@ fn open(stages: &Stages) -> RolloutStatus {
 }
 
 /// Returns the Targets `a`, `b`, … of both stages, from a letter for each: waiting, pending, blocked, failed, silent,
-/// unbound, suspended (z), not heard of (?), done, done by an old report, rendered (r), rendered and failing (x), or `-` for none.
+/// unbound, suspended (z), not heard of (?), done, done by an old report, rendered (r), rendered with a problem (x),
+/// unhealthy (h), degraded (g), or `-` for none.
 fn roster(fleet: &str, now: Timestamp) -> Roster {
     let letters = fleet.split(' ').enumerate().flat_map(|(stage, it)| it.chars().map(move |it| (stage, it)));
     let mut roster = Roster::default();
@@ -47,7 +48,9 @@ fn roster(fleet: &str, now: Timestamp) -> Roster {
             'f' => open(State::Failed("why".into())),
             's' => open(State::Rendered),
             'u' => Position::Unbound,
-            'z' => Position::Suspended,
+            'z' => Position::Absent("is suspended"),
+            'h' => open(State::Unhealthy("a crash".into())),
+            'g' => open(State::Degraded("a node".into())),
             '?' => Position::Unheard,
             'd' => Position::Done(Some(now)),
             'r' => Position::Done(None),
@@ -144,6 +147,127 @@ fn a_soak_starts_again_after_a_failure_but_not_after_a_flap_and_ends_with_a_repo
     );
     let rendered = plain(json!({ "soak": "100s", "gate": "Rendered" }), json!({}));
     check(&rendered, &[(1, "o w", "Soaking canary"), (101, "o w", "Progressing rest +b")]);
+}
+
+#[test]
+fn missing_pods_pause_a_soak_and_a_lost_node_never_withdraws() {
+    let stages = stages(json!({ "soak": "100s", "deadline": "1m" }), json!({}), json!({ "undoAfter": "1s" }));
+    for (trouble, recovery) in [("g w", 9_000), ("h w", 50)] {
+        check(
+            &stages,
+            &[
+                (0, "d w", "Soaking canary"),
+                (40, trouble, "Progressing canary"),
+                (recovery - 1, trouble, "Progressing canary"),
+                (recovery, "d w", "Soaking canary"),
+                (recovery + 59, "d w", "Soaking canary"),
+                (recovery + 60, "d w", "Progressing rest +b"),
+            ],
+        );
+    }
+    let lenient = plain(json!({ "maxFailed": 1 }), json!({}));
+    check(&lenient, &[(0, "gg w", "Progressing canary"), (1, "dg w", "Progressing rest +c")]);
+    check(&lenient, &[(0, "g w", "Progressing canary")]);
+}
+
+/// Decides for a canary `a` whose report shows this. Returns the reason and the message.
+fn seeing(stages: &Stages, state: &mut RolloutStatus, second: i64, fleet: &str, seen: &Seen) -> String {
+    let mut roster = roster(fleet, at(second));
+    roster.stages[0].note(&ObjectName::new("n", "a"), seen);
+    let decision = advance(stages, state.clone(), &roster, &mut Failures::default(), at(second));
+    *state = decision.state.unwrap();
+    format!("{} {}", decision.condition.reason, decision.condition.message)
+}
+
+#[test]
+fn a_crash_begins_a_soak_again_at_most_twice_and_the_third_of_one_container_fails() {
+    let stages = plain(json!({ "soak": "100s" }), json!({}));
+    let until = |second| format!("until {}", at(second));
+    let stories: [&[(i64, &[i64], String)]; 3] = [
+        &[
+            (90, &[90], until(190)),
+            (180, &[90, 180], "has crashed twice (OOMKilled)".into()),
+            (270, &[90, 180, 270], "or run `rollout undo`. n/a: On the cluster, the container".into()),
+            (369, &[90, 180, 270], "BudgetExceeded".into()),
+            (370, &[90, 180, 270], until(470)),
+        ],
+        &[
+            (50, &[50], until(150)),
+            (90, &[90], until(190)),
+            (180, &[180], until(190)),
+            (190, &[180], "stage rest".into()),
+        ],
+        &[(50, &[50], until(150)), (55, &[55], until(150)), (140, &[140], until(240))],
+    ];
+    for story in stories {
+        let mut state = check(&stages, &[(0, "d w", "Soaking canary")]);
+        for (second, times, expected) in story {
+            let restarts = solar_api::Restarts {
+                container: "c".into(),
+                reason: "OOMKilled".into(),
+                times: times.to_vec(),
+            };
+            let restarts = crate::target_report::Restarts::of(&restarts).map(Box::new);
+            let said = seeing(
+                &stages,
+                &mut state,
+                *second,
+                "d w",
+                &Seen { is_tried: true, restarts, ..Seen::default() },
+            );
+            assert!(said.contains(expected), "{second}: {said}");
+        }
+    }
+}
+
+#[test]
+fn the_cause_is_named_at_once_and_a_crashing_canary_is_not_offered_for_a_skip() {
+    let (stages, seen) = (plain(json!({}), json!({})), Seen { is_tried: true, ..Seen::default() });
+    for (fleet, cause, offers_skip) in [
+        ("h w", "n/a: a crash", false),
+        ("f w", "n/a: why", false),
+        ("fd w", "n/a: why", true),
+        ("g w", "n/a: a node", true),
+    ] {
+        let said = seeing(&stages, &mut open(&stages), 1, fleet, &seen);
+        assert!(said.ends_with(cause) && said.contains("rollout skip") == offers_skip, "{fleet}: {said}");
+    }
+}
+
+#[test]
+fn a_missed_deadline_only_withdraws_a_revision_that_the_cluster_has_tried() {
+    let stages = stages(json!({ "deadline": "1m" }), json!({}), json!({ "undoAfter": "1m" }));
+    for (is_tried, expected) in [(true, "Withdrawn"), (false, "BudgetExceeded")] {
+        let (mut state, seen) = (open(&stages), Seen { is_tried, ..Seen::default() });
+        let said = [0, 60, 120].map(|second| seeing(&stages, &mut state, second, "p w", &seen));
+        assert!(said[1].starts_with("BudgetExceeded") && said[2].starts_with(expected), "{said:?}");
+    }
+}
+
+#[test]
+fn a_stage_that_passes_without_health_says_so() {
+    let stages = plain(json!({}), json!({}));
+    for (checks, expected) in
+        [(Checks::Unreported, Some(1)), (Checks::Nothing, None), (Checks::Workloads, None)]
+    {
+        let mut state = open(&stages);
+        seeing(&stages, &mut state, 1, "d w", &Seen { is_tried: true, checks, restarts: None });
+        assert_eq!(state.records[0].without_health, expected);
+    }
+}
+
+#[test]
+fn stalls_add_up_to_undo_after() {
+    check(
+        &stages(json!({ "soak": "1h" }), json!({}), json!({ "undoAfter": "1m" })),
+        &[
+            (0, "f w", "BudgetExceeded"),
+            (40, "d w", "Soaking canary"),
+            (100, "f w", "BudgetExceeded canary"),
+            (119, "f w", "BudgetExceeded canary"),
+            (120, "f w", "Withdrawn"),
+        ],
+    );
 }
 
 #[test]

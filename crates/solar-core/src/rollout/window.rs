@@ -71,7 +71,7 @@ impl Window {
     }
 
     /// Returns when it opens next, or `None` if it is open.
-    pub(super) fn opens(&self, now: Timestamp) -> Option<Timestamp> {
+    pub(crate) fn opens(&self, now: Timestamp) -> Option<Timestamp> {
         if self.contains(now) {
             return None;
         }

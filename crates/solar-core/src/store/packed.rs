@@ -301,9 +301,10 @@ pack_fields! {
     api::RolloutStatus {
         phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
         report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,
-        withdrawn, withdrawn_versions, passed, last_request, revisions, without_health, unproven, next
+        withdrawn, withdrawn_versions, passed, last_request, revisions, without_health, unproven, next, soak_pause_time,
+        soak_repeats, stalled_seconds
     }
-    api::StageRecord { name, phase, targets, failed, start_time, pass_time }
+    api::StageRecord { name, phase, targets, failed, start_time, pass_time, without_health }
     api::Withdrawal { revision, to, cause, blame }
     api::Blame { version, settings }
     api::PassedStages { revision, stages }

@@ -20,12 +20,12 @@ use super::status::is_about_one;
 use super::unaccepted::Standing;
 use super::view::View;
 use crate::condition::{self, Status, Wanted};
-use crate::delivery::{Contact, Delivery, Evidence, Facts, Pushed, State};
+use crate::delivery::{Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
 use crate::retry;
 use crate::table::IndexKey;
-use crate::target_report::{self, Chart, Health, Silence, last_observation, standing};
+use crate::target_report::{self, Chart, Silence, Trouble, TroubleKind, last_observation, standing};
 
 /// The report of a Target, beside its charts.
 pub(super) struct Comparison<'a> {
@@ -58,10 +58,13 @@ impl<'a> Comparison<'a> {
             None if has_hidden_report(view) => Contact::Lost(Silence::Forbidden),
             None => Contact::None,
         };
-        let digest = owned.pushed_and_pending().0.and_then(|task| task.status.get().digest);
+        let last = owned.pushed_and_pending().0.map(|task| task.status.get());
+        let pushed_at = last.as_ref().and_then(push_time);
+        let digest = last.and_then(|status| status.digest);
         let evidence = report.and_then(|it| last_observation(it, view.target).ok()).map(|report| Evidence {
             report,
             bootstrap: digest.as_deref().and_then(PayloadHash::of_digest),
+            pushed_at,
             has_chart: digest.is_some() || view.target.status.get().chart_url.is_some(),
             now: view.now,
         });
@@ -134,7 +137,7 @@ impl<'a> Comparison<'a> {
             is_pushed: self.pushed.contains_key(release),
             since,
             contact: self.contact,
-            has_health: false,
+            seen: Seen::default(),
             report: view.cache.reports.get(view.name()).map(|report| report.version),
             baseline: self.releases.baselines.get(release).cloned().unwrap_or_default(),
         };
@@ -143,9 +146,8 @@ impl<'a> Comparison<'a> {
             let (name, content) = (&bound.release.meta.name, bound.release.content.id(&bound.version));
             let standstill = standstill_of(name);
             let facts = self.facts(bound, standstill.as_ref());
-            let has_health = facts.chart.is_some_and(|chart| chart.health != Health::Unreported);
             let delivery = delivery(name, Some(content.into()), State::of(facts));
-            deliveries.insert(name, Delivery { has_health, ..delivery });
+            deliveries.insert(name, Delivery { seen: Seen::of(facts), ..delivery });
         }
         let answers: BTreeMap<_, _> =
             self.releases.acceptances.iter().map(|it| (&it.binding, &it.accepted.message)).collect();
@@ -174,7 +176,8 @@ impl<'a> Comparison<'a> {
         let Some(evidence) = self.evidence else {
             return (self.contact == Contact::Lost(Silence::Forbidden)).then_some(retry::LONGEST);
         };
-        evidence.report.releases.iter().filter_map(|chart| evidence.patience(chart)).min()
+        let unhealthy = evidence.report.releases.iter().filter(|chart| chart.is_unhealthy());
+        unhealthy.filter_map(|chart| chart.trouble().filter(counts_in_time)?.patience(evidence.now)).min()
     }
 
     /// Returns which of the Target's old charts the cluster may still need.
@@ -199,6 +202,9 @@ impl<'a> Comparison<'a> {
         let accepted: BTreeMap<_, _> =
             self.releases.accepted.iter().map(|it| (it.unique_name(), it)).collect();
         let (mut current, mut earlier) = (Vec::from_iter(evidence.obstacle()), Vec::new());
+        if evidence.has_missed_push() && evidence.report.version > 0 {
+            earlier.push(evidence.report.bootstrap.describe_problem("An earlier bootstrap chart"));
+        }
         for chart in evidence.report.releases.iter().filter(|chart| chart.state.is_problem()) {
             match accepted.get(&*chart.name).map(|bound| &bound.release.meta.name) {
                 Some(name) if evidence.of_chart(chart, self.pushed.get(name).copied()).is_problem() => {
@@ -216,11 +222,12 @@ impl<'a> Comparison<'a> {
         (current, earlier)
     }
 
-    /// Returns a sentence for each release whose current chart has been unhealthy for too long.
+    /// Returns a sentence for each release whose current chart has been unhealthy or degraded for too long.
     fn unhealthy(&self, evidence: Evidence<'_>) -> Vec<String> {
         let describe = |bound: &BoundRelease| {
             let Facts { chart, pushed, .. } = self.facts(bound, None);
-            let chart = chart.filter(|chart| chart.is_unhealthy() && evidence.patience(chart).is_none())?;
+            let has_lasted = |it: Trouble| counts_in_time(&it) && it.has_lasted(evidence.now);
+            let chart = chart.filter(|chart| chart.trouble().is_some_and(has_lasted))?;
             (evidence.of_chart(chart, pushed) == ChartState::Installed)
                 .then(|| chart.describe_problem(&format!("Release {}", bound.release.meta.name)))
         };
@@ -290,12 +297,26 @@ impl<'a> Comparison<'a> {
             ))
         });
         let unhealthy = || {
-            let mut accepted = self.releases.accepted.iter();
-            let bound = accepted.find(|it| matches!(State::of(self.facts(it, None)), State::Unhealthy(_)))?;
-            Some(format!("Release {} waits for its Pods", bound.release.meta.name))
+            self.releases.accepted.iter().find_map(|bound| {
+                let facts = self.facts(bound, None);
+                let chart =
+                    facts.chart.filter(|chart| chart.trouble().is_some() && Seen::of(facts).is_tried)?;
+                let why = chart.message.as_ref().map(|message| format!(" ({message})")).unwrap_or_default();
+                Some(format!("Release {} waits for its Pods{why}", bound.release.meta.name))
+            })
         };
         waiting.or_else(unhealthy).unwrap_or_else(|| "installs or removes Releases".to_owned())
     }
+}
+
+/// Returns whether a trouble makes its Target unhealthy once it has lasted.
+fn counts_in_time(trouble: &Trouble) -> bool {
+    matches!(trouble.kind, TroubleKind::Failing | TroubleKind::Degraded)
+}
+
+/// Returns when a task has pushed its chart.
+pub(super) fn push_time(status: &api::RenderTaskStatus) -> Option<Timestamp> {
+    condition::find(&status.conditions, JOB_SUCCEEDED).map(|it| it.last_transition_time.0)
 }
 
 /// Returns the accepted releases whose current content is in the last pushed bootstrap chart.
@@ -320,7 +341,7 @@ fn pushed<'a>(view: &View<'_>, owned: &Owned, parts: Parts<'a>) -> BTreeMap<&'a 
         // A revision names its content, even if the Target cannot render it again, as with a newer template.
         let own_task = rendered.get(&(bound.unique_name(), &entry.digest)).copied();
         let status = own_task.or(revision.map(|_| task)).filter(|_| is_current)?.status.get();
-        let since = condition::find(&status.conditions, JOB_SUCCEEDED).map(|it| it.last_transition_time.0);
+        let since = push_time(&status);
         Some((
             name,
             Pushed { digest: PayloadHash::of_digest(&entry.digest)?, since, takes_values: values.is_some() },

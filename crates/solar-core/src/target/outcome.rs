@@ -169,6 +169,15 @@ pub(super) fn each<'a>(
         if let Some(left) = patience {
             timers.add(Missing::Chart(release.clone()), left);
         }
+        let (stages, has) = (
+            view.cache.releases.get(release).and_then(|it| it.rollout.as_ref()),
+            last.and_then(|it| it.revision.as_deref()),
+        );
+        if let Some(opens) =
+            stages.and_then(|it| it.missed_window(view.cache, view.target, has)?.opens(view.now))
+        {
+            timers.wake_after(opens.duration_since(view.now).unsigned_abs());
+        }
         let outcome = of(Facts {
             obstacle: (workloads.held_back.get(release).map(held_back))
                 .or_else(|| charts.lacking.get(release).cloned())

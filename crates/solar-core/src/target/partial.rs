@@ -5,20 +5,20 @@
 
 use jiff::Timestamp;
 use solar_api::conditions::bootstrap_ready;
-use solar_api::conditions::render_task::JOB_SUCCEEDED;
 
 use super::cached::CachedTarget;
 use super::decide::deliveries;
+use super::installed::push_time;
 use crate::cache::Cache;
 use crate::condition;
-use crate::delivery::{Delivery, Evidence, Facts, Pushed, State};
+use crate::delivery::{Delivery, Evidence, Facts, Pushed, Seen, State};
 use crate::hash::PayloadHash;
 use crate::layout;
 use crate::release::CachedRelease;
 use crate::render_task::CachedRenderTask;
 use crate::rollout::id_in;
 use crate::table::IndexKey;
-use crate::target_report::{Health, last_observation};
+use crate::target_report::last_observation;
 
 /// Like [`deliveries`], for a cache that may lack objects. The last bootstrap chart counts as current if the status says
 /// so, except for the Releases that it holds.
@@ -61,22 +61,27 @@ fn as_pushed(
     };
     let pushed = Pushed {
         digest: PayloadHash::of_digest(&entry.digest)?,
-        since: condition::find(&status.conditions, JOB_SUCCEEDED).map(|it| it.last_transition_time.0),
+        since: push_time(&status),
         takes_values: entry.target_values.is_some(),
     };
     let report = cache.reports.get(name).and_then(|report| last_observation(report, target).ok());
     let digest = status.digest.as_deref().and_then(PayloadHash::of_digest);
-    let evidence = report.map(|report| Evidence { report, bootstrap: digest, has_chart: true, now });
-    let chart = report.and_then(|report| report.releases.iter().find(|chart| chart.name == installed.name));
-    let state = State::of(Facts {
-        pushed: Some(pushed),
-        standstill: None,
-        contact: delivery.contact,
-        evidence,
-        chart,
+    let evidence = report.map(|report| Evidence {
+        report,
+        bootstrap: digest,
+        pushed_at: pushed.since,
+        has_chart: true,
+        now,
     });
-    let has_health = chart.is_some_and(|chart| chart.health != Health::Unreported);
-    Some(Delivery { content, state, is_pushed: true, has_health, ..delivery.clone() })
+    let chart = report.and_then(|report| report.releases.iter().find(|chart| chart.name == installed.name));
+    let facts = Facts { pushed: Some(pushed), standstill: None, contact: delivery.contact, evidence, chart };
+    Some(Delivery {
+        content,
+        state: State::of(facts),
+        is_pushed: true,
+        seen: Seen::of(facts),
+        ..delivery.clone()
+    })
 }
 
 /// Returns whether the chart with `tag` has the content of a Release without stages. A Target stays ready until it takes up

@@ -225,7 +225,7 @@ fn pick(
     let release = &bound.meta.name;
     let path = repository(view, release);
     let has = record.entries().iter().find(|it| *it.repository == path).and_then(|it| it.revision.as_deref());
-    let name = of.pick(view.cache, release, view.target, has);
+    let name = of.pick(view.cache, release, view.target, has, view.now);
     let baseline = baseline::of(view, record, bound, name.as_ref());
     let awaits_stages = baseline.awaits_stages;
     if baseline != Baseline::default() {

@@ -7,6 +7,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use solar_api::{self as api, ChartState};
 
+use super::health::{Health, Restarts, Trouble, TroubleKind};
 use super::token::{TOKEN_ANNOTATION, Validity};
 use crate::actor::ActorKind;
 use crate::escape;
@@ -62,6 +63,8 @@ pub struct Observation {
     pub follows: Option<Box<str>>,
     /// The installed bootstrap version.
     pub version: i64,
+    /// Whether the reporter may not read Pods.
+    pub without_pods: bool,
     /// The bootstrap chart.
     pub bootstrap: Chart,
     /// The release charts.
@@ -89,34 +92,34 @@ pub struct Chart {
     pub version: Option<Arc<str>>,
     /// The version of its application.
     pub app_version: Option<Arc<str>>,
-    /// The health of the workloads of the installed chart.
+    /// Whether others have changed its objects.
+    pub has_drifted: bool,
+    /// The health of its workloads.
     pub health: Health,
-    /// The cause of a problem, or the unhealthy object.
+    /// The last crashes of the installed chart.
+    pub restarts: Option<Box<Restarts>>,
+    /// The cause of a problem, the unhealthy object, or what has drifted.
     pub message: Option<Box<str>>,
 }
 
-/// The health of the workloads of a chart.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Health {
-    /// The reporter cannot read them, or the chart is not installed.
-    Unreported,
-    /// They have enough available Pods.
-    Healthy,
-    /// One of them has been unhealthy since then. From the arrival of the report on, this is a time of the controller.
-    Unhealthy(Timestamp),
-}
-
 impl Chart {
-    fn of(chart: &api::ReportedChart, observed_at: Timestamp, messages_left: &mut usize) -> Self {
+    /// Returns the message that is shown for `chart`.
+    pub fn message_of(chart: &api::ReportedChart) -> Option<&str> {
+        let trouble = chart.health.as_ref().filter(|it| it.state != api::HealthState::Healthy);
+        match trouble.filter(|_| !chart.state.is_problem()) {
+            Some(trouble) => trouble.message.as_deref(),
+            None => chart.message.as_deref(),
+        }
+    }
+
+    fn of(chart: &api::ReportedChart, health: Health, messages_left: &mut usize) -> Self {
         let digest = |digest: &Option<String>| PayloadHash::of_digest(digest.as_deref()?);
-        let (health, message) = match chart.health.as_ref().filter(|_| chart.state == ChartState::Installed) {
-            None => (Health::Unreported, chart.message.as_deref().filter(|_| chart.state.is_problem())),
-            Some(health) if health.state == api::HealthState::Healthy => (Health::Healthy, None),
-            Some(health) => {
-                let since = health.since.as_ref().map_or(observed_at, |since| since.0.min(observed_at));
-                (Health::Unhealthy(since), health.message.as_deref())
-            }
-        };
+        let (is_installed, is_troubled) =
+            (chart.state == ChartState::Installed, matches!(health, Health::Unhealthy(_)));
+        let health = if is_installed || is_troubled { health } else { Health::Unreported };
+        let restarts =
+            chart.health.as_ref().filter(|_| is_installed).and_then(|it| Restarts::of(it.restarts.as_ref()?));
+        let message = Self::message_of(chart).filter(|_| is_troubled || chart.state.is_problem());
         let message = message.filter(|_| *messages_left > 0);
         *messages_left -= usize::from(message.is_some());
         Self {
@@ -129,7 +132,9 @@ impl Chart {
             waits_for: chart.waits_for.as_deref().map(|name| escape::line(name).into()),
             version: chart.chart_version.as_deref().map(|version| escape::line(version).into()),
             app_version: chart.app_version.as_deref().map(|version| escape::line(version).into()),
+            has_drifted: chart.has_drifted,
             health,
+            restarts: restarts.map(Box::new),
             message: message.map(|message| escape::line(message).into()),
         }
     }
@@ -141,7 +146,12 @@ impl Chart {
 
     /// Returns whether it is installed, and has an unhealthy workload.
     pub fn is_unhealthy(&self) -> bool {
-        matches!(self.health, Health::Unhealthy(_))
+        self.state == ChartState::Installed && self.trouble().is_some()
+    }
+
+    /// Returns the trouble of its Pods, in any state.
+    pub fn trouble(&self) -> Option<Trouble> {
+        if let Health::Unhealthy(trouble) = self.health { Some(trouble) } else { None }
     }
 
     /// Returns a sentence about its problem, with `what` as the subject.
@@ -150,8 +160,13 @@ impl Chart {
             ChartState::Suspended => "is suspended",
             ChartState::Edited => "was edited",
             ChartState::FetchFailed => "cannot be fetched",
-            ChartState::Installed => "is unhealthy",
-            _ => "fails",
+            ChartState::Failed => "fails",
+            ChartState::Installed | ChartState::Installing => match self.trouble().map(|it| it.kind) {
+                Some(TroubleKind::Starting) => "is not ready",
+                Some(TroubleKind::NotUpdated) => "is not updated",
+                Some(TroubleKind::Degraded) => "is degraded",
+                Some(TroubleKind::Failing) | None => "is unhealthy",
+            },
         };
         let why = self.message.as_ref().map(|message| format!(": {message}")).unwrap_or_default();
         let remedy = if trips_over_digest(&why) { DIGEST_REMEDY } else { "" };
@@ -177,7 +192,11 @@ impl Observation {
     /// Returns the content of a report, or `None` if it is empty.
     pub fn of(spec: &api::TargetReportSpec) -> Option<Self> {
         let (observed_at, mut messages_left) = (spec.observed_at.as_ref()?.0, MAX_MESSAGES);
-        let mut chart = |chart: &api::ReportedChart| Chart::of(chart, observed_at, &mut messages_left);
+        let is_from_agent = spec.reporter.is_some() || spec.target_uid.is_some();
+        let mut chart = |chart: &api::ReportedChart| {
+            let health = chart.health.as_ref().map(|it| Health::of(it, observed_at, is_from_agent));
+            Chart::of(chart, health.unwrap_or(Health::Unreported), &mut messages_left)
+        };
         Some(Self {
             observed_at,
             arrived_at: None,
@@ -189,30 +208,44 @@ impl Observation {
                 .as_deref()
                 .map(|url| layout::chart_path(url.trim_end_matches('/')).into()),
             version: spec.bootstrap_version,
+            without_pods: spec.without_pods,
             bootstrap: chart(&spec.bootstrap.clone().unwrap_or_default()),
             releases: spec.releases.iter().map(chart).collect(),
         })
     }
 
-    /// Notes its first arrival. Only the length of an unhealthiness is taken from the reporter, whose clock may be wrong.
+    /// Notes its first arrival.
     pub(super) fn arrives(&mut self, at: Timestamp) {
         if self.arrived_at.is_some() {
             return;
         }
         self.arrived_at = Some(at);
         for chart in &mut self.releases {
-            if let Health::Unhealthy(since) = &mut chart.health {
-                *since = at.saturating_sub(self.observed_at.duration_since(*since)).unwrap_or(at);
+            if let Health::Unhealthy(trouble) = &mut chart.health {
+                trouble.arrives(self.observed_at, at);
+            }
+            if let Some(restarts) = chart.restarts.as_mut().filter(|_| self.observed_at > at) {
+                restarts.set_back(self.observed_at.duration_since(at));
             }
         }
     }
 
-    /// Lets each unhealthiness of `earlier` go on, so that neither a heartbeat nor a new reporter starts it again.
+    /// Lets the troubles and the restarts in `earlier` go on, for each chart that is still the same.
     pub(super) fn continues(&mut self, earlier: &Self) {
-        let unhealthy = earlier.releases.iter().filter(|chart| chart.is_unhealthy());
-        let before: BTreeMap<_, _> = unhealthy.map(|it| ((&*it.name, it.installed), it.health)).collect();
-        for chart in self.releases.iter_mut().filter(|chart| chart.is_unhealthy()) {
-            chart.health = before.get(&(&*chart.name, chart.installed)).copied().unwrap_or(chart.health);
+        let is_watched =
+            self.reporter.is_some() || self.target_uid.is_some() || self.observed_at == earlier.observed_at;
+        let now = self.arrived_at.unwrap_or(self.observed_at);
+        let troubled = earlier.releases.iter().filter(|it| it.trouble().is_some() || it.restarts.is_some());
+        let before: BTreeMap<_, _> = troubled.map(|it| (&*it.name, it)).collect();
+        for chart in &mut self.releases {
+            let is_same = |it: &&&Chart| (it.state, it.installed) == (chart.state, chart.installed);
+            let Some(before) = before.get(&*chart.name).filter(is_same) else { continue };
+            if let (Health::Unhealthy(trouble), Some(before)) = (&mut chart.health, before.trouble()) {
+                trouble.continues(before, is_watched, now);
+            }
+            if let Some((restarts, before)) = chart.restarts.as_mut().zip(before.restarts.as_ref()) {
+                restarts.continues(before);
+            }
         }
     }
 
@@ -234,6 +267,7 @@ impl Observation {
             arrived_at: _,
             requested_at: _,
             reporter: _,
+            without_pods: _,
             target_uid,
             follows,
             version,

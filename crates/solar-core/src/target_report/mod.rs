@@ -3,6 +3,7 @@
 //! | file | contains |
 //! | --- | --- |
 //! | `cached`, `triggers` | the cached part of a report, and the actors that a change affects |
+//! | `health` | what a report shows about Pods, and for which time |
 //! | `standing` | whether a report counts: its Target and its age |
 //! | `token` | when the agent's token is renewed, and when its expiry is announced |
 //! | `unfetched` | the charts to look for when a cluster cannot fetch one |
@@ -10,13 +11,15 @@
 
 mod cached;
 mod counts;
+mod health;
 mod standing;
 mod token;
 mod triggers;
 mod unfetched;
 
-pub use cached::{CachedReport, Chart, Health, Observation, TARGET_REPORT, arrival};
+pub use cached::{CachedReport, Chart, Observation, TARGET_REPORT, arrival};
 pub use counts::InstallationCounts;
+pub use health::{Health, Restarts, Trouble, TroubleKind};
 pub use standing::{
     DEFAULT_INTERVAL, Plan, Silence, interval, is_shown_as_silent, last_observation, plan, standing,
 };

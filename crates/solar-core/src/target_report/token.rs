@@ -30,9 +30,9 @@ impl Validity {
         self.expires.duration_since(self.issued)
     }
 
-    /// Returns whether half of it has passed, so that the token has to be renewed.
+    /// Returns whether a tenth of it has passed, so that the token has to be renewed. An outage may then last the rest.
     pub fn is_due(self, now: Timestamp) -> bool {
-        self.expires.duration_since(now) <= self.lifetime() / 2
+        now.duration_since(self.issued) >= self.lifetime() / 10
     }
 
     /// Returns whether the renewal is overdue: 30 days are left, or a third of a short lifetime.
@@ -63,12 +63,13 @@ mod tests {
     fn a_token_is_renewed_long_before_its_expiry_is_announced() {
         let day = |days: i64| Timestamp::UNIX_EPOCH + SignedDuration::from_hours(24 * days);
         for (lifetime, age, is_due, is_expiring) in [
-            (365, 182, false, false),
-            (365, 183, true, false),
+            (365, 36, false, false),
+            (365, 37, true, false),
             (365, 334, true, false),
             (365, 335, true, true),
             (365, 400, true, true),
             (6, 0, false, false),
+            (6, 1, true, false),
             (6, 3, true, false),
             (6, 4, true, true),
         ] {

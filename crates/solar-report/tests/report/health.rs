@@ -9,11 +9,11 @@ use solar_report::{Flux, Workloads, report_with_health};
 
 use super::{INNER, objects_after, of_kind};
 
-fn at(second: i64) -> Timestamp {
+pub fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-fn with(mut object: Value, patch: Value) -> Value {
+pub fn with(mut object: Value, patch: Value) -> Value {
     json_patch::merge(&mut object, &patch);
     object
 }

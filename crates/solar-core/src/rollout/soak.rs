@@ -1,0 +1,88 @@
+//! The soak of a stage: the time for which the Pods of a revision have to run without trouble.
+
+use jiff::SignedDuration;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use solar_api::conditions::rolled_out::SOAKING;
+use solar_api::{Gate, StagePhase};
+
+use super::advance::{Flow, Run, SKIP};
+use super::members::Position;
+use super::pick::position;
+use super::tally::Tally;
+use crate::delivery::State;
+use crate::object::ObjectName;
+use crate::target_report::Restarts;
+
+/// How long connected agents have to answer at the end of a soak, before `maxSilent` excuses them.
+const FOR_ANSWERS: SignedDuration = SignedDuration::from_secs(10);
+/// How often restarts begin a soak again. In a large stage, some container always restarts.
+const MAX_REPEATS: i32 = 2;
+/// Restarts within this fraction of a soak count once, so that Targets which crash together do not use up the repeats.
+const TOGETHER: i32 = 10;
+
+impl<'a> Run<'a> {
+    /// Returns the last crash in the stage at `at`.
+    fn last_crash(&self, at: usize) -> Option<(&'a ObjectName, &'a Restarts)> {
+        self.members[at]
+            .restarts
+            .iter()
+            .filter(|(name, _)| !self.skipped.contains(name))
+            .max_by_key(|it| it.1.last())
+    }
+
+    /// Pauses the running soak while Pods are missing, and begins it again after a crash.
+    pub(super) fn watch_soak(&mut self) {
+        let paused = self.state.soak_pause_time.take();
+        let current =
+            position(self.stages, &self.state).filter(|at| self.records[*at].phase != StagePhase::Passed);
+        let Some((at, Time(began))) = current.zip(self.state.soak_time.clone()) else { return };
+        let Some(soak) = self.stages.list[at].soak else { return };
+        let lacks_pods = |name: &&ObjectName| {
+            matches!(self.find(name), Some(Position::Open(State::Unhealthy(_) | State::Degraded(_), _)))
+        };
+        let repeats = self.state.soak_repeats.unwrap_or_default();
+        let quiet = if repeats == 0 { SignedDuration::ZERO } else { soak / TOGETHER };
+        let has_crashed = self.last_crash(at).is_some_and(|(_, it)| it.last().duration_since(began) > quiet);
+        if self.tally(at).pending.iter().any(lacks_pods) {
+            self.state.soak_pause_time = paused.or(Some(Time(self.now)));
+        } else if has_crashed && repeats < MAX_REPEATS {
+            (self.state.soak_time, self.state.soak_repeats) = (Some(Time(self.now)), Some(repeats + 1));
+        } else if let Some(Time(paused)) = paused {
+            let began = began.saturating_add(self.now.duration_since(paused)).unwrap_or(self.now);
+            self.state.soak_time = Some(Time(began.min(self.now)));
+        }
+    }
+
+    /// Waits for the time of the soak, and then for reports from its end.
+    pub(super) fn soak(&mut self, at: usize, tally: &Tally<'_>) -> Flow {
+        let stage = &self.stages.list[at];
+        let Some(soak) = stage.soak else { return Ok(()) };
+        let since = self.state.soak_time.get_or_insert(Time(self.now)).0;
+        if let Some(end) = self.until(since, soak) {
+            self.state.report_request_time = None;
+            self.records[at].phase = StagePhase::Started;
+            let mut what = format!("soaks in stage {} until {end}, unless you shorten its soak", stage.name);
+            what.extend(self.last_crash(at).map(|(name, it)| format!(". On {name}, {}", it.describe())));
+            return self.waits(SOAKING, &what);
+        }
+        if stage.gate == Gate::Rendered {
+            return Ok(());
+        }
+        let asked = self.state.report_request_time.get_or_insert(Time(self.now)).0;
+        let most = stage.max_silent.of(tally.total);
+        let earlier =
+            self.members[at].done.iter().take_while(|(time, _)| *time < Some(asked)).map(|it| &it.1);
+        let missing: Vec<_> = earlier.filter(|name| !self.skipped.contains(name)).take(most + 2).collect();
+        let is_excused = missing.len() + tally.silent.len() <= most
+            && (missing.len() < tally.done || self.is_proven_before(at));
+        if missing.is_empty() || is_excused && self.until(asked, FOR_ANSWERS).is_none() {
+            return Ok(());
+        }
+        let (first, others) = (missing[0], if missing.len() > 1 { " and others" } else { "" });
+        let what = format!(
+            "has soaked in stage {}, and waits for a report from {first}{others} that is not older than {asked}; {SKIP}",
+            stage.name
+        );
+        self.waits(SOAKING, &what)
+    }
+}

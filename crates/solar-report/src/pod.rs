@@ -1,0 +1,134 @@
+//! The small form of a Pod. It has nothing from the Pod's spec.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use crate::container::{Activity, Container, word};
+use crate::objects::{condition, time};
+use crate::trouble::after;
+use crate::workload::{Id, WorkloadKind};
+
+/// The most containers of a Pod that are read.
+const MAX_CONTAINERS: usize = 64;
+const MAX_REVISION: usize = 320;
+/// The kubelet sets the first conditions of a Pod within this time.
+const FIRST_STATUS: SignedDuration = SignedDuration::from_secs(2);
+
+/// Where a Pod is, whatever its containers do.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Place {
+    /// It waits for the scheduler or the kubelet.
+    Arriving,
+    /// The scheduler finds no node for it.
+    Unschedulable,
+    OnNode,
+    /// Its node has failed: it is not ready, although its containers were when the kubelet last reported.
+    Lost,
+    /// It is being deleted or evicted.
+    Leaving,
+}
+
+/// A Pod.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Pod {
+    /// Its workload; `None` if it has none, or has ended for good.
+    pub(crate) owner: Option<Id>,
+    /// The hash of its template.
+    pub(crate) revision: Box<str>,
+    pub(crate) created: Option<Timestamp>,
+    /// When its sandbox last came or went. It gets a new one when its node reboots.
+    sandbox: Option<Timestamp>,
+    pub(crate) place: Place,
+    pub(crate) is_ready: bool,
+    /// Since when it has been as ready or unready as it is. The time for which its node was away does not count.
+    pub(crate) since: Option<Timestamp>,
+    pub(crate) containers: Box<[Container]>,
+}
+
+/// Returns the workload of a Pod, and the hash of its template.
+fn owner(metadata: &Value) -> Option<(Id, &str)> {
+    let owner = metadata["ownerReferences"].as_array()?.iter().find(|it| it["controller"] == true)?;
+    let (name, label) = (owner["name"].as_str()?, |name| metadata["labels"][name].as_str());
+    let (kind, name, revision) = match owner["kind"].as_str()? {
+        "ReplicaSet" => {
+            let hash = label("pod-template-hash")?;
+            (WorkloadKind::Deployment, name.strip_suffix(hash)?.strip_suffix('-')?, hash)
+        }
+        "StatefulSet" => (WorkloadKind::StatefulSet, name, label("controller-revision-hash")?),
+        "DaemonSet" => (WorkloadKind::DaemonSet, name, label("controller-revision-hash")?),
+        _ => return None,
+    };
+    Some((Id(kind, format!("{}/{name}", metadata["namespace"].as_str()?).into()), revision))
+}
+
+impl From<&Value> for Pod {
+    fn from(object: &Value) -> Self {
+        let (metadata, status) = (&object["metadata"], &object["status"]);
+        let field = |type_, field| condition(object, type_).map_or(&Value::Null, |it| &it[field]);
+        let has_ended = status["phase"] == "Succeeded" || status["phase"] == "Failed";
+        let (owner, revision) = owner(metadata).filter(|_| !has_ended).unzip();
+        let (created, is_ready) = (time(&metadata["creationTimestamp"]), field("Ready", "status") == "True");
+        let sandbox = time(field("PodReadyToStartContainers", "lastTransitionTime"));
+        let changed = time(field("Ready", "lastTransitionTime"));
+        let started = sandbox.max(time(&status["startTime"])).or(created);
+        let was_ready = changed > started.map(|started| after(started, FIRST_STATUS));
+
+        let is_rebuilt = field("PodReadyToStartContainers", "status") == "False";
+        let rebuilt = if is_rebuilt { Some(Timestamp::MAX) } else { sandbox };
+        let list = |field: &str| status[field].as_array().into_iter().flatten();
+        let preparing = list("initContainerStatuses").filter(|it| it["state"]["terminated"]["exitCode"] != 0);
+        let all = preparing.chain(list("containerStatuses")).take(MAX_CONTAINERS).filter(|_| owner.is_some());
+        let containers: Box<[_]> = all.map(|it| Container::of(it, rebuilt, was_ready)).collect();
+        let is_gated = field("Ready", "reason") == "ReadinessGatesNotReady";
+        let are_ready = containers.iter().all(|it| it.activity == Activity::Ready);
+        let place = if !is_ready && !is_gated && are_ready && !containers.is_empty() {
+            Place::Lost
+        } else if !metadata["deletionTimestamp"].is_null() || field("DisruptionTarget", "status") == "True" {
+            Place::Leaving
+        } else if field("PodScheduled", "reason") == "Unschedulable" {
+            Place::Unschedulable
+        } else if containers.is_empty() && !is_ready {
+            Place::Arriving
+        } else {
+            Place::OnNode
+        };
+        Self {
+            owner,
+            revision: word(revision.unwrap_or_default(), MAX_REVISION),
+            created,
+            sandbox,
+            place,
+            is_ready,
+            since: changed.max(sandbox).or(created),
+            containers,
+        }
+    }
+}
+
+impl Pod {
+    /// Takes over what was known about it. A StatefulSet gives a new Pod the name of an old one.
+    pub(crate) fn continues(&mut self, earlier: Option<&Self>, now: Timestamp) {
+        let earlier = earlier.filter(|it| it.created == self.created);
+        let is_away = |pod: &Self| matches!(pod.place, Place::Lost | Place::Leaving);
+        let has_returned =
+            earlier.is_some_and(|it| is_away(it) && !is_away(self) || it.sandbox != self.sandbox);
+        for container in &mut self.containers {
+            let before = earlier.and_then(|it| it.containers.iter().find(|it| it.name == container.name));
+            // Whatever has happened to a Pod that was cut off, or is being stopped, is no crash.
+            let is_excused =
+                has_returned || self.place == Place::Leaving || earlier.is_some() && before.is_none();
+            let before = before.map(|it| Container { was_ready: it.was_ready && !is_excused, ..it.clone() });
+            container.was_ready &= !is_excused;
+            container.continues(before.as_ref(), now);
+        }
+        if let Some(earlier) = earlier.filter(|_| !self.is_ready) {
+            let returned = Some(if has_returned { now } else { Timestamp::MIN });
+            self.since = self.since.max(returned).max(earlier.since.filter(|_| !earlier.is_ready));
+        }
+    }
+
+    /// Returns whether it can affect the health of a workload that has all its Pods.
+    pub(crate) fn is_notable(&self) -> bool {
+        !self.is_ready || self.containers.iter().any(|it| !it.restarts.is_empty())
+    }
+}

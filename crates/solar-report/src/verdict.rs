@@ -1,0 +1,341 @@
+//! Judges one workload by its status and its Pods. Only a fault of the current Pods is a failure.
+
+use jiff::{SignedDuration, Timestamp};
+use solar_api::{Health, Restarts};
+
+use crate::container::{Activity, Container};
+use crate::pod::{Place, Pod};
+use crate::trouble::after;
+use crate::workload::{Brake, Id, Pods, Progress, Workload, WorkloadKind};
+
+/// After this long without a crash, the kubelet forgives the earlier ones, too.
+const CRASH_LOOP: SignedDuration = SignedDuration::from_mins(10);
+/// How long one Pod of several may fail its probe before that is worth a report.
+const SHORT_LAPSE: SignedDuration = SignedDuration::from_secs(Health::PATIENCE);
+/// The most Pods that a message names.
+const MAX_NAMED: usize = 5;
+
+/// What is wrong with a workload, the worst last.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Kind {
+    /// Pods come and go as they do in any update.
+    Replacing,
+    /// Too many Pods are missing, through no fault of theirs.
+    Degraded,
+    /// A Pod has trouble that it may get over.
+    Struggling,
+    NotUpdated,
+    Unavailable,
+    Failing,
+}
+
+impl Kind {
+    pub fn reason(self) -> &'static str {
+        match self {
+            Self::Replacing | Self::Struggling => Health::STARTING,
+            Self::Degraded => Health::DEGRADED,
+            Self::NotUpdated => Health::NOT_UPDATED,
+            Self::Unavailable => Health::UNAVAILABLE,
+            Self::Failing => Health::FAILING,
+        }
+    }
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Finding {
+    pub kind: Kind,
+    pub since: Option<Timestamp>,
+    pub message: String,
+}
+
+/// Returns the worst finding, and of those the oldest.
+pub(crate) fn worst(findings: impl IntoIterator<Item = Finding>) -> Option<Finding> {
+    findings.into_iter().min_by_key(|it| (std::cmp::Reverse(it.kind), it.since))
+}
+
+/// All that is known about a workload.
+pub(crate) struct Case<'a> {
+    pub id: &'a Id,
+    pub object: &'a Workload,
+    /// Its Pods by name, as far as they can be read.
+    pub pods: Vec<(&'a str, &'a Pod)>,
+    /// Since when it has had too few Pods, and their numbers.
+    pub outage: Option<(Timestamp, Pods)>,
+    /// Whether it was seen complete after Helm's last action. Later changes are not the revision's.
+    pub is_settled: bool,
+    /// Whether Helm has waited for its Pods, with success.
+    pub was_awaited: bool,
+    /// When Helm's last action began. What happened before belongs to another revision.
+    pub installed: Option<Timestamp>,
+    /// How long a Pod may take to become ready.
+    pub timeout: SignedDuration,
+    pub now: Timestamp,
+}
+
+/// The result of a [`Case`].
+#[derive(Debug, Default)]
+pub(crate) struct Verdict {
+    pub finding: Option<Finding>,
+    /// Why Helm could wait for it in vain, if the cause is a node.
+    pub lost: Option<Finding>,
+    pub restarts: Option<Restarts>,
+    /// When it changes without an event.
+    pub until: Option<Timestamp>,
+}
+
+pub(crate) fn judge(case: &Case<'_>) -> Verdict {
+    if case.object.pods.wanted == 0 {
+        return Verdict::default();
+    }
+    let revision = case.revision();
+    let (current, outdated) =
+        case.pods.iter().copied().partition(|(_, pod)| Some(&*pod.revision) == revision);
+    let mut judge = Judge { case, current, outdated, until: None };
+    let of_pods = judge.current.clone().into_iter().filter_map(|(name, pod)| judge.pod(name, pod));
+    let of_pods = worst(of_pods);
+    let finding = worst([judge.update(of_pods.as_ref()), of_pods, judge.outage()].into_iter().flatten());
+    Verdict { finding, lost: judge.lost(), restarts: judge.restarts(), until: judge.until }
+}
+
+impl Case<'_> {
+    /// Returns the hash of the current template. If the status lacks it, the newest Pod has it, unless none has.
+    fn revision(&self) -> Option<&str> {
+        let update = &self.object.update;
+        let newest = || self.pods.iter().max_by_key(|(_, pod)| pod.created).filter(|_| update.updated > 0);
+        update.revision.as_deref().or_else(|| Some(&*newest()?.1.revision))
+    }
+
+    /// Returns whether all Pods of the revision have been available at one time.
+    fn was_available(&self) -> bool {
+        let update = &self.object.update;
+        self.is_settled || update.progress == Progress::Finished || self.was_awaited && update.brake.is_none()
+    }
+
+    fn finding(&self, kind: Kind, since: Option<Timestamp>, cause: &str) -> Finding {
+        let Pods { available, wanted, .. } = self.outage.map_or(self.object.pods, |(_, pods)| pods);
+        let colon = if cause.is_empty() { "" } else { ": " };
+        let message = format!("{} has {available} of {wanted} Pods available{colon}{cause}", self.id);
+        Finding { kind, since, message }
+    }
+
+    /// Returns the restarts of `container` since the installation.
+    fn restarts<'c>(&self, container: &'c Container) -> &'c [Timestamp] {
+        &container.restarts[container.restarts.partition_point(|time| Some(*time) < self.installed)..]
+    }
+}
+
+struct Judge<'a> {
+    case: &'a Case<'a>,
+    current: Vec<(&'a str, &'a Pod)>,
+    outdated: Vec<(&'a str, &'a Pod)>,
+    until: Option<Timestamp>,
+}
+
+impl Judge<'_> {
+    /// Returns whether `time` has come, and otherwise plans another verdict for then.
+    fn has_come(&mut self, time: Timestamp) -> bool {
+        if time > self.case.now {
+            self.until = Some(self.until.map_or(time, |until| until.min(time)));
+        }
+        time <= self.case.now
+    }
+
+    fn pod(&mut self, name: &str, pod: &Pod) -> Option<Finding> {
+        let case = self.case;
+        let is_first = !case.was_available();
+        match pod.place {
+            Place::Unschedulable if is_first => {
+                Some(case.finding(Kind::Failing, pod.since, &format!("Pod {name} cannot be scheduled")))
+            }
+            Place::OnNode => {
+                let of_container = |container: &Container| {
+                    let (kind, since, predicate) = self.container(pod, container)?;
+                    Some(case.finding(
+                        kind,
+                        since,
+                        &format!("container {} of Pod {name} {predicate}", container.name),
+                    ))
+                };
+                worst(pod.containers.iter().filter_map(of_container))
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns what is wrong with a container, since when, and the predicate of a sentence about it.
+    fn container(&mut self, pod: &Pod, container: &Container) -> Option<(Kind, Option<Timestamp>, String)> {
+        let (restarts, cause) = (self.case.restarts(container), container.cause());
+        if let [first, .., last] = *restarts
+            && restarts.len() >= Restarts::TOO_MANY
+            && last < after(first, CRASH_LOOP)
+            && !self.has_come(after(last, CRASH_LOOP))
+        {
+            return Some((Kind::Failing, Some(first), format!("crashes again and again ({cause})")));
+        }
+        match &container.activity {
+            Activity::Ready => None,
+            Activity::Blocked(predicate) => Some((Kind::Failing, pod.since, predicate.to_string())),
+            Activity::Down if container.was_ready => Some((
+                Kind::Failing,
+                down_since(container, restarts).or(pod.since),
+                format!("has crashed ({cause})"),
+            )),
+            _ => self.unready(pod, container),
+        }
+    }
+
+    /// Judges a container that is not ready, which is normal for a while.
+    fn unready(&mut self, pod: &Pod, container: &Container) -> Option<(Kind, Option<Timestamp>, String)> {
+        let case = self.case;
+        let since = pod.since.max(case.installed).unwrap_or(case.now);
+        let crash = container
+            .last_crash()
+            .filter(|end| end.finished.is_none_or(|it| after(it, SHORT_LAPSE) >= since));
+        let has_crashed =
+            crash.is_some() || container.activity == Activity::Down && container.last_end.is_none();
+        let detail = match &container.activity {
+            _ if has_crashed => format!(" ({})", container.cause()),
+            Activity::Preparing(reason) => format!(" ({reason})"),
+            _ => String::new(),
+        };
+        // The replacement of a good Pod may wait long for a volume, or for its node.
+        let may_wait = case.was_available() && !has_crashed && container.activity != Activity::Unready;
+        let due = after(since, case.timeout);
+        if !may_wait && self.has_come(due) {
+            Some((Kind::Failing, Some(since), format!("is not ready after {:#}{detail}", case.timeout)))
+        } else if has_crashed {
+            Some((Kind::Struggling, Some(since), format!("has crashed{detail}")))
+        } else if container.was_ready && container.activity == Activity::Unready {
+            let kind = if case.outage.is_some() { Kind::Failing } else { Kind::Struggling };
+            (kind == Kind::Failing || self.has_come(after(since, SHORT_LAPSE)))
+                .then(|| (kind, Some(since), "is not ready any more".to_owned()))
+        } else {
+            (!case.was_available()).then(|| (Kind::Replacing, None, format!("is not ready yet{detail}")))
+        }
+    }
+
+    /// Judges whether the Pods have the current template. `of_pods` is the worst finding about those that have it.
+    fn update(&self, of_pods: Option<&Finding>) -> Option<Finding> {
+        let (case, update) = (self.case, &self.case.object.update);
+        if case.object.is_stale {
+            let is_unknown = !case.is_settled && !case.was_awaited;
+            return is_unknown
+                .then(|| case.finding(Kind::Replacing, None, "Kubernetes has not seen the change yet"));
+        }
+        if let Some(brake) = update.standstill() {
+            let remedy = match brake {
+                Brake::OnDelete => {
+                    format!("its update strategy is OnDelete: delete {}", named(&self.outdated))
+                }
+                Brake::Partition(kept) => format!("it has the partition {kept}: lower that"),
+                Brake::Paused => "it is paused: resume it".to_owned(),
+            };
+            return Some(case.finding(
+                Kind::NotUpdated,
+                None,
+                &format!("no Pod runs this revision, because {remedy}"),
+            ));
+        }
+        let is_stuck = |(_, pod): &(&str, &Pod)| {
+            pod.place == Place::Unschedulable || pod.place == Place::OnNode && !pod.is_ready
+        };
+        let stuck: Vec<_> = self.outdated.iter().copied().filter(is_stuck).collect();
+        if case.id.0 == WorkloadKind::StatefulSet && update.to_replace() > 0 && !stuck.is_empty() {
+            let cause = format!(
+                "Kubernetes does not replace an unready Pod of another revision: delete {}",
+                named(&stuck)
+            );
+            return Some(case.finding(Kind::NotUpdated, None, &cause));
+        }
+        if let Progress::DeadlineExceeded(since) = update.progress {
+            let stop = "its update has stopped (ProgressDeadlineExceeded)";
+            return Some(match of_pods.filter(|it| it.kind >= Kind::Struggling) {
+                Some(pod) => {
+                    let since = pod.since.into_iter().chain(since).min();
+                    Finding { kind: Kind::Failing, since, message: format!("{}, and {stop}", pod.message) }
+                }
+                None => self.lost().unwrap_or_else(|| case.finding(Kind::Failing, since, stop)),
+            });
+        }
+        // A Deployment does not wait for the Pods of a lost node.
+        let is_lost = |it: &&(&str, &Pod)| it.1.place == Place::Lost && case.id.0 != WorkloadKind::Deployment;
+        let lost = self.outdated.iter().filter(is_lost).count();
+        let is_open = update.to_replace() > 0 && (update.updated == 0 || update.to_replace() as usize > lost);
+        (is_open && !case.is_settled).then(|| {
+            let cause = format!(
+                "{} of its Pods run this revision, and {} an earlier one",
+                update.updated, update.outdated
+            );
+            case.finding(Kind::Replacing, None, &cause)
+        })
+    }
+
+    /// Says why too few Pods are available, unless their containers do.
+    fn outage(&self) -> Option<Finding> {
+        let (case, (since, _)) = (self.case, self.case.outage?);
+        let missing = case.pods.iter().filter(|(_, pod)| !pod.is_ready || pod.place == Place::Leaving);
+        let is_telling =
+            |(_, pod): &&(&str, &Pod)| (pod.place == Place::Lost, pod.place == Place::Unschedulable);
+        // A Pod that has just become ready only counts as available after `minReadySeconds`.
+        let is_fresh = |(_, pod): &&(&str, &Pod)| pod.since >= Some(since);
+        let Some((name, pod)) = missing.max_by_key(is_telling).or_else(|| case.pods.iter().find(is_fresh))
+        else {
+            return Some(case.finding(Kind::Unavailable, Some(since), ""));
+        };
+        let kind =
+            if case.was_available() || pod.place == Place::Lost { Kind::Degraded } else { Kind::Replacing };
+        Some(case.finding(kind, Some(since), &absence(name, pod)))
+    }
+
+    fn lost(&self) -> Option<Finding> {
+        let is_unreached =
+            |pod: &Pod| pod.place == Place::Arriving && self.case.id.0 == WorkloadKind::DaemonSet;
+        let (name, pod) =
+            self.case.pods.iter().find(|(_, pod)| pod.place == Place::Lost || is_unreached(pod))?;
+        Some(self.case.finding(Kind::Degraded, pod.since, &absence(name, pod)))
+    }
+
+    /// Returns the restarts of the container that has crashed last.
+    fn restarts(&self) -> Option<Restarts> {
+        let containers =
+            self.current.iter().flat_map(|(name, pod)| pod.containers.iter().map(move |it| (name, it)));
+        let restarted = containers.filter(|(_, it)| !self.case.restarts(it).is_empty());
+        let (pod, container) = restarted.max_by_key(|(_, it)| it.restarts.last())?;
+        let namespace = self.case.id.1.split('/').next().unwrap_or_default();
+        Some(Restarts {
+            container: format!("{namespace}/{pod}/{}", container.name),
+            reason: container.cause().to_owned(),
+            times: self.case.restarts(container).iter().map(|time| time.as_second()).collect(),
+        })
+    }
+}
+
+/// Returns since when a crashed container has been down. If it has crashed a short while before, that outage is added.
+fn down_since(container: &Container, restarts: &[Timestamp]) -> Option<Timestamp> {
+    let (last, earlier) = restarts.split_last()?;
+    let before = earlier.last().filter(|before| *last < after(**before, CRASH_LOOP));
+    let started = container.last_end.as_ref().and_then(|end| end.started);
+    let outage = before.zip(started).map(|(before, started)| started.duration_since(*before));
+    Some(after(*last, -outage.unwrap_or_default().max(SignedDuration::ZERO)))
+}
+
+fn absence(name: &str, pod: &Pod) -> String {
+    match pod.place {
+        Place::Lost => format!("the node of Pod {name} has failed"),
+        Place::Unschedulable => format!("Pod {name} cannot be scheduled"),
+        Place::Leaving => format!("Pod {name} is being stopped"),
+        Place::Arriving => format!("Pod {name} waits for a node"),
+        Place::OnNode => format!("Pod {name} is starting"),
+    }
+}
+
+/// Returns the first few names of `pods`.
+fn named(pods: &[(&str, &Pod)]) -> String {
+    let names: Vec<_> = pods.iter().take(MAX_NAMED).map(|(name, _)| *name).collect();
+    match pods.len() {
+        0 => "its Pods".to_owned(),
+        1 => format!("Pod {}", names[0]),
+        2..=MAX_NAMED => format!("the Pods {}", names.join(", ")),
+        count => format!("the Pods {} and {} more", names.join(", "), count - MAX_NAMED),
+    }
+}

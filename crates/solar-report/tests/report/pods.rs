@@ -1,0 +1,387 @@
+//! The health of the release `web`, as the Pods of its workload change.
+
+use std::collections::BTreeMap;
+
+use flux_model::kubelet::{Pod, Program};
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use solar_api::{ChartState, Health, ReportedChart};
+use solar_report::{Flux, WorkloadKind, Workloads, report_with_health};
+
+use super::health::{at, with};
+use super::{INNER, INNER_SOURCE, after, condition, digest, objects_after, of_kind};
+
+/// An agent whose cluster has one workload, in any namespace.
+pub struct Agent {
+    workloads: Workloads,
+    /// A patch of the workload's HelmRelease.
+    release: Value,
+}
+
+impl Agent {
+    pub fn new(release: Value) -> Self {
+        let mut workloads = Workloads::default();
+        workloads.list_pods(BTreeMap::new(), at(0));
+        Self { workloads, release }
+    }
+
+    /// Returns whether the report may change.
+    pub fn see(&mut self, object: &Value, exists: bool, now: Timestamp) -> bool {
+        let [namespace, name] = ["namespace", "name"].map(|it| object["metadata"][it].as_str().unwrap());
+        let key = format!("{namespace}/{name}");
+        let Some(kind) = WorkloadKind::ALL.iter().find(|it| object["kind"] == it.as_str()) else {
+            return self.workloads.set_pod(&key, exists.then(|| object.into()), now);
+        };
+        let labels =
+            json!({ "metadata": { "labels": { "helm.toolkit.fluxcd.io/name": "bootstrap-web-app" } } });
+        self.workloads.set(*kind, &key, exists.then(|| (&with(object.clone(), labels)).into()), now)
+    }
+
+    fn entry(&mut self, now: Timestamp) -> ReportedChart {
+        let objects = objects_after(&[(INNER, self.release.clone())]);
+        let flux = Flux {
+            releases: &of_kind(&objects, "HelmRelease"),
+            sources: &of_kind(&objects, "OCIRepository"),
+        };
+        report_with_health(flux, &mut self.workloads, now).0.releases.remove(0)
+    }
+
+    pub fn health(&mut self, now: Timestamp) -> Health {
+        self.entry(now).health.unwrap_or_default()
+    }
+}
+
+/// Returns the reason and the cause; empty if it is healthy.
+pub fn summary(health: &Health) -> String {
+    let cause = health.message.as_deref().and_then(|it| it.split_once("available: ")).map(|it| it.1);
+    health.reason.as_deref().into_iter().chain(cause).collect::<Vec<_>>().join(": ")
+}
+
+pub fn without_wait() -> Value {
+    json!({ "spec": { "upgrade": { "disableWait": true } } })
+}
+
+/// A workload with three replicas, whose template has the hash `new`.
+fn workload(kind: &str, available: u32, updated: u32, total: u32) -> Value {
+    let progressing = json!({ "type": "Progressing", "message": "ReplicaSet \"app-new\" is progressing." });
+    let mut status = match kind {
+        "Deployment" => json!({ "conditions": [progressing] }),
+        "StatefulSet" => json!({ "updateRevision": "new" }),
+        _ => json!({ "desiredNumberScheduled": 3, "currentNumberScheduled": total }),
+    };
+    let number = |count: u32| Some(count).filter(|count| *count > 0);
+    let numbers = json!({
+        "observedGeneration": 1, "replicas": total, "availableReplicas": number(available), "updatedReplicas": number(updated),
+    });
+    status = with(status, numbers);
+    json!({ "kind": kind, "metadata": { "namespace": "web", "name": "app", "generation": 1 }, "spec": { "replicas": 3 }, "status": status })
+}
+
+pub fn pod(kind: &str, number: usize, hash: &str, status: &Value) -> Value {
+    let owner = match kind {
+        "Deployment" => json!({ "kind": "ReplicaSet", "name": format!("app-{hash}"), "controller": true }),
+        _ => json!({ "kind": kind, "name": "app", "controller": true }),
+    };
+    let metadata = json!({
+        "namespace": "web", "name": format!("app-{number}"), "ownerReferences": [owner],
+        "creationTimestamp": at((hash == "new").into()), "labels": { "pod-template-hash": hash, "controller-revision-hash": hash },
+    });
+    json!({ "kind": "Pod", "metadata": metadata, "status": status })
+}
+
+fn status(pod: &Pod) -> Value {
+    pod.status(&[("main", "image")])
+}
+
+/// Returns a Pod for each letter: ready, crashed, failing its probe, without its image, without a Secret, unschedulable, on a
+/// lost node, being deleted, or preparing (v). A capital letter is a Pod of an earlier template.
+fn pods(kind: &str, letters: &str) -> Vec<Value> {
+    let waiting = |reason: &str, message: &str| {
+        let mut status = status(&Pod::new(Program::FailsProbe, at(90)));
+        status["containerStatuses"][0]["state"] =
+            json!({ "waiting": { "reason": reason, "message": message } });
+        status
+    };
+    let changed = |change: Change| {
+        let mut pod = Pod::new(Program::Serves, at(1));
+        change(&mut pod, at(90));
+        status(&pod)
+    };
+    let one = |(number, letter): (usize, char)| {
+        let status = match letter.to_ascii_lowercase() {
+            'c' => changed(|pod, now| pod.set(Program::Crashes, now)),
+            'p' => changed(|pod, now| pod.set(Program::FailsProbe, now)),
+            'i' => waiting("ImagePullBackOff", "hunter2"),
+            's' => waiting("CreateContainerConfigError", "secret \"db\" not found"),
+            'v' => waiting("ContainerCreating", ""),
+            'u' => {
+                json!({ "conditions": [{ "type": "PodScheduled", "status": "False", "reason": "Unschedulable" }] })
+            }
+            'l' => changed(Pod::lose_node),
+            _ => changed(|_, _| {}),
+        };
+        let mut pod = pod(kind, number, if letter.is_lowercase() { "new" } else { "old" }, &status);
+        pod["metadata"]["deletionTimestamp"] = json!((letter == 'd').then(|| at(90)));
+        pod
+    };
+    letters.chars().enumerate().map(one).collect()
+}
+
+/// Returns an agent that finds these Pods at second 100, and their workload with a `patch`.
+fn finding(kind: &str, letters: &str, patch: Value, release: Value) -> Agent {
+    let count =
+        |counts: fn(char) -> bool| u32::try_from(letters.chars().filter(|it| counts(*it)).count()).unwrap();
+    let object = workload(kind, count(|it| "rR".contains(it)), count(char::is_lowercase), count(|_| true));
+    let mut agent = Agent::new(release);
+    for object in pods(kind, letters).into_iter().chain([with(object, patch)]) {
+        agent.see(&object, true, at(100));
+    }
+    agent
+}
+
+#[test]
+fn only_a_fault_of_the_current_pods_is_a_failure_for_every_kind() {
+    for kind in ["Deployment", "StatefulSet", "DaemonSet"] {
+        for (letters, is_awaited, second, expected) in [
+            ("rrr", true, 100, ""),
+            ("rrc", true, 100, "Failing: container main of Pod app-2 has crashed (Error, exit code 1)"),
+            ("RRRc", true, 100, "Failing: container main of Pod app-3 has crashed (Error, exit code 1)"),
+            (
+                "rri",
+                true,
+                100,
+                "Failing: container main of Pod app-2 cannot pull its image (ImagePullBackOff)",
+            ),
+            (
+                "rrs",
+                true,
+                100,
+                "Failing: container main of Pod app-2 lacks Secret db (CreateContainerConfigError)",
+            ),
+            ("rru", false, 100, "Failing: Pod app-2 cannot be scheduled"),
+            ("rru", true, 100, ""),
+            ("ruu", true, 100, "Degraded: Pod app-2 cannot be scheduled"),
+            ("rrl", true, 9_000, ""),
+            ("rll", false, 9_000, "Degraded: the node of Pod app-2 has failed"),
+            ("rdd", true, 100, "Degraded: Pod app-2 is being stopped"),
+            ("rvv", true, 9_000, "Degraded: Pod app-2 is starting"),
+            ("rrv", false, 100, "Starting: container main of Pod app-2 is not ready yet (ContainerCreating)"),
+            (
+                "rrv",
+                false,
+                390,
+                "Failing: container main of Pod app-2 is not ready after 5m (ContainerCreating)",
+            ),
+            ("rrp", true, 100, ""),
+            ("rrp", true, 120, "Starting: container main of Pod app-2 is not ready any more"),
+            ("rrp", true, 390, "Failing: container main of Pod app-2 is not ready after 5m"),
+            ("ppr", true, 100, "Failing: container main of Pod app-0 is not ready any more"),
+            ("RRr", true, 100, "Starting: 1 of its Pods run this revision, and 2 an earlier one"),
+        ] {
+            let release = if is_awaited { json!({}) } else { without_wait() };
+            let found = summary(&finding(kind, letters, json!({}), release).health(at(second)));
+            assert_eq!(found, expected, "{kind} {letters} {is_awaited} {second}");
+        }
+    }
+}
+
+#[test]
+fn a_revision_that_no_pod_runs_is_not_done_and_the_message_says_what_to_do() {
+    let on_delete = || json!({ "spec": { "updateStrategy": { "type": "OnDelete" } } });
+    let partition =
+        |kept| json!({ "spec": { "updateStrategy": { "rollingUpdate": { "partition": kept } } } });
+    let given_up = || {
+        let message = "ReplicaSet \"app-new\" has timed out progressing.";
+        json!({ "status": { "conditions": [{ "type": "Progressing", "reason": "ProgressDeadlineExceeded", "message": message }] } })
+    };
+    for (kind, letters, patch, reason, cause) in [
+        ("StatefulSet", "RRR", on_delete(), "NotUpdated", "delete the Pods app-0, app-1, app-2"),
+        ("DaemonSet", "RRR", on_delete(), "NotUpdated", "delete the Pods app-0, app-1, app-2"),
+        ("StatefulSet", "RRr", on_delete(), "", ""),
+        ("StatefulSet", "RRi", on_delete(), "Failing", "(ImagePullBackOff)"),
+        ("StatefulSet", "RRR", with(on_delete(), json!({ "spec": { "replicas": 0 } })), "", ""),
+        ("StatefulSet", "RRR", partition(3), "NotUpdated", "the partition 3: lower that"),
+        ("StatefulSet", "RRr", partition(1), "Starting", "an earlier one"),
+        ("StatefulSet", "Rrr", partition(1), "", ""),
+        ("StatefulSet", "RRC", json!({}), "NotUpdated", "delete Pod app-2"),
+        ("DaemonSet", "Lrr", json!({}), "", ""),
+        ("Deployment", "RRR", json!({ "spec": { "paused": true } }), "NotUpdated", "resume it"),
+        ("Deployment", "RRR", given_up(), "Failing", "(ProgressDeadlineExceeded)"),
+        (
+            "Deployment",
+            "RRRi",
+            given_up(),
+            "Failing",
+            "(ImagePullBackOff), and its update has stopped (ProgressDeadlineExceeded)",
+        ),
+        ("Deployment", "RRRl", given_up(), "Degraded", "has failed"),
+    ] {
+        let found = summary(&finding(kind, letters, patch.clone(), json!({})).health(at(100)));
+        let is_right = found.split(':').next() == Some(reason) && found.ends_with(cause);
+        assert!(is_right, "{kind} {letters} {patch}: {found}");
+    }
+    assert_eq!(summary(&Agent::new(json!({})).health(at(100))), "NothingChecked");
+}
+
+#[test]
+fn while_helm_waits_or_when_it_gives_up_the_pods_name_the_cause() {
+    let ready = |status, reason, message| json!({ "status": { "conditions": [condition("Ready", status, reason, message)] } });
+    let (waits, late) =
+        (ready("Unknown", "Progressing", ""), ready("False", "UpgradeFailed", "timeout waiting for: app"));
+    let hook = ready("False", "UpgradeFailed", "pre-upgrade hooks failed: timed out");
+    for (letters, release, state, reason) in [
+        ("RRRv", &waits, ChartState::Installing, None),
+        ("RRRi", &waits, ChartState::Installing, Some("Failing")),
+        ("RRRi", &late, ChartState::Failed, Some("Failing")),
+        ("rrl", &late, ChartState::Failed, Some("Degraded")),
+        ("ril", &late, ChartState::Failed, Some("Failing")),
+        ("rrl", &hook, ChartState::Failed, None),
+    ] {
+        let entry = finding("DaemonSet", letters, json!({}), release.clone()).entry(at(100));
+        let health = entry.health.clone().unwrap_or_default();
+        assert_eq!((entry.state, health.reason.as_deref()), (state, reason), "{letters} {release}");
+        if let Some(cause) = health.message.filter(|_| state == ChartState::Failed) {
+            assert!(entry.message.as_ref().unwrap().starts_with(&cause), "{entry:?}");
+        }
+        assert!(!json!(entry).to_string().contains("hunter2"));
+    }
+}
+
+type Change = fn(&mut Pod, Timestamp);
+
+/// Plays one Pod of three, with a change at some seconds. Returns the health at the last one.
+fn play(program: Program, changes: &[(i64, Change)], end: i64) -> Health {
+    let (mut agent, mut played) =
+        (finding("StatefulSet", "rr", json!({}), json!({})), Pod::new(program, at(100)));
+    for second in 100..=end {
+        while played.step(at(second)).is_some() {
+            agent.see(&pod("StatefulSet", 2, "new", &status(&played)), true, at(second));
+        }
+        changes.iter().filter(|it| it.0 == second).for_each(|(_, change)| change(&mut played, at(second)));
+        agent.see(&pod("StatefulSet", 2, "new", &status(&played)), true, at(second));
+    }
+    agent.health(at(end))
+}
+
+#[test]
+fn restarts_count_once_a_container_has_been_ready_unless_its_node_is_the_cause() {
+    let serve: Change = |pod, now| pod.set(Program::Serves, now);
+    let crash: Change = |pod, now| pod.set(Program::Crashes, now);
+    let reboot_and_crash: Change = |pod, now| {
+        pod.set(Program::FailsProbe, now);
+        pod.reboot(now);
+    };
+    let leaks = Program::RunsOutOfMemoryAfter(40);
+    for (program, changes, end, times, expected) in [
+        (leaks, vec![], 139, vec![], ""),
+        (leaks, vec![], 141, vec![140], ""),
+        (
+            leaks,
+            vec![],
+            181,
+            vec![140, 180],
+            "Failing: container main of Pod app-2 has crashed (OOMKilled, exit code 137)",
+        ),
+        (
+            leaks,
+            vec![],
+            255,
+            vec![140, 180, 230],
+            "Failing: container main of Pod app-2 crashes again and again (OOMKilled, exit code 137)",
+        ),
+        (leaks, vec![(255, serve)], 830, vec![140, 180, 230], ""),
+        (
+            Program::Crashes,
+            vec![],
+            200,
+            vec![],
+            "Starting: container main of Pod app-2 has crashed (Error, exit code 1)",
+        ),
+        (
+            Program::Crashes,
+            vec![],
+            400,
+            vec![],
+            "Failing: container main of Pod app-2 is not ready after 5m (Error, exit code 1)",
+        ),
+        (Program::Crashes, vec![(200, serve)], 201, vec![], ""),
+        (Program::Serves, vec![(150, Pod::reboot), (160, Pod::reboot), (170, Pod::reboot)], 171, vec![], ""),
+        (Program::Serves, vec![(150, Pod::lose_node), (900, reboot_and_crash)], 901, vec![], ""),
+        (
+            Program::Serves,
+            vec![(150, Pod::lose_node), (900, reboot_and_crash), (901, crash), (950, serve)],
+            951,
+            vec![],
+            "",
+        ),
+    ] {
+        let health = play(program, &changes, end);
+        let found = (summary(&health), health.restarts.map(|it| it.times).unwrap_or_default());
+        assert_eq!(found, (expected.to_owned(), times), "{program:?} {end}");
+    }
+}
+
+#[test]
+fn the_outages_of_one_container_add_up() {
+    let health = play(Program::CrashesAfter(40), &[], 231);
+    assert_eq!(health.since, Some(at(140).into()), "a crash loop has lasted since its first crash");
+    let slow = [(140, (|pod, now| pod.set(Program::Crashes, now)) as Change)];
+    assert_eq!(play(Program::Serves, &slow, 142).since, Some(at(141).into()));
+}
+
+#[test]
+fn pods_that_come_and_go_change_no_report() {
+    let mut agent = finding("Deployment", "rrr", json!({}), without_wait());
+    let healthy = agent.health(at(100));
+    let steps = [("RRRv", 3, 1), ("DRrv", 2, 2), ("Rrrv", 3, 3), ("rrr", 3, 3), ("rrv", 2, 3), ("rrr", 3, 3)];
+    for (second, (letters, available, updated)) in (200..).zip(steps) {
+        agent.see(&pod("Deployment", 3, "new", &Value::Null), false, at(second));
+        let object = workload("Deployment", available, updated, u32::try_from(letters.len()).unwrap());
+        for object in pods("Deployment", letters).into_iter().chain([object]) {
+            agent.see(&object, true, at(second));
+        }
+        assert_eq!(agent.health(at(second)), healthy, "{letters}");
+    }
+    let of_other = pod("DaemonSet", 9, "new", &status(&Pod::new(Program::Crashes, at(300))));
+    assert!(!agent.see(&of_other, true, at(300)), "the Pod of another workload wakes nothing");
+}
+
+#[test]
+fn text_from_a_pod_is_bounded_and_stays_text() {
+    let foul = format!("\u{1b}[2J<b>\n{}", "x".repeat(100_000));
+    let ended = json!({ "terminated": { "reason": foul, "message": "hunter2", "exitCode": 1, "finishedAt": at(95) } });
+    let mut object = pods("StatefulSet", "c").remove(0);
+    object["status"]["containerStatuses"][0] = json!({ "name": foul, "state": ended });
+    let mut agent = finding("StatefulSet", "", json!({}), json!({}));
+    agent.see(&object, true, at(100));
+    let health = agent.health(at(100));
+    let text = json!(health).to_string();
+    assert!(health.restarts.is_some() && text.len() < 1_200, "{text}");
+    assert!(!["hunter2", "<b>", "\\u001b", "\\n"].iter().any(|it| text.contains(it)), "{text}");
+}
+
+#[test]
+fn drift_is_reported_and_a_new_digest_does_not_count_if_flux_ignores_it() {
+    let conditions =
+        [condition("Ready", "True", "", ""), condition("Drifted", "True", "", "Deployment/web/app changed")];
+    let entry = after(&[(INNER, json!({ "status": { "conditions": conditions } }))]).releases.remove(0);
+    assert_eq!((entry.has_drifted, entry.message.as_deref()), (true, Some("Deployment/web/app changed")));
+
+    for (deployed, fetched, expected) in [
+        ("6.7.1", "6.7.1", ChartState::Installed),
+        ("6.7.1", "6.7.2", ChartState::Installing),
+        ("6.7.1+3333", "6.7.1", ChartState::Installing),
+    ] {
+        let history = with(
+            objects_after(&[])[INNER]["status"]["history"][0].clone(),
+            json!({ "chartVersion": deployed }),
+        );
+        let artifact =
+            json!({ "revision": digest('9'), "metadata": { "org.opencontainers.image.version": fetched } });
+        let changes = [
+            (INNER, json!({ "status": { "history": [history] } })),
+            (INNER_SOURCE, json!({ "status": { "artifact": artifact } })),
+        ];
+        assert_eq!(after(&changes).releases[0].state, expected, "{deployed} {fetched}");
+    }
+}
