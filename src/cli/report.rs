@@ -6,7 +6,7 @@ use clap::Args;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
-use solar_api::{ChartState, Health, TargetReport, TargetReportSpec};
+use solar_api::{ChartState, Health, HealthState, TargetReport, TargetReportSpec};
 use solar_core::layout;
 use solar_report::Workloads;
 
@@ -18,6 +18,8 @@ use crate::terminal::duration;
 
 /// The pause between two looks at the cluster.
 const PAUSE: Duration = Duration::from_secs(3);
+/// For how many seconds after a restart the next crash is awaited.
+const AFTER_RESTART: i64 = 120;
 
 /// Flags of `report`.
 #[derive(Debug, Args)]
@@ -113,7 +115,17 @@ fn unsettled(report: &TargetReportSpec, now: Timestamp) -> Option<String> {
         _ => false,
     });
     let doubt = || patience(report, now).map(|_| "an unhealthy workload to recover or fail".to_owned());
-    open.map(|chart| format!("the installation of {}", chart.name)).or_else(doubt)
+    let crash = || {
+        let healthy = report
+            .releases
+            .iter()
+            .filter_map(|it| it.health.as_ref().filter(|it| it.state == HealthState::Healthy));
+        let mut restarts = healthy.filter_map(|it| it.restarts.as_ref());
+        let recent =
+            restarts.find(|it| it.times.last().is_some_and(|last| now.as_second() - last < AFTER_RESTART))?;
+        Some(format!("the restarted container {} to keep running", recent.container))
+    };
+    open.map(|chart| format!("the installation of {}", chart.name)).or_else(doubt).or_else(crash)
 }
 
 #[cfg(test)]
@@ -123,8 +135,11 @@ mod tests {
     #[test]
     fn a_cluster_has_settled_when_nothing_is_installed_or_in_doubt() {
         let unhealthy = |reason, second| json!({ "state": "Unhealthy", "reason": reason, "since": Timestamp::from_second(second).unwrap() });
+        let restarted = |time| json!({ "state": "Healthy", "restarts": { "container": "c", "reason": "Error", "times": [time] } });
         for (state, health, expected) in [
             ("Installed", json!({ "state": "Healthy" }), None),
+            ("Installed", restarted(-20), None),
+            ("Installed", restarted(0), Some("the restarted container c to keep running")),
             ("Installing", json!(null), Some("the installation of web")),
             ("Failed", unhealthy("Starting", 99), None),
             ("Installed", unhealthy("Starting", 0), Some("the installation of web")),

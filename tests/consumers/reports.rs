@@ -98,9 +98,14 @@ fn with_an_agent_a_soak_ends_on_time_and_a_crash_is_reported() {
     let names_crash =
         |text: &str| text.contains("container main of Pod") && text.contains("(Error, exit code 1)");
     story.until("the report names the container", || names_crash(&health(&story)["message"].to_string()));
-    let carried: Value = serde_saphyr::from_str(&story.solar(&["report", "edge"])).unwrap();
+    let carried: Value =
+        serde_saphyr::from_str(&story.solar(&["report", "edge", "--wait", "--timeout=4s"])).unwrap();
     assert!(names_crash(&carried["spec"]["releases"][0]["health"].to_string()), "{carried}");
-    story.until_installed_is("Target", "edge", "Installing");
+    let time = |value: &Value| value.as_str().unwrap().parse::<jiff::Timestamp>().unwrap().as_second();
+    let observed =
+        time(&carried["spec"]["observedAt"]) - time(&carried["spec"]["releases"][0]["health"]["since"]);
+    assert!(observed >= 3, "it has not waited: {carried}");
+    assert!(story.until_installed_is("Target", "edge", "Unhealthy").contains("crashes again and again"));
 }
 
 #[test]

@@ -300,6 +300,8 @@ fn pods_that_come_and_go_cause_no_report_and_a_crash_is_confirmed_when_it_has_la
         assert_eq!(scene.reports(), 0);
 
         let mut played = Pod::new(Program::Serves, now());
+        scene.set_pod(0, &played);
+        pass(Duration::from_secs(5)).await;
         played.set(Program::Crashes, now());
         scene.set_pod(0, &played);
         pass(Duration::from_secs(1)).await;

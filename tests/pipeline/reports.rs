@@ -136,10 +136,11 @@ fn the_health_of_an_old_version_never_counts_for_the_new_one() {
 }
 
 #[test]
-fn an_unhealthy_release_fails_after_30_seconds_whatever_the_clock_of_its_cluster_says() {
+fn an_unhealthy_release_of_an_older_agent_fails_after_30_seconds_whatever_its_clock_says() {
     for ahead in [0, 3_600, -20] {
         on_paused_time(move || async move {
-            let (sim, healthy) = up_to_date().await;
+            let (sim, carried) = up_to_date().await;
+            let healthy = TargetReportSpec { reporter: Some("of 9cc2fc20".to_owned()), ..carried };
             pass(Duration::from_mins(1)).await;
             let unhealthy_for = |seconds: i64| {
                 let since =
@@ -164,6 +165,18 @@ fn an_unhealthy_release_fails_after_30_seconds_whatever_the_clock_of_its_cluster
             assert_eq!(state(&sim), "False Unhealthy", "a restarted agent resets nothing");
             try_send(&sim, "one", &healthy, ahead).await.unwrap();
             assert_eq!(state(&sim), "True UpToDate");
+
+            for (seconds, expected) in [(10, "False Installing"), (30, "False Unhealthy")] {
+                try_send(&sim, "one", &TargetReportSpec { reporter: None, ..unhealthy_for(seconds) }, ahead)
+                    .await
+                    .unwrap();
+                pass(Duration::from_mins(5)).await;
+                assert_eq!(
+                    state(&sim),
+                    expected,
+                    "a carried report only counts for the time that it has seen"
+                );
+            }
         });
     }
 }

@@ -1,15 +1,15 @@
 //! The accounts of agents, and reports on a server that tracks the time of writes. Both need kube-apiserver.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use serde_json::{Value, json};
-use test_bed::Process;
+use test_bed::{Cluster, Process};
 
 use crate::program::program;
-use crate::test_cluster::{ServerKind, TestCluster};
+use crate::test_cluster::{AuditedApiServer, ServerKind, TestCluster};
 
 /// Runs `agent-account`, and returns what it prints.
 fn account(cluster: &TestCluster, target: &str, flags: &[&str]) -> String {
@@ -91,6 +91,39 @@ fn an_agent_outlives_a_revoked_token_and_continues_with_a_renewed_one() {
     write_kubeconfig(&cluster, "lab");
     cluster.until("the agent reports again", None, || report() != last);
     assert!(!agent.log().contains(token.as_str().unwrap()), "the log has the token");
+}
+
+#[test]
+fn a_shortened_token_gets_a_warning_and_a_permanent_one_comes_from_a_secret() {
+    let builder = Cluster::builder().flag("--service-account-max-token-expiration=24h");
+    let Some(bed) = AuditedApiServer::start(builder) else { return };
+    let cluster = TestCluster::over(bed, "short-token");
+    cluster.install_crds();
+    cluster.install_examples();
+    let fleet = cluster.namespace("fleet");
+    let start = |flag: &str| {
+        let mut command = program();
+        command
+            .args(["agent-account", &format!("{fleet}/lab"), flag, "--kubeconfig"])
+            .arg(cluster.path("kubeconfig"));
+        command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    };
+    for (flag, is_shortened) in [("--duration=365d", true), ("--duration=1h", false)] {
+        let said = String::from_utf8(start(flag).wait_with_output().unwrap().stderr).unwrap();
+        assert_eq!(said.contains("to 86400 seconds") && said.contains("--permanent"), is_shortened, "{said}");
+    }
+
+    // The test takes the part of the token controller.
+    let (command, secret) =
+        (start("--permanent"), format!("/api/v1/namespaces/{fleet}/secrets/solar-agent-lab"));
+    cluster.until("the Secret exists", None, || cluster.get(&secret).is_some());
+    let annotations = cluster.get(&secret).unwrap()["metadata"]["annotations"].take();
+    assert_eq!(annotations["kubernetes.io/service-account.name"], "solar-agent-lab");
+    cluster.patch(&secret, &json!({ "data": { "token": STANDARD.encode("lasting") } }));
+    let kubeconfig = String::from_utf8(command.wait_with_output().unwrap().stdout).unwrap();
+    assert_eq!(serde_saphyr::from_str::<Value>(&kubeconfig).unwrap()["users"][0]["user"]["token"], "lasting");
+    let report = cluster.get(&cluster.fleet("targetreports/lab")).unwrap();
+    assert_eq!(report["metadata"]["annotations"], Value::Null, "no expiry is announced");
 }
 
 #[test]

@@ -2,11 +2,12 @@
 //!
 //! Only reasons and exit codes are read. A termination message may contain anything.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 use solar_api::Restarts;
 
 use crate::objects::time;
+use crate::trouble::after;
 
 /// The reasons of the kubelet for a container that it cannot start as it is specified.
 const OBSTACLES: [(&str, &str); 7] = [
@@ -20,6 +21,10 @@ const OBSTACLES: [(&str, &str); 7] = [
 ];
 /// The reasons for the end of a container that was gone when its node came back.
 const LOST_WITH_NODE: [&str; 2] = ["Unknown", "ContainerStatusUnknown"];
+/// After this long without a crash, the kubelet forgives the earlier ones.
+pub(crate) const CRASH_LOOP: SignedDuration = SignedDuration::from_mins(10);
+/// The kubelet only waits this long for a restart from the third crash in a row on.
+const THIRD_BACKOFF: SignedDuration = SignedDuration::from_secs(20);
 const MAX_NAME: usize = 253;
 const MAX_REASON: usize = 64;
 
@@ -57,6 +62,8 @@ pub(crate) struct End {
 pub(crate) struct Container {
     pub name: Box<str>,
     pub activity: Activity,
+    /// Since when it has been running or blocked, if that is known.
+    pub since: Option<Timestamp>,
     /// How often it has ended. The kubelet only counts an end once it has restarted the container.
     pub ends: u64,
     pub last_end: Option<Box<End>>,
@@ -92,6 +99,7 @@ impl Container {
                 .unwrap_or_default()
                 .saturating_add((activity == Activity::Down).into()),
             last_end: ended.map(|ended| Box::new(End::of(ended, sandbox))),
+            since: time(&state["running"]["startedAt"]),
             was_ready: was_ready || activity == Activity::Ready,
             activity,
             restarts: Vec::new(),
@@ -114,6 +122,24 @@ impl Container {
             self.restarts.drain(..self.restarts.len().saturating_sub(Restarts::TOO_MANY));
         }
         self.was_ready = self.activity == Activity::Ready || was_ready && !is_by_node;
+        let is_blocked = |it: &Self| matches!(it.activity, Activity::Blocked(_));
+        if let Some(earlier) = earlier.filter(|_| is_blocked(self)) {
+            self.since = if is_blocked(earlier) { earlier.since } else { Some(now) };
+        }
+    }
+
+    /// Adds the two crashes before the only known one, if its delay shows them. They came before its run began. Soon after its
+    /// Pod has `started`, they may have been those of a normal start.
+    pub fn infer_loop(&mut self, started: Option<Timestamp>) {
+        let (&[last], Some(began)) = (&self.restarts[..], self.last_end.as_ref().and_then(|it| it.started))
+        else {
+            return;
+        };
+        let was_delayed =
+            self.since >= Some(after(last, THIRD_BACKOFF)) && self.ends >= Restarts::TOO_MANY as u64;
+        if was_delayed && began <= last && started.is_some_and(|started| last > after(started, CRASH_LOOP)) {
+            self.restarts = vec![began, began, last];
+        }
     }
 
     /// Returns its last end, unless its node has caused that.

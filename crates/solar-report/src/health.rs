@@ -8,7 +8,7 @@ use solar_api::{Health, HealthState, ReportedChart};
 
 use crate::objects::HelmRelease;
 use crate::pod::Pod;
-use crate::pods::PodIndex;
+use crate::pods::{News, PodIndex};
 use crate::report::fit;
 use crate::trouble::{Trouble, after};
 use crate::verdict::{Case, Finding, Kind, Verdict, judge, worst};
@@ -16,6 +16,10 @@ use crate::workload::{Id, Workload, WorkloadKind};
 
 /// A change this soon after a Helm action is taken as part of it, because two watches keep no order.
 const HELM_CHANGES: SignedDuration = SignedDuration::from_secs(10);
+/// The same once Helm has waited for the Pods, and so has seen their workload change.
+const AFTER_WAIT: SignedDuration = SignedDuration::from_secs(2);
+/// How long the loss of a Pod waits for the status of its workload to show it.
+const LOST_POD: SignedDuration = SignedDuration::from_mins(1);
 
 /// The Deployments, StatefulSets and DaemonSets with Flux's labels, their Pods, and what has recently happened to them.
 #[derive(Debug, Default)]
@@ -31,6 +35,21 @@ pub struct Workloads {
     deleted: BTreeMap<Id, (Box<str>, Timestamp)>,
     /// The Helm revision that each HelmRelease was last seen to have installed, and since when.
     installed: BTreeMap<String, (i64, Timestamp)>,
+    /// When each HelmRelease last had a degraded workload.
+    degraded: BTreeMap<String, Timestamp>,
+    /// What has kept the last attempt of a HelmRelease from succeeding. It stays failed for a while after that is repaired.
+    excuses: BTreeMap<String, Excuse>,
+}
+
+#[derive(Debug)]
+struct Excuse {
+    /// The version and the values.
+    attempt: [Option<String>; 2],
+    finding: Finding,
+}
+
+fn attempt(release: &HelmRelease) -> [Option<String>; 2] {
+    [release.attempted_version.clone(), release.attempted_values.clone()]
 }
 
 #[derive(Debug, Default)]
@@ -38,6 +57,8 @@ struct Suspect {
     trouble: Trouble,
     /// When it was last seen complete, before it stopped being so.
     last_complete: Option<Timestamp>,
+    /// When a Pod was last deleted or evicted.
+    last_loss: Option<Timestamp>,
     /// The last finding during an outage. It holds until the outage no longer counts.
     last_finding: Option<Finding>,
 }
@@ -103,11 +124,12 @@ impl Workloads {
 
     /// Notes the new state of the Pod `NAMESPACE/NAME`, or its deletion. Returns whether a report may change.
     pub fn set_pod(&mut self, key: &str, pod: Option<Pod>, now: Timestamp) -> bool {
-        let Some((owner, is_notable)) = self.pods.as_mut().and_then(|pods| pods.set(key, pod, now)) else {
+        let Some((owner, news)) = self.pods.as_mut().and_then(|pods| pods.set(key, pod, now)) else {
             return false;
         };
-        if is_notable && self.objects.contains_key(&owner) {
-            self.suspects.entry(owner.clone()).or_default();
+        if news != News::Nothing && self.objects.contains_key(&owner) {
+            let suspect = self.suspects.entry(owner.clone()).or_default();
+            suspect.last_loss = suspect.last_loss.max((news == News::Gone).then_some(now));
         }
         self.suspects.contains_key(&owner)
     }
@@ -133,11 +155,14 @@ impl Workloads {
         releases: &BTreeMap<String, HelmRelease>,
         now: Timestamp,
     ) -> Examination<'_> {
-        let Self { objects, counts, pods, suspects, deleted, installed } = self;
+        let Self { objects, counts, pods, suspects, deleted, installed, degraded, excuses } = self;
         suspects.retain(|id, suspect| {
             let has_notable = || pods.iter().flat_map(|it| it.of(id)).any(|(_, pod)| pod.is_notable());
-            !suspect.trouble.is_over(now) || !objects[id].is_complete() || has_notable()
+            let has_lost = suspect.last_loss.is_some_and(|at| now < after(at, LOST_POD));
+            has_lost || !suspect.trouble.is_over(now) || !objects[id].is_complete() || has_notable()
         });
+        degraded.retain(|name, _| releases.contains_key(name));
+        excuses.retain(|name, excuse| releases.get(name).is_some_and(|it| attempt(it) == excuse.attempt));
         counts.retain(|_, count| *count > 0);
         installed
             .retain(|name, (revision, _)| releases.get(name).is_some_and(|it| it.revision() == *revision));
@@ -172,8 +197,16 @@ impl Examination<'_> {
         let (mut findings, mut restarts) = (Vec::new(), Vec::new());
         for inner in inners {
             self.workloads.installed.entry(inner.common.name.clone()).or_insert((inner.revision(), self.now));
+            self.workloads.excuses.remove(&inner.common.name);
             findings.extend(self.deletions(inner));
-            for verdict in self.verdicts(inner, true) {
+            let mut verdicts = self.verdicts(inner, true);
+            // The other workloads may need the degraded one, as a server needs its database.
+            let kind = |verdict: &Verdict| verdict.finding.as_ref().map(|it| it.kind);
+            if verdicts.iter().any(|it| kind(it) == Some(Kind::Degraded)) {
+                self.workloads.degraded.insert(inner.common.name.clone(), self.now);
+                verdicts.retain(|it| !matches!(kind(it), Some(Kind::Failing | Kind::Struggling)));
+            }
+            for verdict in verdicts {
                 findings.extend(verdict.finding);
                 restarts.extend(verdict.restarts);
             }
@@ -196,9 +229,26 @@ impl Examination<'_> {
 
     /// Returns what keeps the Pods of `inners` from becoming ready while Helm waits for them, or has waited in vain.
     pub fn obstacle(&mut self, inners: &[&HelmRelease]) -> Option<Health> {
-        let verdicts: Vec<_> = inners.iter().flat_map(|inner| self.verdicts(inner, false)).collect();
+        let found: Vec<_> = inners.iter().filter_map(|inner| self.obstacle_of(inner)).collect();
+        worst(found).map(unhealthy)
+    }
+
+    fn obstacle_of(&mut self, inner: &HelmRelease) -> Option<Finding> {
         let is_news = |it: &Finding| matches!(it.kind, Kind::Failing | Kind::Struggling | Kind::NotUpdated);
-        worst(verdicts.into_iter().filter_map(|it| it.finding.filter(is_news).or(it.lost))).map(unhealthy)
+        let verdicts = self.verdicts(inner, false).into_iter();
+        let found = worst(verdicts.filter_map(|it| it.finding.filter(is_news).or(it.lost)));
+        let (excuses, name) = (&mut self.workloads.excuses, &inner.common.name);
+        let Some(found) = found else {
+            let Excuse { finding, .. } = excuses.get(name)?;
+            let message = format!("Flux tries again after this: {}", finding.message);
+            return Some(Finding { message, ..finding.clone() });
+        };
+        if matches!(found.kind, Kind::Degraded | Kind::NotUpdated) {
+            excuses.insert(name.clone(), Excuse { attempt: attempt(inner), finding: found.clone() });
+        } else {
+            excuses.remove(name);
+        }
+        Some(found)
     }
 
     fn deletions(&self, inner: &HelmRelease) -> Vec<Finding> {
@@ -218,11 +268,12 @@ impl Examination<'_> {
 
     /// Judges the suspects of a HelmRelease.
     fn verdicts(&mut self, inner: &HelmRelease, is_installed: bool) -> Vec<Verdict> {
-        let Workloads { objects, pods, suspects, installed, .. } = &mut *self.workloads;
-        let seen = installed
-            .get(&inner.common.name)
-            .filter(|_| is_installed)
-            .map(|(_, at)| after(*at, HELM_CHANGES));
+        let Workloads { objects, pods, suspects, installed, degraded, .. } = &mut *self.workloads;
+        let seen = installed.get(&inner.common.name).map(|(_, at)| after(*at, HELM_CHANGES));
+        let awaited = inner.common.ready.as_ref().and_then(|it| it.since).filter(|_| inner.waits);
+        // If a workload is complete after this time, it has completed the installed revision.
+        let settles =
+            seen.into_iter().chain(awaited.map(|at| after(at, AFTER_WAIT))).min().filter(|_| is_installed);
         let mut verdicts = Vec::new();
         for id in self.by_release.get(&*inner.common.name).into_iter().flatten() {
             let (object, Some(suspect)) = (&objects[id], suspects.get_mut(id)) else { continue };
@@ -239,7 +290,12 @@ impl Examination<'_> {
                 object,
                 pods: pods.iter().flat_map(|pods| pods.of(id)).collect(),
                 outage: shortage.unhealthy,
-                is_settled: seen.is_some() && last_complete > seen,
+                has_lost_pods: suspect
+                    .last_loss
+                    .zip(shortage.unhealthy)
+                    .is_some_and(|(at, it)| after(at, LOST_POD) > it.0),
+                is_settled: settles.is_some() && last_complete > settles,
+                excused: degraded.get(&inner.common.name).copied(),
                 was_awaited: is_installed && inner.waits,
                 installed: inner.last_action,
                 timeout: inner.timeout,

@@ -155,6 +155,8 @@ pub struct HelmRelease {
     pub(crate) deployed: Option<Deployed>,
     pub(crate) attempted_version: Option<String>,
     pub(crate) attempted_digest: Option<String>,
+    /// Identifies the values of the last attempt.
+    pub(crate) attempted_values: Option<String>,
     /// When Helm's last installation, upgrade or rollback began.
     pub(crate) last_action: Option<Timestamp>,
     /// What others have changed in its objects, if Flux has found something.
@@ -204,6 +206,7 @@ impl From<&Value> for HelmRelease {
             deployed,
             attempted_version: text(&status["lastAttemptedRevision"]),
             attempted_digest: text(&status["lastAttemptedRevisionDigest"]),
+            attempted_values: text(&status["lastAttemptedConfigDigest"]),
             last_action: time(&status["history"][0]["lastDeployed"]),
             drift: Condition::current(object, "Drifted")
                 .filter(|it| it.holds == Some(true))

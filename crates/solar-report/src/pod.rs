@@ -120,6 +120,9 @@ impl Pod {
             let before = before.map(|it| Container { was_ready: it.was_ready && !is_excused, ..it.clone() });
             container.was_ready &= !is_excused;
             container.continues(before.as_ref(), now);
+            if earlier.is_none() {
+                container.infer_loop(self.sandbox.or(self.created));
+            }
         }
         if let Some(earlier) = earlier.filter(|_| !self.is_ready) {
             let returned = Some(if has_returned { now } else { Timestamp::MIN });

@@ -14,20 +14,29 @@ pub(crate) struct PodIndex {
     owners: BTreeMap<Box<str>, Id>,
 }
 
+/// What a change of a Pod means for its workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum News {
+    Nothing,
+    /// The Pod was or is [notable](Pod::is_notable).
+    Notable,
+    /// It was deleted or evicted.
+    Gone,
+}
+
 impl PodIndex {
-    /// Replaces or removes a Pod. Returns its workload, and whether the Pod was or is [notable](Pod::is_notable).
-    pub fn set(&mut self, key: &str, pod: Option<Pod>, now: Timestamp) -> Option<(Id, bool)> {
+    /// Replaces or removes a Pod, and returns its workload.
+    pub fn set(&mut self, key: &str, pod: Option<Pod>, now: Timestamp) -> Option<(Id, News)> {
         let earlier_owner = self.owners.remove(key);
         let earlier = earlier_owner.clone().and_then(|owner| self.by_owner.remove(&(owner, key.into())));
-        let was_notable = earlier.as_ref().is_some_and(Pod::is_notable);
         let Some((owner, mut pod)) = pod.and_then(|mut pod| Some((pod.owner.take()?, pod))) else {
-            return earlier_owner.map(|owner| (owner, was_notable));
+            return earlier_owner.map(|owner| (owner, News::Gone));
         };
         pod.continues(earlier.as_ref(), now);
-        let is_notable = was_notable || pod.is_notable();
+        let is_notable = earlier.iter().chain([&pod]).any(Pod::is_notable);
         self.owners.insert(key.into(), owner.clone());
         self.by_owner.insert((owner.clone(), key.into()), pod);
-        Some((owner, is_notable))
+        Some((owner, if is_notable { News::Notable } else { News::Nothing }))
     }
 
     pub fn keys(&self) -> impl Iterator<Item = &str> {

@@ -3,13 +3,11 @@
 use jiff::{SignedDuration, Timestamp};
 use solar_api::{Health, Restarts};
 
-use crate::container::{Activity, Container};
+use crate::container::{Activity, CRASH_LOOP, Container};
 use crate::pod::{Place, Pod};
 use crate::trouble::after;
 use crate::workload::{Brake, Id, Pods, Progress, Workload, WorkloadKind};
 
-/// After this long without a crash, the kubelet forgives the earlier ones, too.
-const CRASH_LOOP: SignedDuration = SignedDuration::from_mins(10);
 /// How long one Pod of several may fail its probe before that is worth a report.
 const SHORT_LAPSE: SignedDuration = SignedDuration::from_secs(Health::PATIENCE);
 /// The most Pods that a message names.
@@ -61,12 +59,16 @@ pub(crate) struct Case<'a> {
     pub pods: Vec<(&'a str, &'a Pod)>,
     /// Since when it has had too few Pods, and their numbers.
     pub outage: Option<(Timestamp, Pods)>,
+    /// Whether one of its Pods was deleted or evicted, in this outage or just before.
+    pub has_lost_pods: bool,
     /// Whether it was seen complete after Helm's last action. Later changes are not the revision's.
     pub is_settled: bool,
     /// Whether Helm has waited for its Pods, with success.
     pub was_awaited: bool,
     /// When Helm's last action began. What happened before belongs to another revision.
     pub installed: Option<Timestamp>,
+    /// When the release was last degraded. Pods that depend on the missing ones had an excuse until then.
+    pub excused: Option<Timestamp>,
     /// How long a Pod may take to become ready.
     pub timeout: SignedDuration,
     pub now: Timestamp,
@@ -88,9 +90,10 @@ pub(crate) fn judge(case: &Case<'_>) -> Verdict {
         return Verdict::default();
     }
     let revision = case.revision();
-    let (current, outdated) =
+    let (current, outdated): (Vec<_>, _) =
         case.pods.iter().copied().partition(|(_, pod)| Some(&*pod.revision) == revision);
-    let mut judge = Judge { case, current, outdated, until: None };
+    let mut judge =
+        Judge { case, was_available: case.was_available(&current), current, outdated, until: None };
     let of_pods = judge.current.clone().into_iter().filter_map(|(name, pod)| judge.pod(name, pod));
     let of_pods = worst(of_pods);
     let finding = worst([judge.update(of_pods.as_ref()), of_pods, judge.outage()].into_iter().flatten());
@@ -98,17 +101,32 @@ pub(crate) fn judge(case: &Case<'_>) -> Verdict {
 }
 
 impl Case<'_> {
-    /// Returns the hash of the current template. If the status lacks it, the newest Pod has it, unless none has.
+    /// Returns the hash of the current template. The status may lack it, and that of a Deployment may name an earlier one
+    /// after a revert. Then the newest Pod has it, unless none has.
     fn revision(&self) -> Option<&str> {
         let update = &self.object.update;
+        let is_known =
+            |hash: &&str| update.updated == 0 || self.pods.iter().any(|(_, pod)| *pod.revision == **hash);
         let newest = || self.pods.iter().max_by_key(|(_, pod)| pod.created).filter(|_| update.updated > 0);
-        update.revision.as_deref().or_else(|| Some(&*newest()?.1.revision))
+        update.revision.as_deref().filter(is_known).or_else(|| Some(&*newest()?.1.revision))
     }
 
-    /// Returns whether all Pods of the revision have been available at one time.
-    fn was_available(&self) -> bool {
+    /// Returns whether all Pods of the revision have been available at one time, as far as its `current` Pods show.
+    fn was_available(&self, current: &[(&str, &Pod)]) -> bool {
         let update = &self.object.update;
-        self.is_settled || update.progress == Progress::Finished || self.was_awaited && update.brake.is_none()
+        // Helm 3 is content without any Pod if as many may be unavailable.
+        let has_run = current.iter().any(|(_, pod)| pod.is_ready || pod.place == Place::Lost);
+        let was_awaited = self.was_awaited && update.brake.is_none() && has_run;
+        let first_ones = self.installed.map(|installed| after(installed, self.timeout));
+        let are_replacements = first_ones.is_some()
+            && update.outdated == 0
+            && current.iter().any(|(_, pod)| pod.created > first_ones);
+        self.is_settled || update.progress == Progress::Finished || was_awaited || are_replacements
+    }
+
+    /// Returns the time from which the trouble of a Pod is its own.
+    fn start(&self) -> Option<Timestamp> {
+        self.installed.max(self.excused)
     }
 
     fn finding(&self, kind: Kind, since: Option<Timestamp>, cause: &str) -> Finding {
@@ -118,9 +136,11 @@ impl Case<'_> {
         Finding { kind, since, message }
     }
 
-    /// Returns the restarts of `container` since the installation.
+    /// Returns the restarts of `container` that count.
     fn restarts<'c>(&self, container: &'c Container) -> &'c [Timestamp] {
-        &container.restarts[container.restarts.partition_point(|time| Some(*time) < self.installed)..]
+        &container.restarts[container
+            .restarts
+            .partition_point(|time| Some(*time) < self.installed || Some(*time) <= self.excused)..]
     }
 }
 
@@ -128,6 +148,7 @@ struct Judge<'a> {
     case: &'a Case<'a>,
     current: Vec<(&'a str, &'a Pod)>,
     outdated: Vec<(&'a str, &'a Pod)>,
+    was_available: bool,
     until: Option<Timestamp>,
 }
 
@@ -142,7 +163,7 @@ impl Judge<'_> {
 
     fn pod(&mut self, name: &str, pod: &Pod) -> Option<Finding> {
         let case = self.case;
-        let is_first = !case.was_available();
+        let is_first = !self.was_available;
         match pod.place {
             Place::Unschedulable if is_first => {
                 Some(case.finding(Kind::Failing, pod.since, &format!("Pod {name} cannot be scheduled")))
@@ -174,12 +195,18 @@ impl Judge<'_> {
         }
         match &container.activity {
             Activity::Ready => None,
-            Activity::Blocked(predicate) => Some((Kind::Failing, pod.since, predicate.to_string())),
-            Activity::Down if container.was_ready => Some((
-                Kind::Failing,
-                down_since(container, restarts).or(pod.since),
-                format!("has crashed ({cause})"),
-            )),
+            Activity::Blocked(predicate) => {
+                Some((Kind::Failing, container.since.or(pod.since), predicate.to_string()))
+            }
+            Activity::Down
+                if container.was_ready && (!restarts.is_empty() || self.case.excused.is_none()) =>
+            {
+                Some((
+                    Kind::Failing,
+                    down_since(container, restarts).or(pod.since),
+                    format!("has crashed ({cause})"),
+                ))
+            }
             _ => self.unready(pod, container),
         }
     }
@@ -187,7 +214,7 @@ impl Judge<'_> {
     /// Judges a container that is not ready, which is normal for a while.
     fn unready(&mut self, pod: &Pod, container: &Container) -> Option<(Kind, Option<Timestamp>, String)> {
         let case = self.case;
-        let since = pod.since.max(case.installed).unwrap_or(case.now);
+        let since = pod.since.max(case.start()).unwrap_or(case.now);
         let crash = container
             .last_crash()
             .filter(|end| end.finished.is_none_or(|it| after(it, SHORT_LAPSE) >= since));
@@ -199,7 +226,7 @@ impl Judge<'_> {
             _ => String::new(),
         };
         // The replacement of a good Pod may wait long for a volume, or for its node.
-        let may_wait = case.was_available() && !has_crashed && container.activity != Activity::Unready;
+        let may_wait = self.was_available && !has_crashed && container.activity != Activity::Unready;
         let due = after(since, case.timeout);
         if !may_wait && self.has_come(due) {
             Some((Kind::Failing, Some(since), format!("is not ready after {:#}{detail}", case.timeout)))
@@ -210,12 +237,12 @@ impl Judge<'_> {
             (kind == Kind::Failing || self.has_come(after(since, SHORT_LAPSE)))
                 .then(|| (kind, Some(since), "is not ready any more".to_owned()))
         } else {
-            (!case.was_available()).then(|| (Kind::Replacing, None, format!("is not ready yet{detail}")))
+            (!self.was_available).then(|| (Kind::Replacing, None, format!("is not ready yet{detail}")))
         }
     }
 
     /// Judges whether the Pods have the current template. `of_pods` is the worst finding about those that have it.
-    fn update(&self, of_pods: Option<&Finding>) -> Option<Finding> {
+    fn update(&mut self, of_pods: Option<&Finding>) -> Option<Finding> {
         let (case, update) = (self.case, &self.case.object.update);
         if case.object.is_stale {
             let is_unknown = !case.is_settled && !case.was_awaited;
@@ -280,19 +307,27 @@ impl Judge<'_> {
         let is_fresh = |(_, pod): &&(&str, &Pod)| pod.since >= Some(since);
         let Some((name, pod)) = missing.max_by_key(is_telling).or_else(|| case.pods.iter().find(is_fresh))
         else {
-            return Some(case.finding(Kind::Unavailable, Some(since), ""));
+            let (kind, cause) = if case.has_lost_pods && self.was_available {
+                (Kind::Degraded, "its Pods were evicted or deleted")
+            } else {
+                (Kind::Unavailable, "")
+            };
+            return Some(case.finding(kind, Some(since), cause));
         };
         let kind =
-            if case.was_available() || pod.place == Place::Lost { Kind::Degraded } else { Kind::Replacing };
+            if self.was_available || pod.place == Place::Lost { Kind::Degraded } else { Kind::Replacing };
         Some(case.finding(kind, Some(since), &absence(name, pod)))
     }
 
-    fn lost(&self) -> Option<Finding> {
-        let is_unreached =
-            |pod: &Pod| pod.place == Place::Arriving && self.case.id.0 == WorkloadKind::DaemonSet;
-        let (name, pod) =
-            self.case.pods.iter().find(|(_, pod)| pod.place == Place::Lost || is_unreached(pod))?;
-        Some(self.case.finding(Kind::Degraded, pod.since, &absence(name, pod)))
+    /// Returns a Pod that its node keeps from running. A DaemonSet also creates Pods for nodes that are down.
+    fn lost(&mut self) -> Option<Finding> {
+        let case = self.case;
+        let (name, pod) = case.pods.iter().find(|(_, pod)| {
+            let is_unreached = pod.place == Place::Arriving && case.id.0 == WorkloadKind::DaemonSet;
+            pod.place == Place::Lost
+                || is_unreached && pod.since.is_some_and(|it| self.has_come(after(it, SHORT_LAPSE)))
+        })?;
+        Some(case.finding(Kind::Degraded, pod.since, &absence(name, pod)))
     }
 
     /// Returns the restarts of the container that has crashed last.

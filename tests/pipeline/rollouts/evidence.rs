@@ -49,6 +49,41 @@ fn a_crash_after_the_installation_stops_the_rollout_and_is_undone() {
 }
 
 #[test]
+fn a_cluster_that_is_silent_during_its_window_gets_the_stable_revision_in_the_next_one() {
+    on_paused_time(|| async {
+        let sim = staged(json!({}), json!({})).await;
+        let late =
+            sim.server.objects("Target").last().unwrap()["metadata"]["name"].as_str().unwrap().to_owned();
+        sim.patch("targets", "fleet", &late, json!({ "spec": { "reportInterval": "5s" } })).await;
+        label(&sim, &late, SIMULATE_LABEL, "silent").await;
+        pass(MOMENT).await;
+        let clock = |minutes| (sim.server.now() + Duration::from_mins(minutes)).strftime("%H:%M").to_string();
+        let rest = json!({ "maxSilent": 1, "window": { "from": clock(0), "to": clock(10) } });
+        edit(&sim, stages(json!({}), rest)).await;
+        edit(&sim, replicas(2)).await;
+        expect(&sim, "Complete", &[2, 2, 1]);
+        assert!(
+            message(&sim).ends_with(&format!("A later window brings it to fleet/{late}")),
+            "{}",
+            message(&sim)
+        );
+
+        pass(Duration::from_mins(10)).await;
+        sim.patch("targets", "fleet", &late, json!({ "spec": { "reportInterval": "1h" } })).await;
+        label(&sim, &late, SIMULATE_LABEL, "running").await;
+        pass(MOMENT).await;
+        expect(&sim, "Complete", &[2, 2, 1]);
+        // An undo of another revision does not wait for it, either.
+        edit(&sim, broken(3)).await;
+        edit(&sim, replicas(2)).await;
+        expect(&sim, "Complete", &[2, 2, 1]);
+        pass(Duration::from_hours(24)).await;
+        expect(&sim, "Complete", &[2, 2, 2]);
+        assert!(message(&sim).ends_with("is the stable one"), "{}", message(&sim));
+    });
+}
+
+#[test]
 fn a_soak_asks_for_a_report_and_does_not_end_without_it() {
     on_paused_time(|| async {
         let sim = staged(json!({ "soak": "30s" }), json!({})).await;

@@ -207,17 +207,18 @@ impl Roster {
         });
         changed.extend(self.received.keys().cloned().chain(std::mem::take(&mut self.moved)));
         for target in changed {
-            self.update_target(cache, name, stages, target);
+            self.update_target(cache, release, stages, target);
         }
     }
 
     fn update_target(
         &mut self,
         cache: &Cache,
-        release: &ObjectName,
+        release: &CachedRelease,
         stages: Option<&Stages>,
         name: ObjectName,
     ) {
+        let (state, release) = (release.rollout_state(), &release.meta.name);
         let earlier = self.entries.remove(&name).inspect(|earlier| self.add(earlier, -1));
         let was_known = earlier.is_some();
         let delivery = self.received.remove(&name).or(earlier.and_then(|earlier| earlier.delivery));
@@ -243,6 +244,11 @@ impl Roster {
             let absence = absence(target, delivery.as_ref(), &stages.list[at]);
             if absence.is_some() || !self.stages[at].contains(&name) {
                 self.take_back(&name);
+            }
+            let has = || rollout::installed(cache, release, &name)?.revision.as_deref();
+            let catches_up = self.is_for_all && stages.list[at].window_of_clusters().is_some();
+            if catches_up && state.zip(has()).is_some_and(|(state, has)| rollout::is_late(state, has)) {
+                return (at, Position::Absent("waits for a window"));
             }
             let position = delivery
                 .as_ref()

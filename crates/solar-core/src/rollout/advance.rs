@@ -184,8 +184,7 @@ impl<'a> Run<'a> {
     fn latecomers(&self) -> String {
         let with_window =
             self.stages.list.iter().zip(self.members).filter(|(it, _)| it.window_of_clusters().is_some());
-        let lacks_it =
-            |it: &Position| matches!(it, Position::Absent(_) | Position::Open(State::Rendering, _));
+        let lacks_it = |it: &Position| matches!(it, Position::Absent(_));
         let late = with_window.flat_map(|(_, members)| members.unfinished()).filter(|(_, it)| lacks_it(it));
         match listed(late.map(|(name, _)| name)) {
             names if names.is_empty() => names,

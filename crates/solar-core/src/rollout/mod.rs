@@ -36,7 +36,7 @@ pub use events::events;
 pub use first::{Running, Sample, recover, running};
 pub use pick::{CachedRollout, Handed, durable, installed, is_published, publish};
 pub(crate) use pick::{
-    is_on_its_way, open_revision, report_request, wake_for_report, wake_passed, wake_rollouts_of,
+    is_late, is_on_its_way, open_revision, report_request, wake_for_report, wake_passed, wake_rollouts_of,
 };
 pub use records::Failures;
 pub use revision::{

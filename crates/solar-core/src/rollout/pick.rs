@@ -87,6 +87,13 @@ pub(super) fn position(stages: &Stages, state: &RolloutStatus) -> Option<usize> 
     stages.list.iter().position(|stage| stage.name == *name)
 }
 
+/// Returns whether a Target that `has` this revision has missed the stable one. An undo is no such case.
+pub(crate) fn is_late(state: &RolloutStatus, has: &ObjectName) -> bool {
+    let id = revision::id_in(&has.name);
+    let is_earlier = state.phase == RolloutPhase::Complete || was_stable(state, id);
+    is_earlier && id != state.stable && withdrawal(state, id).is_none()
+}
+
 /// Returns the entry of `release` in the newest bootstrap chart of `target`.
 pub fn installed<'a>(
     cache: &'a Cache,
@@ -161,8 +168,7 @@ impl CachedRollout {
         Some(revision::name(release, id))
     }
 
-    /// Returns the window in which `target` catches up, if it `has` an earlier revision than the stable one. An undo never
-    /// waits for a window.
+    /// Returns the window in which `target` catches up, if it [is late](is_late).
     pub(crate) fn missed_window(
         &self,
         cache: &Cache,
@@ -170,16 +176,7 @@ impl CachedRollout {
         has: Option<&ObjectName>,
     ) -> Option<&Window> {
         let (state, stages, has) = (self.state.as_ref()?, self.stages.as_ref().ok()?, has?);
-        let id = revision::id_in(&has.name);
-        let is_late = match state.phase {
-            RolloutPhase::Staged => false,
-            RolloutPhase::AtOnce => was_stable(state, id),
-            RolloutPhase::Complete => true,
-        };
-        if !is_late || id == state.revision || withdrawal(state, id).is_some() {
-            return None;
-        }
-        revision::find(cache, has)?;
+        revision::find(cache, has).filter(|_| state.phase != RolloutPhase::Staged && is_late(state, has))?;
         stages.list[stages.of(&target.labels)].window_of_clusters()
     }
 

@@ -61,8 +61,11 @@ impl<'a> Run<'a> {
             return self.stall(at, &format!("it {fails}: {remedy}. {cause}"));
         }
         let stalled = self.now.duration_since(since).as_secs();
-        if stalled > 0 && self.state.phase == RolloutPhase::Staged {
-            self.state.stalled_seconds = Some(before.as_secs().saturating_add(stalled));
+        let total = before.as_secs().saturating_add(stalled);
+        // A longer stall would have withdrawn the revision, so the controller was away for a part of it.
+        let was_watched = self.stages.undo_after.is_some_and(|delay| total <= delay.as_secs());
+        if stalled > 0 && was_watched && self.state.phase == RolloutPhase::Staged {
+            self.state.stalled_seconds = Some(total);
         }
         for (at, tally) in tallies.iter().enumerate().filter(|(_, tally)| !tally.stopped.is_empty()) {
             let all: Vec<_> = tally.stopped.iter().copied().chain(&tally.failed).collect();

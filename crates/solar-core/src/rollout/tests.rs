@@ -202,11 +202,8 @@ fn a_crash_begins_a_soak_again_at_most_twice_and_the_third_of_one_container_fail
     for story in stories {
         let mut state = check(&stages, &[(0, "d w", "Soaking canary")]);
         for (second, times, expected) in story {
-            let restarts = solar_api::Restarts {
-                container: "c".into(),
-                reason: "OOMKilled".into(),
-                times: times.to_vec(),
-            };
+            let restarts = json!({ "container": "c", "reason": "OOMKilled", "times": times });
+            let restarts = serde_json::from_value(restarts).unwrap();
             let restarts = crate::target_report::Restarts::of(&restarts).map(Box::new);
             let said = seeing(
                 &stages,
@@ -263,9 +260,12 @@ fn stalls_add_up_to_undo_after() {
         &[
             (0, "f w", "BudgetExceeded"),
             (40, "d w", "Soaking canary"),
-            (100, "f w", "BudgetExceeded canary"),
-            (119, "f w", "BudgetExceeded canary"),
-            (120, "f w", "Withdrawn"),
+            (50, "f w", "BudgetExceeded canary"),
+            // The controller was down.
+            (900, "d w", "Soaking canary"),
+            (1_000, "f w", "BudgetExceeded canary"),
+            (1_019, "f w", "BudgetExceeded canary"),
+            (1_020, "f w", "Withdrawn"),
         ],
     );
 }

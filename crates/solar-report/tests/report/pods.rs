@@ -330,6 +330,90 @@ fn the_outages_of_one_container_add_up() {
 }
 
 #[test]
+fn a_crash_loop_that_is_found_between_two_crashes_fails_unless_it_may_be_a_start() {
+    for (program, end, expected) in
+        [(Program::CrashesAfter(100), 1_000, "Failing"), (Program::CrashesAfter(5), 47, "")]
+    {
+        let mut played = Pod::new(program, at(0));
+        while played.step(at(end)).is_some() {}
+        assert!(played.is_ready());
+        let mut agent = finding("StatefulSet", "rr", json!({}), json!({}));
+        agent.see(&pod("StatefulSet", 2, "new", &status(&played)), true, at(end));
+        assert_eq!(agent.health(at(end)).reason.unwrap_or_default(), expected);
+    }
+}
+
+#[test]
+fn a_revision_only_counts_as_once_available_with_evidence_from_its_pods() {
+    let installed = |second| json!({ "status": { "history": [with(objects_after(&[])[INNER]["status"]["history"][0].clone(), json!({ "lastDeployed": at(second) }))] } });
+    for (release, expected) in
+        [(json!({}), "Failing"), (installed(0), "Failing"), (installed(-9_000), "Degraded")]
+    {
+        assert_eq!(finding("DaemonSet", "uuu", json!({}), release).health(at(100)).reason.unwrap(), expected);
+    }
+    let message = "ReplicaSet \"app-other\" has successfully progressed.";
+    let reverted = json!({ "status": { "conditions": [{ "type": "Progressing", "reason": "NewReplicaSetAvailable", "message": message }] } });
+    assert_eq!(finding("Deployment", "rrc", reverted, json!({})).health(at(100)).reason.unwrap(), "Failing");
+}
+
+#[test]
+fn evicted_pods_without_replacements_only_degrade() {
+    let mut agent = finding("DaemonSet", "rrr", json!({}), json!({}));
+    agent.health(at(100));
+    for object in pods("DaemonSet", "rrr") {
+        agent.see(
+            &with(object, json!({ "status": { "phase": "Failed", "reason": "Evicted" } })),
+            true,
+            at(200),
+        );
+        agent.health(at(200));
+    }
+    agent.see(&workload("DaemonSet", 0, 0, 0), true, at(201));
+    assert_eq!(summary(&agent.health(at(9_000))), "Degraded: its Pods were evicted or deleted");
+}
+
+#[test]
+fn a_wait_that_a_node_has_spoilt_stays_excused_until_flux_tries_something_else() {
+    let late = json!({ "status": { "conditions": [condition("Ready", "False", "UpgradeFailed", "timeout waiting")] } });
+    let mut agent = finding("DaemonSet", "rrl", json!({}), late.clone());
+    agent.health(at(100));
+    for object in pods("DaemonSet", "rrr").into_iter().chain([workload("DaemonSet", 3, 3, 3)]) {
+        agent.see(&object, true, at(200));
+    }
+    assert_eq!(agent.health(at(200)).reason.as_deref(), Some("Degraded"));
+    agent.release = with(late, json!({ "status": { "lastAttemptedConfigDigest": "other" } }));
+    assert_eq!(agent.entry(at(201)).health, None);
+}
+
+#[test]
+fn crashes_are_excused_while_another_workload_of_the_release_is_degraded() {
+    let mut agent = finding("Deployment", "rr", json!({}), json!({}));
+    let mut played = Pod::new(Program::Serves, at(100));
+    let mut run = |database: &str, available, program, seconds: std::ops::Range<i64>| {
+        for mut object in
+            pods("StatefulSet", database).into_iter().chain([workload("StatefulSet", available, 3, 3)])
+        {
+            if object["kind"] == "Pod" {
+                object["metadata"]["name"] =
+                    format!("db-{}", object["metadata"]["name"].as_str().unwrap()).into();
+            }
+            agent.see(&object, true, at(seconds.start));
+        }
+        played.set(program, at(seconds.start));
+        let reasons = seconds.map(|second| {
+            played.step(at(second));
+            agent.see(&pod("Deployment", 2, "new", &status(&played)), true, at(second));
+            agent.health(at(second)).reason.unwrap_or_default()
+        });
+        reasons.collect::<std::collections::BTreeSet<_>>().into_iter().collect::<String>()
+    };
+    assert_eq!(run("rrr", 3, Program::Serves, 100..110), "");
+    assert_eq!(run("lll", 0, Program::Crashes, 110..300), "Degraded");
+    assert_eq!(run("rrr", 3, Program::Serves, 300..310), "");
+    assert!(run("rrr", 3, Program::Crashes, 310..340).contains("Failing"));
+}
+
+#[test]
 fn pods_that_come_and_go_change_no_report() {
     let mut agent = finding("Deployment", "rrr", json!({}), without_wait());
     let healthy = agent.health(at(100));

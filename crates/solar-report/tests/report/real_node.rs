@@ -106,8 +106,9 @@ fn the_played_kubelet_goes_through_statuses_of_the_real_one_at_about_the_same_ti
             .into_iter()
             .find(|it| it.restarts.as_ref().is_some_and(|it| it.times.len() == 3));
         let (real, played) = (gaps(real.unwrap()), gaps(agent.health(at(500))));
+        // The emulated node needs some seconds to start a container.
         let is_close = real.len() == played.len()
-            && real.iter().zip(&played).all(|(real, played)| real.abs_diff(*played) <= 10);
+            && real.iter().zip(&played).all(|(real, played)| (0..=15).contains(&(real - played)));
         assert!(is_close, "{scenario}: {real:?} {played:?}");
     }
 

@@ -126,7 +126,7 @@ spec:
             runbook: solar-controller docs troubleshoot#a-cluster-is-silent
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-cluster-is-silent
 
-        # An agent renews its token after half of its lifetime, so this one has failed for long.
+        # An agent renews its token after a tenth of its lifetime, so this one has failed for long.
         - alert: SolarAgentTokenExpires
           expr: max by (namespace, job) (solar_agent_tokens_expiring) > 0
           for: 15m
