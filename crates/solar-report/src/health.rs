@@ -14,8 +14,8 @@ use crate::trouble::{Trouble, after};
 use crate::verdict::{Case, Finding, Kind, Verdict, judge, worst};
 use crate::workload::{Id, Workload, WorkloadKind};
 
-/// A change this soon after a Helm action is taken as part of it, because two watches keep no order.
-const HELM_CHANGES: SignedDuration = SignedDuration::from_secs(10);
+/// Two watches keep no order. So a change this soon after a Helm action is taken as part of it.
+const WATCH_LAG: SignedDuration = SignedDuration::from_secs(10);
 /// The same once Helm has waited for the Pods, and so has seen their workload change.
 const AFTER_WAIT: SignedDuration = SignedDuration::from_secs(2);
 /// How long the loss of a Pod waits for the status of its workload to show it.
@@ -167,7 +167,7 @@ impl Workloads {
         installed
             .retain(|name, (revision, _)| releases.get(name).is_some_and(|it| it.revision() == *revision));
         deleted.retain(|_, (release, at)| {
-            installed.get(&**release).is_some_and(|(_, since)| *at > after(*since, HELM_CHANGES))
+            installed.get(&**release).is_some_and(|(_, since)| *at > after(*since, WATCH_LAG))
         });
         let mut by_release: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
         for id in suspects.keys() {
@@ -202,7 +202,12 @@ impl Examination<'_> {
             let mut verdicts = self.verdicts(inner, true);
             // The other workloads may need the degraded one, as a server needs its database.
             let kind = |verdict: &Verdict| verdict.finding.as_ref().map(|it| it.kind);
-            if verdicts.iter().any(|it| kind(it) == Some(Kind::Degraded)) {
+            // For a moment, the two watches can make a crash look like that.
+            let is_certain = |verdict: &Verdict| {
+                let since = verdict.finding.as_ref().and_then(|it| it.since);
+                verdict.lost.is_some() || since.is_some_and(|since| after(since, WATCH_LAG) <= self.now)
+            };
+            if verdicts.iter().any(|it| kind(it) == Some(Kind::Degraded) && is_certain(it)) {
                 self.workloads.degraded.insert(inner.common.name.clone(), self.now);
                 verdicts.retain(|it| !matches!(kind(it), Some(Kind::Failing | Kind::Struggling)));
             }
@@ -269,7 +274,7 @@ impl Examination<'_> {
     /// Judges the suspects of a HelmRelease.
     fn verdicts(&mut self, inner: &HelmRelease, is_installed: bool) -> Vec<Verdict> {
         let Workloads { objects, pods, suspects, installed, degraded, .. } = &mut *self.workloads;
-        let seen = installed.get(&inner.common.name).map(|(_, at)| after(*at, HELM_CHANGES));
+        let seen = installed.get(&inner.common.name).map(|(_, at)| after(*at, WATCH_LAG));
         let awaited = inner.common.ready.as_ref().and_then(|it| it.since).filter(|_| inner.waits);
         // If a workload is complete after this time, it has completed the installed revision.
         let settles =

@@ -304,19 +304,18 @@ impl Judge<'_> {
         let is_telling =
             |(_, pod): &&(&str, &Pod)| (pod.place == Place::Lost, pod.place == Place::Unschedulable);
         // A Pod that has just become ready only counts as available after `minReadySeconds`.
-        let is_fresh = |(_, pod): &&(&str, &Pod)| pod.since >= Some(since);
-        let Some((name, pod)) = missing.max_by_key(is_telling).or_else(|| case.pods.iter().find(is_fresh))
-        else {
-            let (kind, cause) = if case.has_lost_pods && self.was_available {
-                (Kind::Degraded, "its Pods were evicted or deleted")
-            } else {
-                (Kind::Unavailable, "")
-            };
-            return Some(case.finding(kind, Some(since), cause));
+        let fresh = case.pods.iter().find(|(_, pod)| pod.since >= Some(since));
+        let (kind, cause) = match (missing.max_by_key(is_telling), fresh) {
+            (Some((name, pod)), _) if self.was_available || pod.place == Place::Lost => {
+                (Kind::Degraded, absence(name, pod))
+            }
+            (Some((name, pod)), _) | (None, Some((name, pod))) => (Kind::Replacing, absence(name, pod)),
+            _ if case.has_lost_pods && self.was_available => {
+                (Kind::Degraded, "its Pods were evicted or deleted".to_owned())
+            }
+            _ => (Kind::Unavailable, String::new()),
         };
-        let kind =
-            if self.was_available || pod.place == Place::Lost { Kind::Degraded } else { Kind::Replacing };
-        Some(case.finding(kind, Some(since), &absence(name, pod)))
+        Some(case.finding(kind, Some(since), &cause))
     }
 
     /// Returns a Pod that its node keeps from running. A DaemonSet also creates Pods for nodes that are down.
