@@ -142,11 +142,6 @@ impl Container {
         }
     }
 
-    /// Returns its last end, unless its node has caused that.
-    pub fn last_crash(&self) -> Option<&End> {
-        self.last_end.as_deref().filter(|end| !end.is_by_node)
-    }
-
     /// Returns why it ended the last time.
     pub fn cause(&self) -> &str {
         self.last_end.as_ref().map_or("CrashLoopBackOff", |end| &end.cause)

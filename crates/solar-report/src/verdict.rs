@@ -138,9 +138,8 @@ impl Case<'_> {
 
     /// Returns the restarts of `container` that count.
     fn restarts<'c>(&self, container: &'c Container) -> &'c [Timestamp] {
-        &container.restarts[container
-            .restarts
-            .partition_point(|time| Some(*time) < self.installed || Some(*time) <= self.excused)..]
+        let is_past = |time: &Timestamp| Some(*time) < self.installed || Some(*time) <= self.excused;
+        &container.restarts[container.restarts.partition_point(is_past)..]
     }
 }
 
@@ -215,11 +214,11 @@ impl Judge<'_> {
     fn unready(&mut self, pod: &Pod, container: &Container) -> Option<(Kind, Option<Timestamp>, String)> {
         let case = self.case;
         let since = pod.since.max(case.start()).unwrap_or(case.now);
-        let crash = container
-            .last_crash()
-            .filter(|end| end.finished.is_none_or(|it| after(it, SHORT_LAPSE) >= since));
-        let has_crashed =
-            crash.is_some() || container.activity == Activity::Down && container.last_end.is_none();
+        let has_crashed = match container.last_end.as_deref() {
+            Some(end) if end.is_by_node => false,
+            _ if container.activity == Activity::Down => true,
+            end => end.is_some_and(|end| end.finished.is_none_or(|it| after(it, SHORT_LAPSE) >= since)),
+        };
         let detail = match &container.activity {
             _ if has_crashed => format!(" ({})", container.cause()),
             Activity::Preparing(reason) => format!(" ({reason})"),
@@ -267,7 +266,8 @@ impl Judge<'_> {
             pod.place == Place::Unschedulable || pod.place == Place::OnNode && !pod.is_ready
         };
         let stuck: Vec<_> = self.outdated.iter().copied().filter(is_stuck).collect();
-        if case.id.0 == WorkloadKind::StatefulSet && update.to_replace() > 0 && !stuck.is_empty() {
+        let is_in_order = case.id.0 == WorkloadKind::StatefulSet && update.to_replace() > 0;
+        if (is_in_order || update.brake == Some(Brake::OnDelete)) && !stuck.is_empty() {
             let cause = format!(
                 "Kubernetes does not replace an unready Pod of another revision: delete {}",
                 named(&stuck)

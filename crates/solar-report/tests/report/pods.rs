@@ -204,6 +204,7 @@ fn a_revision_that_no_pod_runs_is_not_done_and_the_message_says_what_to_do() {
         ("StatefulSet", "RRr", partition(1), "Starting", "an earlier one"),
         ("StatefulSet", "Rrr", partition(1), "", ""),
         ("StatefulSet", "RRC", json!({}), "NotUpdated", "delete Pod app-2"),
+        ("StatefulSet", "rrC", on_delete(), "NotUpdated", "delete Pod app-2"),
         ("DaemonSet", "Lrr", json!({}), "", ""),
         ("Deployment", "RRR", json!({ "spec": { "paused": true } }), "NotUpdated", "resume it"),
         ("Deployment", "RRR", given_up(), "Failing", "(ProgressDeadlineExceeded)"),

@@ -1,0 +1,186 @@
+//! From the verdicts on workloads to the health of each release.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::{SignedDuration, Timestamp};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use solar_api::{Health, HealthState, ReportedChart};
+
+use super::{LOST_POD, WATCH_LAG, Workloads};
+use crate::objects::HelmRelease;
+use crate::report::fit;
+use crate::trouble::after;
+use crate::verdict::{Case, Finding, Kind, Verdict, judge, worst};
+use crate::workload::Id;
+
+/// The lag between the watches once Helm has waited for the Pods, and so has seen their workload change.
+const AFTER_WAIT: SignedDuration = SignedDuration::from_secs(2);
+
+/// Why an attempt of Helm could not succeed, whatever the revision is like.
+#[derive(Debug)]
+pub(super) struct Excuse {
+    /// The version and the values.
+    attempt: [Option<String>; 2],
+    finding: Finding,
+}
+
+impl Excuse {
+    pub fn is_for(&self, release: &HelmRelease) -> bool {
+        self.attempt == attempt(release)
+    }
+}
+
+fn attempt(release: &HelmRelease) -> [Option<String>; 2] {
+    [release.attempted_version.clone(), release.attempted_values.clone()]
+}
+
+/// The health of the releases in one report.
+pub(crate) struct Examination<'a> {
+    pub(super) workloads: &'a mut Workloads,
+    /// The suspects of each HelmRelease.
+    pub(super) by_release: BTreeMap<Box<str>, BTreeSet<Id>>,
+    pub(super) now: Timestamp,
+    /// When a health changes without an event.
+    pub until: Option<Timestamp>,
+}
+
+impl Examination<'_> {
+    pub fn reads_pods(&self) -> bool {
+        self.workloads.pods.is_some()
+    }
+
+    /// Returns the health of a release whose workloads have the HelmReleases `inners`, and are installed.
+    pub fn health(&mut self, inners: &[&HelmRelease]) -> Health {
+        let (mut findings, mut restarts) = (Vec::new(), Vec::new());
+        for inner in inners {
+            self.workloads.installed.entry(inner.common.name.clone()).or_insert((inner.revision(), self.now));
+            self.workloads.excuses.remove(&inner.common.name);
+            findings.extend(self.deletions(inner));
+            let mut verdicts = self.verdicts(inner, true);
+            // The other workloads may need the degraded one, as a server needs its database.
+            let kind = |verdict: &Verdict| verdict.finding.as_ref().map(|it| it.kind);
+            // For a moment, the two watches can make a crash look like that.
+            let is_certain = |verdict: &Verdict| {
+                let since = verdict.finding.as_ref().and_then(|it| it.since);
+                verdict.lost.is_some() || since.is_some_and(|since| after(since, WATCH_LAG) <= self.now)
+            };
+            if verdicts.iter().any(|it| kind(it) == Some(Kind::Degraded) && is_certain(it)) {
+                self.workloads.degraded.insert(inner.common.name.clone(), self.now);
+                verdicts.retain(|it| !matches!(kind(it), Some(Kind::Failing | Kind::Struggling)));
+            }
+            for verdict in verdicts {
+                findings.extend(verdict.finding);
+                restarts.extend(verdict.restarts);
+            }
+        }
+        let restarts = restarts.into_iter().max_by_key(|it| it.times.last().copied());
+        let count = findings.len();
+        let Some(mut first) = worst(findings) else {
+            let is_empty = inners.iter().all(|it| !self.workloads.counts.contains_key(&*it.common.name));
+            let reason = is_empty.then(|| Health::NOTHING_CHECKED.to_owned());
+            return Health { state: HealthState::Healthy, reason, restarts, ..Health::default() };
+        };
+        if count > 1 {
+            first.message = format!("{}; {count} objects are unhealthy", first.message);
+        }
+        // The time before the installation was that of another revision.
+        let installed = inners.iter().filter_map(|inner| inner.common.ready.as_ref()?.since).max();
+        first.since = first.since.map(|since| since.max(installed.unwrap_or(since)));
+        Health { restarts, ..unhealthy(first) }
+    }
+
+    /// Returns what keeps the Pods of `inners` from becoming ready while Helm waits for them, or has waited in vain.
+    pub fn obstacle(&mut self, inners: &[&HelmRelease]) -> Option<Health> {
+        let found: Vec<_> = inners.iter().filter_map(|inner| self.obstacle_of(inner)).collect();
+        worst(found).map(unhealthy)
+    }
+
+    fn obstacle_of(&mut self, inner: &HelmRelease) -> Option<Finding> {
+        let is_news = |it: &Finding| matches!(it.kind, Kind::Failing | Kind::Struggling | Kind::NotUpdated);
+        let verdicts = self.verdicts(inner, false).into_iter();
+        let found = worst(verdicts.filter_map(|it| it.finding.filter(is_news).or(it.lost)));
+        let (excuses, name) = (&mut self.workloads.excuses, &inner.common.name);
+        let Some(found) = found else {
+            let Excuse { finding, .. } = excuses.get(name)?;
+            let message = format!("Flux tries again after this: {}", finding.message);
+            return Some(Finding { message, ..finding.clone() });
+        };
+        if matches!(found.kind, Kind::Degraded | Kind::NotUpdated) {
+            excuses.insert(name.clone(), Excuse { attempt: attempt(inner), finding: found.clone() });
+        } else {
+            excuses.remove(name);
+        }
+        Some(found)
+    }
+
+    fn deletions(&self, inner: &HelmRelease) -> Vec<Finding> {
+        let Workloads { objects, deleted, .. } = &*self.workloads;
+        let missing: Vec<_> = match &inner.inventory {
+            Some(inventory) => inventory.iter().filter(|id| !objects.contains_key(id)).collect(),
+            None => {
+                deleted.iter().filter(|(_, (of, _))| **of == inner.common.name).map(|(id, _)| id).collect()
+            }
+        };
+        let finding = |id: &Id| {
+            let since = deleted.get(id).map(|(_, at)| *at);
+            Finding { kind: Kind::Unavailable, since, message: format!("{id} was deleted") }
+        };
+        missing.into_iter().map(finding).collect()
+    }
+
+    /// Judges the suspects of a HelmRelease.
+    fn verdicts(&mut self, inner: &HelmRelease, is_installed: bool) -> Vec<Verdict> {
+        let Workloads { objects, pods, suspects, installed, degraded, .. } = &mut *self.workloads;
+        let seen = installed.get(&inner.common.name).map(|(_, at)| after(*at, WATCH_LAG));
+        let awaited = inner.common.ready.as_ref().and_then(|it| it.since).filter(|_| inner.waits);
+        // If a workload is complete after this time, it has completed the installed revision.
+        let settles =
+            seen.into_iter().chain(awaited.map(|at| after(at, AFTER_WAIT))).min().filter(|_| is_installed);
+        let mut verdicts = Vec::new();
+        for id in self.by_release.get(&*inner.common.name).into_iter().flatten() {
+            let (object, Some(suspect)) = (&objects[id], suspects.get_mut(id)) else { continue };
+            // Helm never deletes what a failed upgrade has added, or what it was told to keep.
+            let is_unlisted = inner.inventory.as_ref().is_some_and(|inventory| !inventory.contains(id));
+            if is_installed && is_unlisted && !object.has_owner {
+                continue;
+            }
+            let counted = object.pods.counted(pods.is_some());
+            let shortage = suspect.trouble.verdict(counted, inner.timeout, self.now);
+            let last_complete = if object.is_complete() { Some(self.now) } else { suspect.last_complete };
+            let mut verdict = judge(&Case {
+                id,
+                object,
+                pods: pods.iter().flat_map(|pods| pods.of(id)).collect(),
+                outage: shortage.unhealthy,
+                has_lost_pods: suspect
+                    .last_loss
+                    .zip(shortage.unhealthy)
+                    .is_some_and(|(at, it)| after(at, LOST_POD) > it.0),
+                is_settled: settles.is_some() && last_complete > settles,
+                excused: degraded.get(&inner.common.name).copied(),
+                was_awaited: is_installed && inner.waits,
+                installed: inner.last_action,
+                timeout: inner.timeout,
+                now: self.now,
+            });
+            let is_on_probation = shortage.unhealthy.is_some() && counted.are_healthy();
+            if is_on_probation && suspect.last_finding.is_some() {
+                verdict.finding.clone_from(&suspect.last_finding);
+            }
+            suspect.last_finding = verdict.finding.clone().filter(|_| shortage.unhealthy.is_some());
+            self.until = self.until.into_iter().chain(shortage.until).chain(verdict.until).min();
+            verdicts.push(verdict);
+        }
+        verdicts
+    }
+}
+
+fn unhealthy(Finding { kind, since, message }: Finding) -> Health {
+    Health {
+        state: HealthState::Unhealthy,
+        reason: Some(kind.reason().to_owned()),
+        since: since.map(Time),
+        message: Some(fit(&message, ReportedChart::MAX_MESSAGE)),
+        restarts: None,
+    }
+}
