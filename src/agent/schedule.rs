@@ -117,7 +117,9 @@ fn troubles(report: &TargetReportSpec) -> impl Iterator<Item = (&str, Option<&st
 /// Returns how much longer the first trouble in `report` has to last until it counts.
 pub(crate) fn patience(report: &TargetReportSpec, observed: Timestamp) -> Option<Duration> {
     let installed = report.releases.iter().filter(|it| it.state == ChartState::Installed);
-    let began = installed.filter_map(|it| Some(it.health.as_ref()?.since.as_ref()?.0));
+    let unhealthy =
+        installed.filter_map(|it| it.health.as_ref()).filter(|it| it.state != HealthState::Healthy);
+    let began = unhealthy.filter_map(|it| Some(it.since.as_ref()?.0));
     let left = began
         .map(|since| since.as_second().min(observed.as_second()) + Health::PATIENCE - observed.as_second());
     Some(Duration::from_secs(left.filter(|left| *left > 0).min()?.unsigned_abs()))

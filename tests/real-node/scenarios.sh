@@ -59,9 +59,11 @@ await_first_revisions() {
     for scenario in "${SCENARIOS[@]}"; do FIRST_REVISION[$scenario]=$(stable_revision "$scenario"); done
 }
 
-# The first revisions keep Helm's default timeout, because the guest starts all their Pods at once.
+# Good revisions keep Helm's default timeout, because a busy guest takes minutes to start their Pods.
 change() { # scenario
-    quietly kubectl patch -n fleet "release/$1" --type merge -p "spec: {helm: {timeout: 90s}, values: ${CHANGE[$1]}}"
+    local timeout=90s
+    [[ $1 != good && $1 != reboot ]] || timeout=5m
+    quietly kubectl patch -n fleet "release/$1" --type merge -p "spec: {helm: {timeout: $timeout}, values: ${CHANGE[$1]}}"
 }
 
 # Prints "REASON: MESSAGE" for each state of the condition RolledOut since the change.

@@ -133,7 +133,7 @@ pub struct Health {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 64))]
     pub reason: Option<String>,
-    /// Since when it has been unhealthy, by the same clock as `observedAt`.
+    /// Since when it has been unhealthy, or healthy after an outage that the reporter has missed. By the clock of `observedAt`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub since: Option<Time>,

@@ -117,7 +117,8 @@ impl Container {
         }
         self.restarts = earlier.map(|it| it.restarts.clone()).unwrap_or_default();
         if is_new && was_ready && !is_by_node {
-            let finished = self.last_end.as_ref().and_then(|it| it.finished);
+            // The clock of the node may be wrong, so it only dates what the reporter has missed.
+            let finished = self.last_end.as_ref().and_then(|it| it.finished).filter(|_| earlier.is_none());
             self.restarts.push(finished.map_or(now, |finished| finished.min(now)));
             self.restarts.drain(..self.restarts.len().saturating_sub(Restarts::TOO_MANY));
         }

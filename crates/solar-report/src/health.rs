@@ -5,6 +5,7 @@ mod examination;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use solar_api::Restarts;
 
 pub(crate) use self::examination::Examination;
 use self::examination::Excuse;
@@ -34,6 +35,8 @@ pub struct Workloads {
     deleted: BTreeMap<Id, (Box<str>, Timestamp)>,
     /// The Helm revision that each HelmRelease was last seen to have installed, and since when.
     installed: BTreeMap<String, (i64, Timestamp)>,
+    /// Since when each HelmRelease had had enough Pods when the first report was made. Nothing was seen of the time before.
+    found_running: Option<BTreeMap<Box<str>, Timestamp>>,
     /// When each HelmRelease last had a degraded workload.
     degraded: BTreeMap<String, Timestamp>,
     /// What has kept the last attempt of a HelmRelease from succeeding. It stays failed for a while after that is repaired.
@@ -47,6 +50,8 @@ struct Suspect {
     last_complete: Option<Timestamp>,
     /// When a Pod was last deleted or evicted.
     last_loss: Option<Timestamp>,
+    /// When its last Pods were evicted for exceeding their own limits, the oldest first.
+    evictions: Vec<Timestamp>,
     /// The last finding during an outage. It holds until the outage no longer counts.
     last_finding: Option<Finding>,
 }
@@ -118,6 +123,8 @@ impl Workloads {
         if news != News::Nothing && self.objects.contains_key(&owner) {
             let suspect = self.suspects.entry(owner.clone()).or_default();
             suspect.last_loss = suspect.last_loss.max((news == News::Gone).then_some(now));
+            suspect.evictions.extend((news == News::OverLimit).then_some(now));
+            suspect.evictions.drain(..suspect.evictions.len().saturating_sub(Restarts::TOO_MANY));
         }
         self.suspects.contains_key(&owner)
     }
@@ -138,16 +145,23 @@ impl Workloads {
     }
 
     /// Begins a report, and forgets what no longer matters.
-    pub(crate) fn examine(
-        &mut self,
-        releases: &BTreeMap<String, HelmRelease>,
+    pub(crate) fn examine<'a>(
+        &'a mut self,
+        releases: &'a BTreeMap<String, HelmRelease>,
         now: Timestamp,
-    ) -> Examination<'_> {
-        let Self { objects, counts, pods, suspects, deleted, installed, degraded, excuses } = self;
+    ) -> Examination<'a> {
+        if self.found_running.is_none() {
+            self.found_running = self.first_look(now);
+        }
+        let Self { objects, counts, pods, suspects, deleted, installed, degraded, excuses, .. } = self;
         suspects.retain(|id, suspect| {
             let has_notable = || pods.iter().flat_map(|it| it.of(id)).any(|(_, pod)| pod.is_notable());
             let has_lost = suspect.last_loss.is_some_and(|at| now < after(at, LOST_POD));
-            has_lost || !suspect.trouble.is_over(now) || !objects[id].is_complete() || has_notable()
+            has_lost
+                || !suspect.evictions.is_empty()
+                || !suspect.trouble.is_over(now)
+                || !objects[id].is_complete()
+                || has_notable()
         });
         degraded.retain(|name, _| releases.contains_key(name));
         excuses.retain(|name, excuse| releases.get(name).is_some_and(|it| excuse.is_for(it)));
@@ -161,6 +175,16 @@ impl Workloads {
         for id in suspects.keys() {
             by_release.entry(objects[id].release.clone()).or_default().insert(id.clone());
         }
-        Examination { workloads: self, by_release, now, until: None }
+        Examination { workloads: self, releases, by_release, now, until: None }
+    }
+
+    fn first_look(&self, now: Timestamp) -> Option<BTreeMap<Box<str>, Timestamp>> {
+        let (pods, mut found) = (self.pods.as_ref()?, BTreeMap::new());
+        for (id, object) in self.objects.iter().filter(|(id, _)| pods.of(id).next().is_some()) {
+            let since = pods.half_ready_since(id, object.pods.wanted).map_or(now, |since| since.min(now));
+            let latest = found.entry(object.release.clone()).or_insert(since);
+            *latest = since.max(*latest);
+        }
+        Some(found)
     }
 }

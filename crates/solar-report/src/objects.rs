@@ -13,7 +13,7 @@ pub const BOOTSTRAP: &str = "bootstrap";
 /// A new value makes Flux reconcile an object at once.
 pub const REQUESTED_AT_ANNOTATION: &str = "reconcile.fluxcd.io/requestedAt";
 /// The field manager with which Flux writes the objects of charts.
-const FLUX_MANAGER: &str = "helm-controller";
+pub(crate) const FLUX_MANAGER: &str = "helm-controller";
 /// The timeout of a HelmRelease that states none.
 const DEFAULT_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
@@ -145,6 +145,8 @@ pub struct HelmRelease {
     pub(crate) has_secret_values: bool,
     /// The failed install hook that keeps Flux from going on.
     pub(crate) failed_hook: Option<Condition>,
+    /// The HelmReleases that it depends on.
+    pub(crate) dependencies: Vec<String>,
     /// The name of its OCIRepository.
     pub(crate) source: Option<String>,
     /// Whether Flux has tried the current spec, and whether it has finished. The generation in a condition is not enough: Flux
@@ -199,6 +201,12 @@ impl From<&Value> for HelmRelease {
             is_kept: annotation(object, "helm.sh/resource-policy").as_deref() == Some("keep"),
             has_secret_values: references.any(|it| it["kind"] == "Secret"),
             failed_hook: failed_hook(object),
+            dependencies: object["spec"]["dependsOn"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter_map(|it| text(&it["name"]))
+                .collect(),
             source: text(&object["spec"]["chartRef"]["name"]),
             has_tried_spec: status["lastAttemptedGeneration"] == object["metadata"]["generation"],
             has_finished_spec: status["observedGeneration"] == object["metadata"]["generation"],

@@ -33,6 +33,8 @@ pub(crate) enum Place {
 pub struct Pod {
     /// Its workload; `None` if it has none, or has ended for good.
     pub(crate) owner: Option<Id>,
+    /// Whether it was evicted for exceeding its own limit of storage. Other evictions are the node's doing.
+    pub(crate) has_exceeded_limit: bool,
     /// The hash of its template.
     pub(crate) revision: Box<str>,
     pub(crate) created: Option<Timestamp>,
@@ -76,11 +78,14 @@ impl From<&Value> for Pod {
         let is_rebuilt = field("PodReadyToStartContainers", "status") == "False";
         let rebuilt = if is_rebuilt { Some(Timestamp::MAX) } else { sandbox };
         let list = |field: &str| status[field].as_array().into_iter().flatten();
-        let preparing = list("initContainerStatuses").filter(|it| it["state"]["terminated"]["exitCode"] != 0);
+        // Only a sidecar is not ready after it has ended well.
+        let has_finished = |it: &&Value| it["state"]["terminated"]["exitCode"] == 0 && it["ready"] == true;
+        let preparing = list("initContainerStatuses").filter(|it| !has_finished(it));
         let all = preparing.chain(list("containerStatuses")).take(MAX_CONTAINERS).filter(|_| owner.is_some());
         let containers: Box<[_]> = all.map(|it| Container::of(it, rebuilt, was_ready)).collect();
         let is_gated = field("Ready", "reason") == "ReadinessGatesNotReady";
-        let are_ready = containers.iter().all(|it| it.activity == Activity::Ready);
+        let are_ready = field("ContainersReady", "status") != "False"
+            && containers.iter().all(|it| it.activity == Activity::Ready);
         let place = if !is_ready && !is_gated && are_ready && !containers.is_empty() {
             Place::Lost
         } else if !metadata["deletionTimestamp"].is_null() || field("DisruptionTarget", "status") == "True" {
@@ -92,8 +97,11 @@ impl From<&Value> for Pod {
         } else {
             Place::OnNode
         };
+        let names_limit = |message: &str| message.contains("exceed") && message.contains("limit");
         Self {
             owner,
+            has_exceeded_limit: status["reason"] == "Evicted"
+                && status["message"].as_str().is_some_and(names_limit),
             revision: word(revision.unwrap_or_default(), MAX_REVISION),
             created,
             sandbox,
@@ -125,8 +133,7 @@ impl Pod {
             }
         }
         if let Some(earlier) = earlier.filter(|_| !self.is_ready) {
-            let returned = Some(if has_returned { now } else { Timestamp::MIN });
-            self.since = self.since.max(returned).max(earlier.since.filter(|_| !earlier.is_ready));
+            self.since = if has_returned || earlier.is_ready { Some(now) } else { earlier.since };
         }
     }
 

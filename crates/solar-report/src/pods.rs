@@ -22,6 +22,8 @@ pub(crate) enum News {
     Notable,
     /// It was deleted or evicted.
     Gone,
+    /// It was evicted for exceeding its own limit.
+    OverLimit,
 }
 
 impl PodIndex {
@@ -29,8 +31,10 @@ impl PodIndex {
     pub fn set(&mut self, key: &str, pod: Option<Pod>, now: Timestamp) -> Option<(Id, News)> {
         let earlier_owner = self.owners.remove(key);
         let earlier = earlier_owner.clone().and_then(|owner| self.by_owner.remove(&(owner, key.into())));
+        let end =
+            if pod.as_ref().is_some_and(|it| it.has_exceeded_limit) { News::OverLimit } else { News::Gone };
         let Some((owner, mut pod)) = pod.and_then(|mut pod| Some((pod.owner.take()?, pod))) else {
-            return earlier_owner.map(|owner| (owner, News::Gone));
+            return earlier_owner.map(|owner| (owner, end));
         };
         pod.continues(earlier.as_ref(), now);
         let is_notable = earlier.iter().chain([&pod]).any(Pod::is_notable);
@@ -41,6 +45,15 @@ impl PodIndex {
 
     pub fn keys(&self) -> impl Iterator<Item = &str> {
         self.owners.keys().map(AsRef::as_ref)
+    }
+
+    /// Returns since when half of the `wanted` Pods of a workload have been ready, or `None` if they are not.
+    pub fn half_ready_since(&self, owner: &Id, wanted: u32) -> Option<Timestamp> {
+        let mut times: Vec<_> =
+            self.of(owner).filter(|(_, pod)| pod.is_ready).map(|(_, pod)| pod.since).collect();
+        times.sort();
+        let Some(last) = (wanted.div_ceil(2) as usize).checked_sub(1) else { return Some(Timestamp::MIN) };
+        times.get(last).map(|since| since.unwrap_or(Timestamp::MIN))
     }
 
     /// Returns the Pods of a workload, each with its name.

@@ -10,10 +10,11 @@ use crate::workload::{Brake, Id, Pods, Progress, Workload, WorkloadKind};
 
 /// How long one Pod of several may fail its probe before that is worth a report.
 const SHORT_LAPSE: SignedDuration = SignedDuration::from_secs(Health::PATIENCE);
+const OVER_LIMIT: &str = "Evicted for exceeding a limit of storage";
 /// The most Pods that a message names.
 const MAX_NAMED: usize = 5;
 
-/// What is wrong with a workload, the worst last.
+/// The kinds of trouble of a workload, the worst last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     /// Pods come and go as they do in any update.
@@ -65,6 +66,10 @@ pub(crate) struct Case<'a> {
     pub is_settled: bool,
     /// Whether Helm has waited for its Pods, with success.
     pub was_awaited: bool,
+    /// When it had finished that wait, for certain.
+    pub finished: Option<Timestamp>,
+    /// When its last Pods were evicted for exceeding their own limits.
+    pub evictions: &'a [Timestamp],
     /// When Helm's last action began. What happened before belongs to another revision.
     pub installed: Option<Timestamp>,
     /// When the release was last degraded. Pods that depend on the missing ones had an excuse until then.
@@ -96,7 +101,8 @@ pub(crate) fn judge(case: &Case<'_>) -> Verdict {
         Judge { case, was_available: case.was_available(&current), current, outdated, until: None };
     let of_pods = judge.current.clone().into_iter().filter_map(|(name, pod)| judge.pod(name, pod));
     let of_pods = worst(of_pods);
-    let finding = worst([judge.update(of_pods.as_ref()), of_pods, judge.outage()].into_iter().flatten());
+    let findings = [judge.update(of_pods.as_ref()), of_pods, judge.evictions(), judge.outage()];
+    let finding = worst(findings.into_iter().flatten()).map(|it| case.unless_edited(it));
     Verdict { finding, lost: judge.lost(), restarts: judge.restarts(), until: judge.until }
 }
 
@@ -117,7 +123,8 @@ impl Case<'_> {
         // Helm 3 is content without any Pod if as many may be unavailable.
         let has_run = current.iter().any(|(_, pod)| pod.is_ready || pod.place == Place::Lost);
         let was_awaited = self.was_awaited && update.brake.is_none() && has_run;
-        let first_ones = self.installed.map(|installed| after(installed, self.timeout));
+        let finished = self.finished.filter(|_| update.brake.is_none());
+        let first_ones = finished.or(self.installed.map(|installed| after(installed, self.timeout)));
         let are_replacements = first_ones.is_some()
             && update.outdated == 0
             && current.iter().any(|(_, pod)| pod.created > first_ones);
@@ -136,10 +143,24 @@ impl Case<'_> {
         Finding { kind, since, message }
     }
 
-    /// Returns the restarts of `container` that count.
-    fn restarts<'c>(&self, container: &'c Container) -> &'c [Timestamp] {
+    /// Returns the part of these restarts or evictions that counts.
+    fn counted<'t>(&self, times: &'t [Timestamp]) -> &'t [Timestamp] {
         let is_past = |time: &Timestamp| Some(*time) < self.installed || Some(*time) <= self.excused;
-        &container.restarts[container.restarts.partition_point(is_past)..]
+        &times[times.partition_point(is_past)..]
+    }
+
+    /// Pods that a person has changed since the installation do not show a failure of the revision.
+    fn unless_edited(&self, finding: Finding) -> Finding {
+        let is_later =
+            |(at, _): &&(Timestamp, Box<str>)| self.installed.is_some_and(|installed| *at > installed);
+        match self.object.edit.as_ref().filter(is_later) {
+            Some((_, editor)) if finding.kind == Kind::Failing && !self.object.has_owner => {
+                let message =
+                    format!("{}, after {editor} has changed its Pods: revert that", finding.message);
+                Finding { kind: Kind::NotUpdated, message, ..finding }
+            }
+            _ => finding,
+        }
     }
 }
 
@@ -158,6 +179,22 @@ impl Judge<'_> {
             self.until = Some(self.until.map_or(time, |until| until.min(time)));
         }
         time <= self.case.now
+    }
+
+    /// Returns the first of `times` if they are too many in a short time, and the last one is not forgiven yet.
+    fn loop_start(&mut self, times: &[Timestamp]) -> Option<Timestamp> {
+        let (first, last) = (*times.first()?, *times.last()?);
+        let are_too_many = times.len() >= Restarts::TOO_MANY && last < after(first, CRASH_LOOP);
+        (are_too_many && !self.has_come(after(last, CRASH_LOOP))).then_some(first)
+    }
+
+    fn evictions(&mut self) -> Option<Finding> {
+        let first = self.loop_start(self.case.counted(self.case.evictions))?;
+        Some(self.case.finding(
+            Kind::Failing,
+            Some(first),
+            &format!("its Pods end again and again ({OVER_LIMIT})"),
+        ))
     }
 
     fn pod(&mut self, name: &str, pod: &Pod) -> Option<Finding> {
@@ -182,14 +219,10 @@ impl Judge<'_> {
         }
     }
 
-    /// Returns what is wrong with a container, since when, and the predicate of a sentence about it.
+    /// Returns the trouble of a container, its start, and the predicate of a sentence about it.
     fn container(&mut self, pod: &Pod, container: &Container) -> Option<(Kind, Option<Timestamp>, String)> {
-        let (restarts, cause) = (self.case.restarts(container), container.cause());
-        if let [first, .., last] = *restarts
-            && restarts.len() >= Restarts::TOO_MANY
-            && last < after(first, CRASH_LOOP)
-            && !self.has_come(after(last, CRASH_LOOP))
-        {
+        let (restarts, cause) = (self.case.counted(&container.restarts), container.cause());
+        if let Some(first) = self.loop_start(restarts) {
             return Some((Kind::Failing, Some(first), format!("crashes again and again ({cause})")));
         }
         match &container.activity {
@@ -240,7 +273,7 @@ impl Judge<'_> {
         }
     }
 
-    /// Judges whether the Pods have the current template. `of_pods` is the worst finding about those that have it.
+    /// Judges whether the Pods have the current template. `of_pods` is the worst finding about the current ones.
     fn update(&mut self, of_pods: Option<&Finding>) -> Option<Finding> {
         let (case, update) = (self.case, &self.case.object.update);
         if case.object.is_stale {
@@ -274,7 +307,10 @@ impl Judge<'_> {
             );
             return Some(case.finding(Kind::NotUpdated, None, &cause));
         }
-        if let Progress::DeadlineExceeded(since) = update.progress {
+        // After a later restart of its Pods, the cluster may have no room for an additional one.
+        let is_full =
+            case.is_settled && self.current.iter().any(|(_, pod)| pod.place == Place::Unschedulable);
+        if let (Progress::DeadlineExceeded(since), false) = (update.progress, is_full) {
             let stop = "its update has stopped (ProgressDeadlineExceeded)";
             return Some(match of_pods.filter(|it| it.kind >= Kind::Struggling) {
                 Some(pod) => {
@@ -329,17 +365,20 @@ impl Judge<'_> {
         Some(case.finding(Kind::Degraded, pod.since, &absence(name, pod)))
     }
 
-    /// Returns the restarts of the container that has crashed last.
+    /// Returns the restarts of the container that has crashed last. Evictions count like those of one container.
     fn restarts(&self) -> Option<Restarts> {
+        let case = self.case;
+        let (namespace, workload) = case.id.1.split_once('/')?;
         let containers =
-            self.current.iter().flat_map(|(name, pod)| pod.containers.iter().map(move |it| (name, it)));
-        let restarted = containers.filter(|(_, it)| !self.case.restarts(it).is_empty());
-        let (pod, container) = restarted.max_by_key(|(_, it)| it.restarts.last())?;
-        let namespace = self.case.id.1.split('/').next().unwrap_or_default();
+            self.current.iter().flat_map(|(name, pod)| pod.containers.iter().map(move |it| (*name, it)));
+        let crashes = containers.map(|(pod, it)| (pod, &*it.name, it.cause(), case.counted(&it.restarts)));
+        let all = crashes.chain([(workload, "*", OVER_LIMIT, case.counted(case.evictions))]);
+        let (pod, container, reason, times) =
+            all.filter(|it| !it.3.is_empty()).max_by_key(|it| it.3.last())?;
         Some(Restarts {
-            container: format!("{namespace}/{pod}/{}", container.name),
-            reason: container.cause().to_owned(),
-            times: self.case.restarts(container).iter().map(|time| time.as_second()).collect(),
+            container: format!("{namespace}/{pod}/{container}"),
+            reason: reason.to_owned(),
+            times: times.iter().map(|time| time.as_second()).collect(),
         })
     }
 }
@@ -348,8 +387,8 @@ impl Judge<'_> {
 fn down_since(container: &Container, restarts: &[Timestamp]) -> Option<Timestamp> {
     let (last, earlier) = restarts.split_last()?;
     let before = earlier.last().filter(|before| *last < after(**before, CRASH_LOOP));
-    let started = container.last_end.as_ref().and_then(|end| end.started);
-    let outage = before.zip(started).map(|(before, started)| started.duration_since(*before));
+    let run = container.last_end.as_ref().and_then(|end| Some(end.finished?.duration_since(end.started?)));
+    let outage = before.zip(run).map(|(before, run)| last.duration_since(*before) - run);
     Some(after(*last, -outage.unwrap_or_default().max(SignedDuration::ZERO)))
 }
 

@@ -5,7 +5,8 @@ use std::fmt;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use crate::objects::{condition, time};
+use crate::container::word;
+use crate::objects::{FLUX_MANAGER, condition, time};
 
 /// The label with the namespace of the HelmRelease that has installed an object.
 pub const FLUX_NAMESPACE_LABEL: &str = "helm.toolkit.fluxcd.io/namespace";
@@ -176,6 +177,8 @@ pub struct Workload {
     pub(crate) is_stale: bool,
     /// Whether an operator has created it, and has copied the labels. The operator may also delete it.
     pub(crate) has_owner: bool,
+    /// When a manager other than Flux last changed the spec of its Pods, and its name.
+    pub(crate) edit: Option<(Timestamp, Box<str>)>,
     /// Since when its Pods have been as they are, at least.
     pub(crate) since: Option<Timestamp>,
 }
@@ -205,6 +208,13 @@ impl From<&Value> for Workload {
         };
         let unavailable = condition.filter(|it| it["status"] == "False");
         let writes = metadata["managedFields"].as_array().into_iter().flatten();
+        let is_edit = |it: &&Value| {
+            it["manager"] != FLUX_MANAGER && it["fieldsV1"]["f:spec"]["f:template"]["f:spec"].is_object()
+        };
+        let edits = writes
+            .clone()
+            .filter(is_edit)
+            .filter_map(|it| Some((time(&it["time"])?, word(it["manager"].as_str()?, 128))));
         let status_writes =
             writes.filter(|it| it["subresource"] == "status").filter_map(|it| time(&it["time"]));
         Self {
@@ -212,6 +222,7 @@ impl From<&Value> for Workload {
             pods,
             update: Update::of(object),
             is_stale: observed < metadata["generation"].as_i64(),
+            edit: edits.max(),
             has_owner: !metadata["ownerReferences"][0].is_null(),
             since: unavailable.and_then(|it| time(&it["lastTransitionTime"])).or_else(|| status_writes.max()),
         }

@@ -353,7 +353,7 @@ impl Job<'_> {
         self.wait(&target, earlier.map(|it| it.0).filter(|_| needs_new_report)).await
     }
 
-    /// Returns the agent's token, and whether the one that it had so far works.
+    /// Returns the agent's token, and whether its present one works.
     async fn token(&self, account_uid: &str) -> Result<(String, bool), String> {
         let (secret, now) = (self.cluster.get::<Secret>(NAME).await?, self.clock.wall());
         let stored = secret.as_ref().and_then(token::kubeconfig_in);

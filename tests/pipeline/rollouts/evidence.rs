@@ -77,7 +77,11 @@ fn a_cluster_that_is_silent_during_its_window_gets_the_stable_revision_in_the_ne
         edit(&sim, broken(3)).await;
         edit(&sim, replicas(2)).await;
         expect(&sim, "Complete", &[2, 2, 1]);
-        pass(Duration::from_hours(24)).await;
+        let sooner = json!({ "maxSilent": 1, "window": { "from": clock(60), "to": clock(70) } });
+        edit(&sim, stages(json!({}), sooner)).await;
+        pass(Duration::from_mins(55)).await;
+        expect(&sim, "Complete", &[2, 2, 1]);
+        pass(Duration::from_mins(10)).await;
         expect(&sim, "Complete", &[2, 2, 2]);
         assert!(message(&sim).ends_with("is the stable one"), "{}", message(&sim));
     });

@@ -39,6 +39,8 @@ pub struct Seen {
     pub is_tried: bool,
     /// What its health is based on.
     pub checks: Checks,
+    /// The end of an outage that no report has shown.
+    pub recovered_at: Option<Timestamp>,
     /// The last crashes of the content.
     pub restarts: Option<Box<Restarts>>,
 }
@@ -65,7 +67,12 @@ impl Seen {
             Health::NothingChecked => Checks::Nothing,
             Health::Healthy | Health::Unhealthy(_) => Checks::Workloads,
         };
-        Self { is_tried, checks, restarts: chart.restarts.clone().filter(|_| is_tried) }
+        Self {
+            is_tried,
+            checks,
+            recovered_at: chart.recovered_at.filter(|_| is_tried),
+            restarts: chart.restarts.clone().filter(|_| is_tried),
+        }
     }
 }
 
@@ -170,6 +177,7 @@ impl Delivery {
     pub fn before(&self, gate: Gate, wanted: &str) -> Option<State> {
         match (gate, self.towards(Some(wanted))) {
             (_, failed @ State::Failed(_)) if self.is_pushed => Some(failed),
+            (_, crashed @ State::Unhealthy(_)) if self.seen.restarts.is_some() => Some(crashed),
             (Gate::Rendered, _) if self.is_pushed && self.content.as_deref() == Some(wanted) => None,
             (Gate::Rendered, State::Failed(_) | State::Obstructed(_)) => Some(State::Rendering),
             (_, State::Installed) => None,

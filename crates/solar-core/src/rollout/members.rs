@@ -41,6 +41,8 @@ pub(crate) struct Members {
     pub(super) untried: BTreeSet<ObjectName>,
     /// The Targets that are done, and do not report health.
     pub(super) without_health: BTreeSet<ObjectName>,
+    /// The ends of outages that no report has shown.
+    pub(super) recoveries: BTreeMap<ObjectName, Timestamp>,
     /// The Targets on which the revision has crashed.
     pub(super) restarts: BTreeMap<ObjectName, Restarts>,
 }
@@ -57,6 +59,7 @@ impl Members {
         self.untried.remove(name);
         self.without_health.remove(name);
         self.restarts.remove(name);
+        self.recoveries.remove(name);
         let Some(position) = position else { return };
         match position {
             Position::Done(time) => self.done.insert((time, name.clone())),
@@ -79,6 +82,7 @@ impl Members {
             }
             _ => {}
         }
+        self.recoveries.extend(seen.recovered_at.map(|at| (name.clone(), at)));
         self.restarts.extend(seen.restarts.clone().map(|it| (name.clone(), *it)));
     }
 

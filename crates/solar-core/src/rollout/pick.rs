@@ -10,7 +10,7 @@ use solar_api::{self as api, RolloutPhase, RolloutStatus, StageRecord};
 
 use super::begin::{Request, may_skip_batches, was_stable, withdrawal};
 use super::revision;
-use super::stages::Stages;
+use super::stages::{Stage, Stages};
 use super::window::Window;
 use crate::cache::Cache;
 use crate::layout;
@@ -197,6 +197,7 @@ impl CachedRollout {
             state.unproven,
             &state.withdrawn,
             &state.report_request_time,
+            self.stages.iter().flat_map(|it| &it.list).map(Stage::window_of_clusters).collect::<Vec<_>>(),
         ))
     }
 }
@@ -254,10 +255,9 @@ pub(crate) fn wake_passed(
             let is_asked =
                 new.report_request(target).is_some_and(|time| Some(time) != old.report_request(target));
             let is_proven = |it: &CachedRollout| it.state.as_ref().is_some_and(|state| !state.unproven);
-            let is_late = |it: &CachedRollout| it.missed_window(cache, target, has).is_some();
             picked == old.pick_id(handed, target, has)
                 && !is_asked
-                && is_late(old) == is_late(new)
+                && old.missed_window(cache, target, has) == new.missed_window(cache, target, has)
                 && is_proven(old) == is_proven(new)
         });
         if !is_same {

@@ -30,7 +30,7 @@ impl<'a> Run<'a> {
             .max_by_key(|it| it.1.last())
     }
 
-    /// Pauses the running soak while Pods are missing, and begins it again after a crash.
+    /// Pauses the running soak while Pods are missing, and begins it again after a crash or an outage of unknown length.
     pub(super) fn watch_soak(&mut self) {
         let paused = self.state.soak_pause_time.take();
         let current =
@@ -42,10 +42,12 @@ impl<'a> Run<'a> {
         };
         let repeats = self.state.soak_repeats.unwrap_or_default();
         let quiet = if repeats == 0 { SignedDuration::ZERO } else { soak / TOGETHER };
-        let has_crashed = self.last_crash(at).is_some_and(|(_, it)| it.last().duration_since(began) > quiet);
+        let recoveries = self.members[at].recoveries.iter().filter(|(name, _)| !self.skipped.contains(name));
+        let last = self.last_crash(at).map(|(_, it)| it.last()).max(recoveries.map(|(_, at)| *at).max());
+        let was_broken = last.is_some_and(|last| last.duration_since(began) > quiet);
         if self.tally(at).pending.iter().any(lacks_pods) {
             self.state.soak_pause_time = paused.or(Some(Time(self.now)));
-        } else if has_crashed && repeats < MAX_REPEATS {
+        } else if was_broken && repeats < MAX_REPEATS {
             (self.state.soak_time, self.state.soak_repeats) = (Some(Time(self.now)), Some(repeats + 1));
         } else if let Some(Time(paused)) = paused {
             let began = began.saturating_add(self.now.duration_since(paused)).unwrap_or(self.now);

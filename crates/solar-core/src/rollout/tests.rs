@@ -218,6 +218,17 @@ fn a_crash_begins_a_soak_again_at_most_twice_and_the_third_of_one_container_fail
 }
 
 #[test]
+fn an_outage_that_no_report_has_shown_begins_a_soak_again() {
+    let stages = plain(json!({ "soak": "100s" }), json!({}));
+    for (recovery, expected) in [(10, "stage rest"), (90, "soaks in stage canary")] {
+        let mut state = check(&stages, &[(10, "d w", "Soaking canary")]);
+        let seen = Seen { is_tried: true, recovered_at: Some(at(recovery)), ..Seen::default() };
+        let said = seeing(&stages, &mut state, 110, "d w", &seen);
+        assert!(said.contains(expected), "{said}");
+    }
+}
+
+#[test]
 fn the_cause_is_named_at_once_and_a_crashing_canary_is_not_offered_for_a_skip() {
     let (stages, seen) = (plain(json!({}), json!({})), Seen { is_tried: true, ..Seen::default() });
     for (fleet, cause, offers_skip) in [
@@ -248,7 +259,7 @@ fn a_stage_that_passes_without_health_says_so() {
         [(Checks::Unreported, Some(1)), (Checks::Nothing, None), (Checks::Workloads, None)]
     {
         let mut state = open(&stages);
-        seeing(&stages, &mut state, 1, "d w", &Seen { is_tried: true, checks, restarts: None });
+        seeing(&stages, &mut state, 1, "d w", &Seen { is_tried: true, checks, ..Seen::default() });
         assert_eq!(state.records[0].without_health, expected);
     }
 }

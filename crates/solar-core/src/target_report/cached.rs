@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use solar_api::{self as api, ChartState};
 
@@ -96,6 +96,8 @@ pub struct Chart {
     pub has_drifted: bool,
     /// The health of its workloads.
     pub health: Health,
+    /// Since when it has been healthy, if its reporter has missed an outage.
+    pub recovered_at: Option<Timestamp>,
     /// The last crashes of the installed chart.
     pub restarts: Option<Box<Restarts>>,
     /// The cause of a problem, the unhealthy object, or what has drifted.
@@ -134,6 +136,11 @@ impl Chart {
             app_version: chart.app_version.as_deref().map(|version| escape::line(version).into()),
             has_drifted: chart.has_drifted,
             health,
+            recovered_at: chart
+                .health
+                .as_ref()
+                .filter(|_| health == Health::Healthy)
+                .and_then(|it| Some(it.since.as_ref()?.0)),
             restarts: restarts.map(Box::new),
             message: message.map(|message| escape::line(message).into()),
         }
@@ -224,9 +231,10 @@ impl Observation {
             if let Health::Unhealthy(trouble) = &mut chart.health {
                 trouble.arrives(self.observed_at, at);
             }
-            if let Some(restarts) = chart.restarts.as_mut().filter(|_| self.observed_at > at) {
-                restarts.set_back(self.observed_at.duration_since(at));
-            }
+            let ahead = self.observed_at.duration_since(at).max(SignedDuration::ZERO);
+            chart.recovered_at =
+                chart.recovered_at.and_then(|time| time.min(self.observed_at).checked_sub(ahead).ok());
+            chart.restarts.iter_mut().for_each(|restarts| restarts.set_back(ahead));
         }
     }
 

@@ -37,6 +37,7 @@ fn attempt(release: &HelmRelease) -> [Option<String>; 2] {
 /// The health of the releases in one report.
 pub(crate) struct Examination<'a> {
     pub(super) workloads: &'a mut Workloads,
+    pub(super) releases: &'a BTreeMap<String, HelmRelease>,
     /// The suspects of each HelmRelease.
     pub(super) by_release: BTreeMap<Box<str>, BTreeSet<Id>>,
     pub(super) now: Timestamp,
@@ -57,16 +58,17 @@ impl Examination<'_> {
             self.workloads.excuses.remove(&inner.common.name);
             findings.extend(self.deletions(inner));
             let mut verdicts = self.verdicts(inner, true);
-            // The other workloads may need the degraded one, as a server needs its database.
-            let kind = |verdict: &Verdict| verdict.finding.as_ref().map(|it| it.kind);
-            // For a moment, the two watches can make a crash look like that.
-            let is_certain = |verdict: &Verdict| {
-                let since = verdict.finding.as_ref().and_then(|it| it.since);
-                verdict.lost.is_some() || since.is_some_and(|since| after(since, WATCH_LAG) <= self.now)
+            // A workload may need the degraded one, as a server needs its database.
+            let is_needy = |it: &Verdict| {
+                it.finding.as_ref().is_some_and(|it| matches!(it.kind, Kind::Failing | Kind::Struggling))
             };
-            if verdicts.iter().any(|it| kind(it) == Some(Kind::Degraded) && is_certain(it)) {
+            let own = self.degradation(&verdicts);
+            let of_dependency =
+                verdicts.iter().any(is_needy).then(|| self.degraded_dependency(inner)).flatten();
+            if own.is_some() || of_dependency.is_some() {
                 self.workloads.degraded.insert(inner.common.name.clone(), self.now);
-                verdicts.retain(|it| !matches!(kind(it), Some(Kind::Failing | Kind::Struggling)));
+                verdicts.retain(|it| !is_needy(it));
+                findings.extend(of_dependency);
             }
             for verdict in verdicts {
                 findings.extend(verdict.finding);
@@ -75,18 +77,47 @@ impl Examination<'_> {
         }
         let restarts = restarts.into_iter().max_by_key(|it| it.times.last().copied());
         let count = findings.len();
+        // The time before the installation was that of another revision.
+        let installed = inners.iter().filter_map(|inner| inner.common.ready.as_ref()?.since).max();
         let Some(mut first) = worst(findings) else {
             let is_empty = inners.iter().all(|it| !self.workloads.counts.contains_key(&*it.common.name));
             let reason = is_empty.then(|| Health::NOTHING_CHECKED.to_owned());
-            return Health { state: HealthState::Healthy, reason, restarts, ..Health::default() };
+            let running =
+                inners.iter().filter_map(|it| self.workloads.found_running.as_ref()?.get(&*it.common.name));
+            let since =
+                running.max().filter(|since| installed.is_some_and(|at| **since > after(at, WATCH_LAG)));
+            return Health {
+                state: HealthState::Healthy,
+                reason,
+                since: since.copied().map(Time),
+                restarts,
+                message: None,
+            };
         };
         if count > 1 {
             first.message = format!("{}; {count} objects are unhealthy", first.message);
         }
-        // The time before the installation was that of another revision.
-        let installed = inners.iter().filter_map(|inner| inner.common.ready.as_ref()?.since).max();
         first.since = first.since.map(|since| since.max(installed.unwrap_or(since)));
         Health { restarts, ..unhealthy(first) }
+    }
+
+    /// Returns the finding of a degraded workload. For a moment, the two watches can make a crash look like one.
+    fn degradation(&self, verdicts: &[Verdict]) -> Option<Finding> {
+        verdicts.iter().find_map(|verdict| {
+            let finding = verdict.finding.as_ref().filter(|it| it.kind == Kind::Degraded)?;
+            let has_lasted = finding.since.is_some_and(|since| after(since, WATCH_LAG) <= self.now);
+            (has_lasted || verdict.lost.is_some()).then(|| finding.clone())
+        })
+    }
+
+    fn degraded_dependency(&mut self, inner: &HelmRelease) -> Option<Finding> {
+        let releases = self.releases;
+        let found =
+            inner.dependencies.iter().filter_map(|name| releases.get(name)).find_map(|dependency| {
+                let verdicts = self.verdicts(dependency, true);
+                self.degradation(&verdicts)
+            })?;
+        Some(Finding { message: format!("Its dependency is degraded: {}", found.message), ..found })
     }
 
     /// Returns what keeps the Pods of `inners` from becoming ready while Helm waits for them, or has waited in vain.
@@ -159,6 +190,8 @@ impl Examination<'_> {
                 is_settled: settles.is_some() && last_complete > settles,
                 excused: degraded.get(&inner.common.name).copied(),
                 was_awaited: is_installed && inner.waits,
+                finished: awaited.filter(|_| is_installed).map(|at| after(at, WATCH_LAG)),
+                evictions: &suspect.evictions,
                 installed: inner.last_action,
                 timeout: inner.timeout,
                 now: self.now,

@@ -11,7 +11,7 @@ use solar_report::{Flux, WorkloadKind, Workloads, report_with_health};
 use super::health::{at, with};
 use super::{INNER, INNER_SOURCE, after, condition, digest, objects_after, of_kind};
 
-/// An agent whose cluster has one workload, in any namespace.
+/// An agent. All workloads outside the namespace `db` belong to the release `web`.
 pub struct Agent {
     workloads: Workloads,
     /// A patch of the workload's HelmRelease.
@@ -32,9 +32,10 @@ impl Agent {
         let Some(kind) = WorkloadKind::ALL.iter().find(|it| object["kind"] == it.as_str()) else {
             return self.workloads.set_pod(&key, exists.then(|| object.into()), now);
         };
-        let labels =
+        let labelled =
             json!({ "metadata": { "labels": { "helm.toolkit.fluxcd.io/name": "bootstrap-web-app" } } });
-        self.workloads.set(*kind, &key, exists.then(|| (&with(object.clone(), labels)).into()), now)
+        let labelled = if namespace == "db" { object.clone() } else { with(object.clone(), labelled) };
+        self.workloads.set(*kind, &key, exists.then(|| (&labelled).into()), now)
     }
 
     fn entry(&mut self, now: Timestamp) -> ReportedChart {
@@ -412,6 +413,106 @@ fn crashes_are_excused_while_another_workload_of_the_release_is_degraded() {
     assert_eq!(run("lll", 0, Program::Crashes, 110..300), "Degraded");
     assert_eq!(run("rrr", 3, Program::Serves, 300..310), "");
     assert!(run("rrr", 3, Program::Crashes, 310..340).contains("Failing"));
+}
+
+/// Returns a HelmRelease whose installation was finished at `second`.
+fn finished_at(second: i64) -> Value {
+    let history =
+        with(objects_after(&[])[INNER]["status"]["history"][0].clone(), json!({ "lastDeployed": at(-100) }));
+    let ready = with(condition("Ready", "True", "", ""), json!({ "lastTransitionTime": at(second) }));
+    json!({ "status": { "history": [history], "conditions": [ready] } })
+}
+
+#[test]
+fn a_new_agent_tells_replacements_from_first_pods_and_says_since_when_enough_of_them_run() {
+    for (letters, finished, reason, since) in [
+        ("uuu", 0, "Failing", None),
+        ("uuu", -50, "Degraded", None),
+        ("rrr", 0, "", None),
+        ("rrr", -50, "", Some(1)),
+    ] {
+        let health = finding("StatefulSet", letters, json!({}), finished_at(finished)).health(at(100));
+        let recovery = health.since.filter(|_| reason.is_empty()).map(|it| it.0.as_second());
+        assert_eq!((&*health.reason.unwrap_or_default(), recovery), (reason, since), "{letters} {finished}");
+    }
+}
+
+#[test]
+fn what_happens_to_a_workload_after_its_installation_is_not_the_fault_of_the_revision() {
+    let edit = |manager: &str, second| {
+        let fields = json!({ "f:spec": { "f:template": { "f:spec": {} } } });
+        json!({ "metadata": { "managedFields": [{ "manager": manager, "time": at(second), "fieldsV1": fields }] } })
+    };
+    for (patch, expected) in [
+        (edit("kubectl-set", 50), "NotUpdated"),
+        (edit("kubectl-set", -200), "Failing"),
+        (edit("helm-controller", 50), "Failing"),
+    ] {
+        assert_eq!(
+            finding("Deployment", "RRRi", patch, finished_at(0)).health(at(100)).reason.unwrap(),
+            expected
+        );
+    }
+
+    let mut agent =
+        finding("Deployment", "RRR", json!({ "status": { "updatedReplicas": 3 } }), finished_at(0));
+    let message = "ReplicaSet \"app-new\" has timed out progressing.";
+    let stopped = json!({ "type": "Progressing", "reason": "ProgressDeadlineExceeded", "message": message });
+    let restarted = with(workload("Deployment", 3, 1, 4), json!({ "status": { "conditions": [stopped] } }));
+    for object in [pods("Deployment", "RRRu").remove(3), restarted] {
+        agent.see(&object, true, at(100));
+    }
+    assert_eq!(summary(&agent.health(at(200))), "");
+}
+
+#[test]
+fn a_sidecar_that_ends_and_a_pod_that_exceeds_its_storage_count_as_crashes_by_the_clock_of_the_agent() {
+    let with_sidecar = |ready: bool, state: Value| {
+        let sidecar = json!({ "name": "proxy", "ready": ready, "state": state });
+        with(pods("StatefulSet", "r").remove(0), json!({ "status": { "initContainerStatuses": [sidecar] } }))
+    };
+    let ended = || json!({ "terminated": { "exitCode": 0, "reason": "Completed", "finishedAt": at(5) } });
+    for (is_sidecar, expected) in [(true, Some(vec![200])), (false, None)] {
+        let mut agent = finding("StatefulSet", "rrr", json!({}), json!({}));
+        agent.see(&with_sidecar(is_sidecar, json!({ "running": {} })), true, at(100));
+        agent.see(&with_sidecar(!is_sidecar, ended()), true, at(200));
+        assert_eq!(agent.health(at(200)).restarts.map(|it| it.times), expected);
+    }
+
+    for (message, expected) in [
+        ("Usage of EmptyDir volume \"tmp\" exceeds the limit \"1Mi\".", Some("Failing")),
+        ("The node was low on memory.", None),
+    ] {
+        let mut agent = finding("StatefulSet", "rrr", json!({}), json!({}));
+        let (running, status) = (
+            pods("StatefulSet", "r").remove(0),
+            json!({ "phase": "Failed", "reason": "Evicted", "message": message }),
+        );
+        for second in [110, 130, 150] {
+            agent.see(&with(running.clone(), json!({ "status": status })), true, at(second));
+            agent.see(&running, true, at(second));
+        }
+        let health = agent.health(at(150));
+        assert_eq!((health.reason.as_deref(), health.restarts.is_some()), (expected, expected.is_some()));
+    }
+}
+
+#[test]
+fn a_crash_is_excused_while_a_dependency_is_degraded() {
+    for (dependency, expected) in [("foreign", "Degraded"), ("bootstrap-web", "Failing")] {
+        let mut agent = finding(
+            "Deployment",
+            "rrc",
+            json!({}),
+            json!({ "spec": { "dependsOn": [{ "name": dependency }] } }),
+        );
+        for object in pods("StatefulSet", "lll").into_iter().chain([workload("StatefulSet", 0, 3, 3)]) {
+            let metadata =
+                json!({ "namespace": "db", "labels": { "helm.toolkit.fluxcd.io/name": "foreign" } });
+            agent.see(&with(object, json!({ "metadata": metadata })), true, at(100));
+        }
+        assert_eq!(agent.health(at(100)).reason.unwrap(), expected);
+    }
 }
 
 #[test]

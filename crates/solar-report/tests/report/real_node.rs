@@ -89,6 +89,7 @@ fn the_played_kubelet_goes_through_statuses_of_the_real_one_at_about_the_same_ti
     ] {
         let (mut played, mut agent) = (Pod::new(program, at(0)), Agent::new(json!({})));
         agent.see(&json!({ "kind": "StatefulSet", "metadata": { "namespace": "web", "name": "app" }, "status": { "updateRevision": "new" } }), true, at(0));
+        let mut now = at(0);
         for step in 0..6 {
             let status = played.status(&[("main", "image")]);
             // The real kubelet does not always report the first restart in full.
@@ -96,8 +97,8 @@ fn the_played_kubelet_goes_through_statuses_of_the_real_one_at_about_the_same_ti
                 matches!(step, 1 | 2) || real(scenario).contains(&shape(&status)),
                 "{scenario}: {status}"
             );
-            agent.see(&pod("StatefulSet", 0, "new", &status), true, at(500));
-            played.step(at(500));
+            agent.see(&pod("StatefulSet", 0, "new", &status), true, now);
+            now = played.step(at(500)).unwrap();
         }
         let gaps = |health: Health| {
             health.restarts.unwrap().times.windows(2).map(|it| it[1] - it[0]).collect::<Vec<_>>()

@@ -108,7 +108,7 @@ spec:
                         - times
                         type: object
                       since:
-                        description: Since when it has been unhealthy, by the same clock as `observedAt`.
+                        description: Since when it has been unhealthy, or healthy after an outage that the reporter has missed. By the clock of `observedAt`.
                         format: date-time
                         nullable: true
                         type: string
@@ -253,7 +253,7 @@ spec:
                           - times
                           type: object
                         since:
-                          description: Since when it has been unhealthy, by the same clock as `observedAt`.
+                          description: Since when it has been unhealthy, or healthy after an outage that the reporter has missed. By the clock of `observedAt`.
                           format: date-time
                           nullable: true
                           type: string
