@@ -50,6 +50,8 @@ lint: ## Check formatting and lints; warnings are errors
 	@for module in $$(git ls-files '*/main.go' | xargs -n1 dirname); do \
 		(cd $$module && go vet . && test -z "$$(gofmt -l .)") || { echo "go vet or gofmt fails in $$module" >&2; exit 1; }; done
 	@tests/tools/web/lint.sh
+	@if command -v shellcheck >/dev/null; then shellcheck -x -S warning .ci/run $$(git ls-files '*.sh') tests/real-node/guest/boot tests/real-node/guest/init; \
+		else echo 'skipped: shellcheck is missing, so the scripts are not checked' >&2; fi
 	$(CARGO) clippy --workspace --all-targets --all-features -- -D warnings
 
 lint-rest: ## Check the build without default features, and the links of doc comments
