@@ -108,7 +108,9 @@ spec:
                         - times
                         type: object
                       since:
-                        description: Since when it has been unhealthy, or healthy after an outage that the reporter has missed. By the clock of `observedAt`.
+                        description: >-
+                          Since when it has been unhealthy, or healthy after an outage that the reporter
+                          has missed. By the clock of `observedAt`.
                         format: date-time
                         nullable: true
                         type: string
@@ -253,7 +255,9 @@ spec:
                           - times
                           type: object
                         since:
-                          description: Since when it has been unhealthy, or healthy after an outage that the reporter has missed. By the clock of `observedAt`.
+                          description: >-
+                            Since when it has been unhealthy, or healthy after an outage that the reporter
+                            has missed. By the clock of `observedAt`.
                           format: date-time
                           nullable: true
                           type: string
