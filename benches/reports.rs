@@ -27,7 +27,7 @@ use solar_api::TargetReportSpec;
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 
 use crate::program::Program;
-use crate::test_cluster::{ServerKind, TestCluster, merge_patch};
+use crate::test_cluster::{AuditedApiServer, ServerKind, TestCluster, merge_patch};
 
 const RELEASES: [&str; 3] = ["one", "two", "three"];
 /// Long enough for actors to be passivated.
@@ -78,7 +78,11 @@ fn put(cluster: &TestCluster, object: &Value) {
 
 /// Needs kube-apiserver, because the embedded one has no Deployments.
 fn agent() {
-    let Some(cluster) = TestCluster::new(ServerKind::Real, "agent") else { return };
+    let Some(server) = AuditedApiServer::start(test_bed::Cluster::builder()) else { return };
+    // The garbage collector would delete the Pods, whose ReplicaSets do not exist.
+    server.processes.controllers.kill();
+    let cluster = TestCluster::over(server, "agent");
+    cluster.install_crds();
     cluster.install_examples();
     for crd in flux_objects::flux_crds() {
         cluster.ensure("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &crd);
