@@ -56,7 +56,8 @@ const HEALTH_SEEDS: &[u64] = &[0, 1, 2, 3];
 const TEAM_SEEDS: &[u64] =
     &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248, 5290, 5937, 8312, 8976, 9145, 9992];
 /// The same for the story of versions.
-const VERSION_SEEDS: &[u64] = &[0, 1, 32, 119, 1168, 1289, 20039, 20220, 20454, 20688];
+const VERSION_SEEDS: &[u64] =
+    &[0, 1, 32, 119, 1168, 1289, 20039, 20220, 20454, 20688, 30381, 30760, 30962, 31279, 31435];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 

@@ -116,6 +116,15 @@ impl World {
         self.git.doubt();
     }
 
+    /// If the last values have failed together with a bad version, no later version gets them. The team commits again, as
+    /// the condition says.
+    fn commit_again_if_asked(&mut self) {
+        let following = self.sim.condition("Release", "shop", &self.apps[CART].release_name(), "Following");
+        if following.is_some_and(|(.., message)| message.contains("settings that were undone")) {
+            self.commit(&[CART], "the Release asks for a change");
+        }
+    }
+
     /// Every team commits once more, and each valid Release must reach its Targets.
     pub async fn end(&mut self) {
         for site in &mut self.sites {
@@ -129,6 +138,7 @@ impl World {
             self.pass(60).await;
             self.confirm_removals().await;
             self.approve().await;
+            self.commit_again_if_asked();
             self.delete_orphans().await;
             self.finish_deletion().await;
         }

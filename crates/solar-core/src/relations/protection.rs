@@ -179,9 +179,11 @@ impl Protected {
                 users.add("Release", &cache.releases, &key, counts);
                 // Revisions share the grant of their Release. No API read confirms their absence, because their CRD is
                 // optional, and they contain all that their charts need.
-                users.add("ReleaseRevision", &cache.revisions, &key, |_, namespace| {
-                    counts("Release", namespace)
-                });
+                if !blocks_new_release(cache, name) {
+                    users.add("ReleaseRevision", &cache.revisions, &key, |_, namespace| {
+                        counts("Release", namespace)
+                    });
+                }
             }
             Self::Component => {
                 let key = IndexKey::Component(name.clone());
@@ -196,6 +198,14 @@ impl Protected {
         let cached = self.table(cache).get(name).filter(|_| self != Self::Component);
         cached.map(CachedObject::conditions)
     }
+}
+
+/// Returns whether `version` keeps the Component of a deleted Release, whose name a new Release has taken. That one needs a
+/// Component of the same name, and revisions from a backup have no owner that would delete them.
+fn blocks_new_release(cache: &Cache, version: &ObjectName) -> bool {
+    let component = cache.component_versions.get(version).and_then(|it| cache.components.get(&it.component));
+    let owner = component.filter(|it| it.meta.terminating).and_then(|it| it.release.as_ref());
+    owner.is_some_and(|(name, uid)| cache.releases.get(name).is_some_and(|it| it.meta.uid != *uid))
 }
 
 /// The objects that refer to a protected object.

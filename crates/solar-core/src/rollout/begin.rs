@@ -44,6 +44,14 @@ pub enum Action {
 }
 
 impl Request {
+    /// Returns whether it withdraws the open revision, and `state` does not show that yet. Targets may see the edit of the
+    /// spec that comes with an undo first.
+    pub(super) fn is_about_to_withdraw(&self, state: &RolloutStatus) -> bool {
+        self.action != Action::Resume
+            && self.revision == state.revision
+            && state.last_request.as_ref() != Some(&self.id)
+    }
+
     /// Changes `state` as requested, unless that has happened before.
     pub fn apply(&self, state: &mut RolloutStatus, now: Timestamp) {
         if state.last_request.replace(self.id.clone()).as_ref() == Some(&self.id) {

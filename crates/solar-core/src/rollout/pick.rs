@@ -133,7 +133,8 @@ impl CachedRollout {
         let has = has.map(|revision| revision::id_in(&revision.name));
         let Some(state) = &self.state else { return has };
         let is_handed = handed.is_some_and(|it| it.allows(&state.revision, &target.meta))
-            && withdrawal(state, &state.revision).is_none();
+            && withdrawal(state, &state.revision).is_none()
+            && !self.request.as_ref().is_some_and(|it| it.is_about_to_withdraw(state));
         if state.phase != RolloutPhase::Staged || is_handed {
             return Some(&state.revision);
         }
