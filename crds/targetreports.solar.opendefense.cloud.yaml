@@ -137,6 +137,13 @@ spec:
                     description: The unique name of the Release, or `bootstrap`.
                     maxLength: 253
                     type: string
+                  scaledToZero:
+                    description: How many of its Deployments, StatefulSets and DaemonSets want no Pod.
+                    format: int32
+                    maximum: 2147483647.0
+                    minimum: -2147483648.0
+                    nullable: true
+                    type: integer
                   since:
                     description: Since when it has been in this state.
                     format: date-time
@@ -284,6 +291,13 @@ spec:
                       description: The unique name of the Release, or `bootstrap`.
                       maxLength: 253
                       type: string
+                    scaledToZero:
+                      description: How many of its Deployments, StatefulSets and DaemonSets want no Pod.
+                      format: int32
+                      maximum: 2147483647.0
+                      minimum: -2147483648.0
+                      nullable: true
+                      type: integer
                     since:
                       description: Since when it has been in this state.
                       format: date-time
@@ -336,7 +350,7 @@ spec:
                 type: boolean
             type: object
           status:
-            description: What is wrong with the report itself.
+            description: What is wrong with the report itself, and what it no longer shows.
             nullable: true
             properties:
               conditions:
@@ -376,6 +390,41 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              stopped:
+                description: >-
+                  The releases that were scaled to zero while they had trouble. They stay
+                  unhealthy.
+                items:
+                  description: >-
+                    A trouble of Pods that lasts until the release is scaled up, or gets another
+                    chart.
+                  properties:
+                    digest:
+                      description: The digest of its chart.
+                      type: string
+                    message:
+                      description: The trouble that it had.
+                      type: string
+                    name:
+                      description: The unique name.
+                      type: string
+                    reason:
+                      description: "`Failing` if it had failed, and otherwise `NotUpdated`."
+                      type: string
+                    scaledToZero:
+                      description: How many of its workloads wanted no Pod afterwards.
+                      format: int32
+                      maximum: 2147483647.0
+                      minimum: -2147483648.0
+                      type: integer
+                  required:
+                  - digest
+                  - message
+                  - name
+                  - reason
+                  - scaledToZero
+                  type: object
+                type: array
             type: object
         required:
         - spec

@@ -4,7 +4,7 @@
 use std::convert::Infallible;
 
 use object_actors::{Action, Context, ReconcileReason, Reconciler};
-use solar_api::{TargetReport, TargetReportStatus};
+use solar_api::TargetReport;
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
@@ -48,12 +48,10 @@ impl Reconciler for TargetReportKind {
             let key = ActorKey::new(TARGET, name.clone());
             app.actors.wake_for(&key, ReconcileReason::RelatedChange, Some(Self::KIND.into()));
         }
-        if let Some(conditions) = plan.conditions {
+        if let Some(status) = plan.status {
             let expect =
                 Expect { uid: &report.meta.uid, resource_version: Some(&report.meta.resource_version) };
-            let stored = TargetReportStatus { conditions: report.conditions.clone() };
-            write_status::<_, TargetReport, _>(ctx, expect, &stored, &TargetReportStatus { conditions })
-                .await?;
+            write_status::<_, TargetReport, _>(ctx, expect, &report.status, &status).await?;
         }
         Ok(plan.silent_in.into())
     }
@@ -85,7 +83,7 @@ impl Explain for TargetReportKind {
     fn next_steps(app: &App, cache: &Cache, name: &ObjectName) -> Option<Vec<String>> {
         let report = cache.reports.get(name)?;
         let plan = target_report::plan(report, cache.targets.get(name).map(AsRef::as_ref), app.clock.wall());
-        let write = plan.conditions.map(|wanted| status_change(&report.conditions, &wanted));
+        let write = plan.status.map(|wanted| status_change(&report.status.conditions, &wanted.conditions));
         Some(plan.wakes_target.then(|| "Wake the Target.".to_owned()).into_iter().chain(write).collect())
     }
 }

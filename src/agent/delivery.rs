@@ -61,6 +61,7 @@ pub(super) async fn deliver(
     let (mut target, mut target_log) = (None, ProblemLog::default());
     let reporter = format!("{:016x}", agent.rng("reporter").u64(..));
     let mut health = workloads.subscribe();
+    let mut has_gap = false;
     loop {
         let has_target = match &*targets.borrow_and_update() {
             Listing::Current(found) => {
@@ -90,6 +91,14 @@ pub(super) async fn deliver(
         let now = agent.clock.now();
         let due = report.as_ref().map(|report| schedule.due(report, interval, now));
         if let Some(report) = report.filter(|_| due <= Some(now)) {
+            if std::mem::take(&mut has_gap) {
+                // Pods may have failed and come back since the last stored report.
+                workloads.send_if_modified(|watched| {
+                    watched.doubt();
+                    false
+                });
+                continue;
+            }
             match writer.write(&report).await {
                 Ok(()) => {
                     log.succeeded(WHAT);
@@ -98,6 +107,7 @@ pub(super) async fn deliver(
                 Err(problem) => {
                     log.failed(WHAT, problem);
                     schedule.failed(agent.clock.now());
+                    has_gap = true;
                 }
             }
             continue;

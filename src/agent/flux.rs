@@ -55,16 +55,11 @@ pub(super) fn missing() -> TargetReportSpec {
     without_flux("Flux is not installed, or is older than 2.6")
 }
 
-/// Reads the report of a cluster once, without its time.
+/// Reads the report of a cluster, without its time. It continues what earlier calls have `found`, such as restarts.
 ///
 /// # Errors
 /// If the objects cannot be listed.
-pub async fn read(client: &Client, namespace: &str, now: Timestamp) -> Result<TargetReportSpec, Problem> {
-    read_again(client, namespace, &mut Workloads::default(), now).await
-}
-
-/// Like [`read`], and continues what earlier calls have `found`, such as restarts.
-pub(crate) async fn read_again(
+pub async fn read(
     client: &Client,
     namespace: &str,
     found: &mut Workloads,

@@ -92,9 +92,17 @@ impl Watched {
             Sight::Current if self.pods.sight != Sight::Lost => {
                 Some(report_with_health(flux, &mut self.workloads, now))
             }
-            Sight::Current | Sight::Lost => None,
+            Sight::Current | Sight::Lost => {
+                self.doubt();
+                None
+            }
             Sight::Refused => Some((report(flux), None)),
         }
+    }
+
+    /// Notes a time that no stored report covers.
+    pub fn doubt(&mut self) {
+        self.workloads.doubt();
     }
 }
 

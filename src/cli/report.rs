@@ -86,7 +86,7 @@ async fn observe(client: &kube::Client, args: &ReportArgs) -> Result<TargetRepor
     let (mut workloads, mut said) = (Workloads::default(), None);
     loop {
         let now = clock.wall();
-        let report = flux::read_again(client, &args.flux_namespace, &mut workloads, now).await?;
+        let report = flux::read(client, &args.flux_namespace, &mut workloads, now).await?;
         match unsettled(&report, now).filter(|_| args.wait) {
             Some(what) if began.elapsed() < args.timeout => {
                 if said.as_ref() != Some(&what) {

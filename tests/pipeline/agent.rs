@@ -318,6 +318,55 @@ fn pods_that_come_and_go_cause_no_report_and_a_crash_is_confirmed_when_it_has_la
 }
 
 #[test]
+fn a_report_after_a_gap_says_since_when_the_pods_have_been_back() {
+    for is_cluster_lost in [false, true] {
+        on_paused_time(move || async move {
+            let scene = Scene::with_workload().await;
+            scene.allow_pods().await;
+            let set_pods = |program, available| {
+                (0..3).for_each(|number| scene.set_pod(number, &Pod::new(program, scene.cluster.now())));
+                scene.set_available(available);
+            };
+            set_pods(Program::Serves, 3);
+            let mut inner = scene.cluster.get_object("HelmRelease", "flux-system", "web-app").unwrap();
+            inner["metadata"]["resourceVersion"].take();
+            inner["status"]["conditions"][0]["lastTransitionTime"] = json!(scene.cluster.now());
+            scene.cluster.install(inner).unwrap();
+            pass(Duration::from_secs(5)).await;
+            assert_eq!(scene.health(), json!({ "state": "Healthy" }));
+
+            let lost = if is_cluster_lost { &scene.cluster } else { &scene.management };
+            cut_off(lost, Fault::Refuse);
+            pass(Duration::from_secs(5)).await;
+            set_pods(Program::FailsProbe, 0);
+            pass(Duration::from_mins(10)).await;
+            let recovery = scene.cluster.now().as_second();
+            set_pods(Program::Serves, 3);
+            pass(Duration::from_mins(3)).await;
+            lost.set_faults(FaultPlan::default());
+            pass(Duration::from_mins(2)).await;
+
+            let health = scene.health();
+            let since = health["since"].as_str().map(|it| it.parse::<jiff::Timestamp>().unwrap().as_second());
+            assert!(health["state"] == "Healthy" && since >= Some(recovery), "{is_cluster_lost}: {health}");
+        });
+    }
+}
+
+#[test]
+fn a_workload_that_is_scaled_to_zero_is_healthy_and_is_reported_as_such() {
+    on_paused_time(|| async {
+        let scene = Scene::with_workload().await;
+        let mut object = deployment("app", "web-app", 0);
+        (object["apiVersion"], object["spec"]["replicas"]) = (format!("{APPS}/v1").into(), 0.into());
+        scene.cluster.install(object).unwrap();
+        pass(Duration::from_secs(2)).await;
+        assert_eq!(scene.report()["releases"][0]["scaledToZero"], 1);
+        assert_eq!(scene.health(), json!({ "state": "Healthy" }));
+    });
+}
+
+#[test]
 fn a_request_is_answered_once_the_workloads_are_known_or_refused() {
     on_paused_time(|| async {
         let scene = Scene::with_workload().await;

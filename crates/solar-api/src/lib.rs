@@ -74,7 +74,7 @@ pub use rollout_status::{
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 pub use target::{HeldRelease, Target, TargetSpec, TargetStatus};
 pub use target_report::{
-    ChartState, Health, HealthState, ReportedChart, Restarts, TargetReport, TargetReportSpec,
+    ChartState, Health, HealthState, ReportedChart, Restarts, StoppedRelease, TargetReport, TargetReportSpec,
     TargetReportStatus,
 };
 pub use values::{Override, TargetValues, ValueFromTarget};

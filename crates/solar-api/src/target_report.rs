@@ -114,6 +114,9 @@ pub struct ReportedChart {
     /// Whether Flux has found that others have changed the workload's objects.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_drifted: bool,
+    /// How many of its Deployments, StatefulSets and DaemonSets want no Pod.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scaled_to_zero: Option<i32>,
     /// Why it is not installed or what has drifted, usually in Flux's words. At most 1024 bytes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
@@ -237,11 +240,30 @@ impl ChartState {
     }
 }
 
-/// What is wrong with the report itself.
+/// What is wrong with the report itself, and what it no longer shows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 pub struct TargetReportStatus {
     /// The condition `Problem`. Absent while the report counts as it is.
     #[serde(default)]
     #[schemars(schema_with = "schema::conditions")]
     pub conditions: Vec<Condition>,
+    /// The releases that were scaled to zero while they had trouble. They stay unhealthy.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stopped: Vec<StoppedRelease>,
+}
+
+/// A trouble of Pods that lasts until the release is scaled up, or gets another chart.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct StoppedRelease {
+    /// The unique name.
+    pub name: String,
+    /// The digest of its chart.
+    pub digest: String,
+    /// How many of its workloads wanted no Pod afterwards.
+    pub scaled_to_zero: i32,
+    /// `Failing` if it had failed, and otherwise `NotUpdated`.
+    pub reason: String,
+    /// The trouble that it had.
+    pub message: String,
 }

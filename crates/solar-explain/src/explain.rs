@@ -281,7 +281,7 @@ impl<'a> Facts<'a> {
         let mut own = reported(target, &state, cause, installed);
         let report = self.cache.reports.get(&target.name);
         // A report that does not count says why.
-        let problem = report.and_then(|it| condition::find(&it.conditions, report_problem::TYPE));
+        let problem = report.and_then(|it| condition::find(&it.status.conditions, report_problem::TYPE));
         let problem = problem
             .filter(|it| ![report_problem::CLOCK_AHEAD, report_problem::OVERSIZED].contains(&&*it.reason));
         if let Some(problem) = problem.filter(|_| own.cause == Cause::ClusterSilent) {

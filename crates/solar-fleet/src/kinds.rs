@@ -119,8 +119,8 @@ fn put_report(to: &mut Snapshot, name: &ObjectName, raw: Option<&Raw>) {
         let mut cached = target_report::CachedReport::from(report);
         let charts = cached.observation.iter_mut().flat_map(|observation| &mut observation.releases);
         for (chart, reported) in charts.zip(&report.spec.releases) {
-            chart.message =
-                target_report::Chart::message_of(reported).map(|message| escape::line(message).into());
+            let message = || target_report::Chart::message_of(reported).map(|it| escape::line(it).into());
+            chart.message = chart.message.take().or_else(message);
         }
         cached
     });

@@ -25,8 +25,8 @@ const LOST_POD: SignedDuration = SignedDuration::from_mins(1);
 #[derive(Debug, Default)]
 pub struct Workloads {
     objects: BTreeMap<Id, Workload>,
-    /// The number of objects of each HelmRelease.
-    counts: BTreeMap<Box<str>, usize>,
+    /// The numbers of objects of each HelmRelease.
+    counts: BTreeMap<Box<str>, Counts>,
     /// `None` if Pods cannot be read.
     pods: Option<PodIndex>,
     /// The objects that a report has to look at. All others are healthy.
@@ -35,12 +35,27 @@ pub struct Workloads {
     deleted: BTreeMap<Id, (Box<str>, Timestamp)>,
     /// The Helm revision that each HelmRelease was last seen to have installed, and since when.
     installed: BTreeMap<String, (i64, Timestamp)>,
-    /// Since when each HelmRelease had had enough Pods when the first report was made. Nothing was seen of the time before.
+    /// Since when each HelmRelease had had enough Pods at the first report after a gap, of which no report tells.
     found_running: Option<BTreeMap<Box<str>, Timestamp>>,
     /// When each HelmRelease last had a degraded workload.
     degraded: BTreeMap<String, Timestamp>,
     /// What has kept the last attempt of a HelmRelease from succeeding. It stays failed for a while after that is repaired.
     excuses: BTreeMap<String, Excuse>,
+}
+
+#[derive(Debug, Default)]
+struct Counts {
+    all: i32,
+    scaled_to_zero: i32,
+}
+
+impl Counts {
+    fn add(&mut self, object: &Workload, times: i32) {
+        self.all += times;
+        if object.pods.wanted == 0 {
+            self.scaled_to_zero += times;
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -72,8 +87,8 @@ impl Workloads {
     pub fn set(&mut self, kind: WorkloadKind, name: &str, object: Option<Workload>, now: Timestamp) -> bool {
         let id = Id(kind, name.into());
         let before = self.objects.remove(&id);
-        if let Some(count) = before.as_ref().and_then(|it| self.counts.get_mut(&it.release)) {
-            *count -= 1;
+        if let Some(before) = &before {
+            self.counts.entry(before.release.clone()).or_default().add(before, -1);
         }
         let Some(mut object) = object else {
             self.suspects.remove(&id);
@@ -81,10 +96,12 @@ impl Workloads {
             return true;
         };
         self.deleted.remove(&id);
-        *self.counts.entry(object.release.clone()).or_default() += 1;
         if let Some(before) = before.as_ref().filter(|_| object.is_stale) {
             object.pods.wanted = object.pods.wanted.min(before.pods.wanted);
         }
+        self.counts.entry(object.release.clone()).or_default().add(&object, 1);
+        let crosses_zero =
+            before.as_ref().is_some_and(|it| (it.pods.wanted == 0) != (object.pods.wanted == 0));
         let is_suspect = before.is_none() || !object.is_complete() || self.suspects.contains_key(&id);
         if is_suspect {
             let counted = |it: &Workload| it.pods.counted(self.pods.is_some());
@@ -97,7 +114,7 @@ impl Workloads {
             }
         }
         self.objects.insert(id, object);
-        is_suspect
+        is_suspect || crosses_zero
     }
 
     /// Replaces all Pods with `listed`, whose keys are `NAMESPACE/NAME`. Until then, health only comes from their numbers.
@@ -136,6 +153,11 @@ impl Workloads {
         }
     }
 
+    /// Notes that an outage may have gone unreported. The next report says since when enough Pods have been running.
+    pub fn doubt(&mut self) {
+        self.found_running = None;
+    }
+
     /// Applies the other rule for enough Pods.
     fn count_again(&mut self, now: Timestamp) {
         for (id, suspect) in &mut self.suspects {
@@ -165,7 +187,7 @@ impl Workloads {
         });
         degraded.retain(|name, _| releases.contains_key(name));
         excuses.retain(|name, excuse| releases.get(name).is_some_and(|it| excuse.is_for(it)));
-        counts.retain(|_, count| *count > 0);
+        counts.retain(|_, counts| counts.all > 0);
         installed
             .retain(|name, (revision, _)| releases.get(name).is_some_and(|it| it.revision() == *revision));
         deleted.retain(|_, (release, at)| {

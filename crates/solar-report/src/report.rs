@@ -101,6 +101,7 @@ fn combine(flux: Flux<'_>, mut examination: Option<&mut Examination<'_>>) -> Tar
 
 /// Gives an installed release its health, and any other one the trouble of its Pods as a cause.
 fn add_health(release: &mut ReportedChart, inners: &[&HelmRelease], examination: &mut Examination<'_>) {
+    release.scaled_to_zero = Some(examination.scaled_to_zero(inners)).filter(|count| *count > 0);
     release.health = match release.state {
         ChartState::Installed => Some(examination.health(inners)),
         ChartState::Installing if release.waits_for.is_none() && !release.is_handed_over => {

@@ -1,16 +1,16 @@
 //! Judges one workload by its status and its Pods. Only a fault of the current Pods is a failure.
 
+mod containers;
+
 use jiff::{SignedDuration, Timestamp};
 use solar_api::{Health, Restarts};
 
-use crate::container::{Activity, CRASH_LOOP, Container};
 use crate::pod::{Place, Pod};
 use crate::trouble::after;
 use crate::workload::{Brake, Id, Pods, Progress, Workload, WorkloadKind};
 
 /// How long one Pod of several may fail its probe before that is worth a report.
 const SHORT_LAPSE: SignedDuration = SignedDuration::from_secs(Health::PATIENCE);
-const OVER_LIMIT: &str = "Evicted for exceeding a limit of storage";
 /// The most Pods that a message names.
 const MAX_NAMED: usize = 5;
 
@@ -181,98 +181,6 @@ impl Judge<'_> {
         time <= self.case.now
     }
 
-    /// Returns the first of `times` if they are too many in a short time, and the last one is not forgiven yet.
-    fn loop_start(&mut self, times: &[Timestamp]) -> Option<Timestamp> {
-        let (first, last) = (*times.first()?, *times.last()?);
-        let are_too_many = times.len() >= Restarts::TOO_MANY && last < after(first, CRASH_LOOP);
-        (are_too_many && !self.has_come(after(last, CRASH_LOOP))).then_some(first)
-    }
-
-    fn evictions(&mut self) -> Option<Finding> {
-        let first = self.loop_start(self.case.counted(self.case.evictions))?;
-        Some(self.case.finding(
-            Kind::Failing,
-            Some(first),
-            &format!("its Pods end again and again ({OVER_LIMIT})"),
-        ))
-    }
-
-    fn pod(&mut self, name: &str, pod: &Pod) -> Option<Finding> {
-        let case = self.case;
-        let is_first = !self.was_available;
-        match pod.place {
-            Place::Unschedulable if is_first => {
-                Some(case.finding(Kind::Failing, pod.since, &format!("Pod {name} cannot be scheduled")))
-            }
-            Place::OnNode => {
-                let of_container = |container: &Container| {
-                    let (kind, since, predicate) = self.container(pod, container)?;
-                    Some(case.finding(
-                        kind,
-                        since,
-                        &format!("container {} of Pod {name} {predicate}", container.name),
-                    ))
-                };
-                worst(pod.containers.iter().filter_map(of_container))
-            }
-            _ => None,
-        }
-    }
-
-    /// Returns the trouble of a container, its start, and the predicate of a sentence about it.
-    fn container(&mut self, pod: &Pod, container: &Container) -> Option<(Kind, Option<Timestamp>, String)> {
-        let (restarts, cause) = (self.case.counted(&container.restarts), container.cause());
-        if let Some(first) = self.loop_start(restarts) {
-            return Some((Kind::Failing, Some(first), format!("crashes again and again ({cause})")));
-        }
-        match &container.activity {
-            Activity::Ready => None,
-            Activity::Blocked(predicate) => {
-                Some((Kind::Failing, container.since.or(pod.since), predicate.to_string()))
-            }
-            Activity::Down
-                if container.was_ready && (!restarts.is_empty() || self.case.excused.is_none()) =>
-            {
-                Some((
-                    Kind::Failing,
-                    down_since(container, restarts).or(pod.since),
-                    format!("has crashed ({cause})"),
-                ))
-            }
-            _ => self.unready(pod, container),
-        }
-    }
-
-    /// Judges a container that is not ready, which is normal for a while.
-    fn unready(&mut self, pod: &Pod, container: &Container) -> Option<(Kind, Option<Timestamp>, String)> {
-        let case = self.case;
-        let since = pod.since.max(case.start()).unwrap_or(case.now);
-        let has_crashed = match container.last_end.as_deref() {
-            Some(end) if end.is_by_node => false,
-            _ if container.activity == Activity::Down => true,
-            end => end.is_some_and(|end| end.finished.is_none_or(|it| after(it, SHORT_LAPSE) >= since)),
-        };
-        let detail = match &container.activity {
-            _ if has_crashed => format!(" ({})", container.cause()),
-            Activity::Preparing(reason) => format!(" ({reason})"),
-            _ => String::new(),
-        };
-        // The replacement of a good Pod may wait long for a volume, or for its node.
-        let may_wait = self.was_available && !has_crashed && container.activity != Activity::Unready;
-        let due = after(since, case.timeout);
-        if !may_wait && self.has_come(due) {
-            Some((Kind::Failing, Some(since), format!("is not ready after {:#}{detail}", case.timeout)))
-        } else if has_crashed {
-            Some((Kind::Struggling, Some(since), format!("has crashed{detail}")))
-        } else if container.was_ready && container.activity == Activity::Unready {
-            let kind = if case.outage.is_some() { Kind::Failing } else { Kind::Struggling };
-            (kind == Kind::Failing || self.has_come(after(since, SHORT_LAPSE)))
-                .then(|| (kind, Some(since), "is not ready any more".to_owned()))
-        } else {
-            (!self.was_available).then(|| (Kind::Replacing, None, format!("is not ready yet{detail}")))
-        }
-    }
-
     /// Judges whether the Pods have the current template. `of_pods` is the worst finding about the current ones.
     fn update(&mut self, of_pods: Option<&Finding>) -> Option<Finding> {
         let (case, update) = (self.case, &self.case.object.update);
@@ -364,32 +272,6 @@ impl Judge<'_> {
         })?;
         Some(case.finding(Kind::Degraded, pod.since, &absence(name, pod)))
     }
-
-    /// Returns the restarts of the container that has crashed last. Evictions count like those of one container.
-    fn restarts(&self) -> Option<Restarts> {
-        let case = self.case;
-        let (namespace, workload) = case.id.1.split_once('/')?;
-        let containers =
-            self.current.iter().flat_map(|(name, pod)| pod.containers.iter().map(move |it| (*name, it)));
-        let crashes = containers.map(|(pod, it)| (pod, &*it.name, it.cause(), case.counted(&it.restarts)));
-        let all = crashes.chain([(workload, "*", OVER_LIMIT, case.counted(case.evictions))]);
-        let (pod, container, reason, times) =
-            all.filter(|it| !it.3.is_empty()).max_by_key(|it| it.3.last())?;
-        Some(Restarts {
-            container: format!("{namespace}/{pod}/{container}"),
-            reason: reason.to_owned(),
-            times: times.iter().map(|time| time.as_second()).collect(),
-        })
-    }
-}
-
-/// Returns since when a crashed container has been down. If it has crashed a short while before, that outage is added.
-fn down_since(container: &Container, restarts: &[Timestamp]) -> Option<Timestamp> {
-    let (last, earlier) = restarts.split_last()?;
-    let before = earlier.last().filter(|before| *last < after(**before, CRASH_LOOP));
-    let run = container.last_end.as_ref().and_then(|end| Some(end.finished?.duration_since(end.started?)));
-    let outage = before.zip(run).map(|(before, run)| last.duration_since(*before) - run);
-    Some(after(*last, -outage.unwrap_or_default().max(SignedDuration::ZERO)))
 }
 
 fn absence(name: &str, pod: &Pod) -> String {

@@ -542,6 +542,14 @@ mod tests {
             };
             let found = [Gate::Rendered, Gate::Installed].map(|gate| delivery.before(gate, wanted).is_none());
             assert_eq!((found, delivery.count(Some(wanted))), (passes, count), "{delivery:?} {wanted}");
+            if let State::Unhealthy(_) = delivery.state {
+                let restarts = Restarts::of(&solar_api::Restarts { times: vec![1], ..Default::default() });
+                let seen = Seen { restarts: restarts.map(Box::new), ..Seen::default() };
+                assert!(
+                    Delivery { seen, ..delivery }.before(Gate::Rendered, wanted).is_some(),
+                    "a crash counts"
+                );
+            }
         }
     }
 }

@@ -8,6 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta};
 use solar_api::{self as api, ChartState};
 
 use super::health::{Health, Restarts, Trouble, TroubleKind};
+use super::stopped;
 use super::token::{TOKEN_ANNOTATION, Validity};
 use crate::actor::ActorKind;
 use crate::escape;
@@ -42,8 +43,10 @@ pub struct CachedReport {
     pub is_oversized: bool,
     /// The validity of its agent's token, if it is known.
     pub token: Option<Validity>,
-    /// Conditions as stored.
-    pub conditions: Vec<Condition>,
+    /// The troubles that `observation` has, although the report no longer shows them.
+    pub(super) stopped: Vec<api::StoppedRelease>,
+    /// The status as stored.
+    pub status: api::TargetReportStatus,
 }
 
 /// The content of a report.
@@ -94,6 +97,8 @@ pub struct Chart {
     pub app_version: Option<Arc<str>>,
     /// Whether others have changed its objects.
     pub has_drifted: bool,
+    /// How many of its workloads want no Pod.
+    pub scaled_to_zero: i32,
     /// The health of its workloads.
     pub health: Health,
     /// Since when it has been healthy, if its reporter has missed an outage.
@@ -135,6 +140,7 @@ impl Chart {
             version: chart.chart_version.as_deref().map(|version| escape::line(version).into()),
             app_version: chart.app_version.as_deref().map(|version| escape::line(version).into()),
             has_drifted: chart.has_drifted,
+            scaled_to_zero: chart.scaled_to_zero.unwrap_or_default(),
             health,
             recovered_at: chart
                 .health
@@ -310,9 +316,10 @@ impl From<&api::TargetReport> for CachedReport {
         if let Some((observation, at)) = observation.as_mut().zip(arrival(&report.metadata)) {
             observation.arrives(at);
         }
-        let conditions = report.status.as_ref().map(|status| status.conditions.clone()).unwrap_or_default();
+        let status = report.status.clone().unwrap_or_default();
+        let stopped = observation.as_mut().map(|it| stopped::apply(status.stopped.clone(), it));
         let is_contested =
-            conditions.iter().any(|it| it.reason == api::conditions::report_problem::SEVERAL_CLUSTERS);
+            status.conditions.iter().any(|it| it.reason == api::conditions::report_problem::SEVERAL_CLUSTERS);
         Self {
             meta: Meta::of(&report.metadata),
             version: report.metadata.generation.unwrap_or_default(),
@@ -327,14 +334,15 @@ impl From<&api::TargetReport> for CachedReport {
                 .annotations
                 .as_ref()
                 .and_then(|it| Validity::parse(it.get(TOKEN_ANNOTATION)?)),
-            conditions,
+            stopped: stopped.unwrap_or_default(),
+            status,
         }
     }
 }
 
 impl CachedObject for CachedReport {
     fn conditions(&self) -> Vec<Condition> {
-        self.conditions.clone()
+        self.status.conditions.clone()
     }
     fn share(&mut self, with: &mut Interner) {
         with.name(&mut self.meta.name);

@@ -81,6 +81,11 @@ impl Health {
 }
 
 impl Trouble {
+    /// Returns a trouble that needs no patience.
+    pub(super) fn lasting(kind: TroubleKind, since: Timestamp) -> Self {
+        Self { kind, since, age: Age::Lasting }
+    }
+
     /// Returns the word that tables show for it.
     pub fn word(self) -> &'static str {
         match self.kind {

@@ -5,6 +5,7 @@
 //! | `cached`, `triggers` | the cached part of a report, and the actors that a change affects |
 //! | `health` | what a report shows about Pods, and for which time |
 //! | `standing` | whether a report counts: its Target and its age |
+//! | `stopped` | the troubles that go on after a release is scaled to zero |
 //! | `token` | when the agent's token is renewed, and when its expiry is announced |
 //! | `unfetched` | the charts to look for when a cluster cannot fetch one |
 //! | `counts` | the number of Targets by their condition `Installed` |
@@ -13,6 +14,7 @@ mod cached;
 mod counts;
 mod health;
 mod standing;
+mod stopped;
 mod token;
 mod triggers;
 mod unfetched;

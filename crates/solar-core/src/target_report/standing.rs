@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use solar_api::TargetReportStatus;
 use solar_api::conditions::{installed, report_problem, token_expiring};
 
 use super::cached::{CachedReport, Observation};
@@ -133,8 +134,8 @@ pub fn is_shown_as_silent(target: &CachedTarget) -> Option<bool> {
 pub struct Plan {
     /// Whether the Target has to notice that its cluster has fallen silent or returned, or that its token expires.
     pub wakes_target: bool,
-    /// The conditions of the report, if they change.
-    pub conditions: Option<Vec<Condition>>,
+    /// The status of the report, if it changes.
+    pub status: Option<TargetReportStatus>,
     /// When the cluster is silent unless another report arrives.
     pub silent_in: Option<Duration>,
 }
@@ -149,7 +150,7 @@ pub fn plan(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp
             let shown = condition::find(&conditions, token_expiring::TYPE).map(|it| it.message.clone());
             shown != report.expiring_token(now).map(Validity::warning)
         });
-    let mut conditions = report.conditions.clone();
+    let mut conditions = report.status.conditions.clone();
     match problem(report, target, now) {
         // Without a generation, which each heartbeat increases.
         Some(problem) => {
@@ -160,10 +161,12 @@ pub fn plan(report: &CachedReport, target: Option<&CachedTarget>, now: Timestamp
         }
         None => conditions.retain(|condition| condition.type_ != report_problem::TYPE),
     }
-    let is_changed = !condition::same(&conditions, &report.conditions) && !report.meta.terminating;
+    let is_changed =
+        !condition::same(&conditions, &report.status.conditions) || report.stopped != report.status.stopped;
+    let status = || TargetReportStatus { conditions, stopped: report.stopped.clone() };
     Plan {
         wakes_target: shown == Some(silent_in.is_some()) || is_warning_outdated,
-        conditions: is_changed.then_some(conditions),
+        status: (is_changed && !report.meta.terminating).then(status),
         silent_in,
     }
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use super::cached::{CachedReport, Observation, TARGET_REPORT};
+use super::stopped;
 use crate::cache::Cache;
 use crate::release::RELEASE;
 use crate::rollout::wake_for_report;
@@ -63,6 +64,8 @@ impl Triggers for CachedReport {
                 new.clone_from(earlier);
                 self.is_outdated = true;
             }
+            let known = std::mem::take(&mut self.stopped).into_iter().chain(old.stopped.iter().cloned());
+            self.stopped = stopped::apply(known.chain(stopped::between(earlier, new)).collect(), new);
             new.continues(earlier);
             if new.reporter != earlier.reporter {
                 let goes_on = old.contested_at.is_some()

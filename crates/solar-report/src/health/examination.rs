@@ -50,6 +50,12 @@ impl Examination<'_> {
         self.workloads.pods.is_some()
     }
 
+    /// Returns how many workloads of the HelmReleases `inners` want no Pod.
+    pub fn scaled_to_zero(&self, inners: &[&HelmRelease]) -> i32 {
+        let counts = inners.iter().filter_map(|it| self.workloads.counts.get(&*it.common.name));
+        counts.map(|it| it.scaled_to_zero).sum()
+    }
+
     /// Returns the health of a release whose workloads have the HelmReleases `inners`, and are installed.
     pub fn health(&mut self, inners: &[&HelmRelease]) -> Health {
         let (mut findings, mut restarts) = (Vec::new(), Vec::new());
