@@ -79,7 +79,7 @@ chart: ## Copy the CRDs, the alerts and the dashboard into the Helm chart, and u
 	rm -rf $(CHART)/files
 	mkdir $(CHART)/files
 	cp -R crds $(CHART)/files
-	cp deploy/monitoring/prometheus-rule.yaml deploy/monitoring/dashboard.json $(CHART)/files
+	cp deploy/monitoring/prometheus-rule.yaml deploy/monitoring/dashboard.json deploy/checks/checks.yaml $(CHART)/files
 	UPDATE_DOCS=1 $(CARGO) test -q $(EVERYTHING) --test run -- the_readme_of_the_chart
 
 # docker, podman, or crane, which needs no container engine.

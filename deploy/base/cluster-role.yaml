@@ -25,6 +25,10 @@ rules:
   - apiGroups: [solar.opendefense.cloud]
     resources: [releaserevisions]
     verbs: [get, list, watch, create, delete]
+  # Checks are deleted with their revisions.
+  - apiGroups: [solar.opendefense.cloud]
+    resources: [rolloutchecks]
+    verbs: [list, watch, delete]
   # For `chart` and `targetSelector` in a Release.
   - apiGroups: [solar.opendefense.cloud]
     resources: [components, componentversions, profiles]

@@ -480,6 +480,90 @@ tests:
               runbook: solar-controller docs troubleshoot#a-removal-waits-for-a-confirmation
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-removal-waits-for-a-confirmation
 
+  - name: SolarReleaseWaitsForPerson
+    interval: 1m
+    input_series:
+      - series: solar_release_state{release_namespace="bakery", release="cake", state="WaitsForPerson", pod="a"}
+        values: _x4 1x30
+      - series: solar_release_state{release_namespace="garage", release="tyre", state="Ready", pod="a"}
+        values: 1x34
+    alert_rule_test:
+      - alertname: SolarReleaseWaitsForPerson
+        eval_time: 4m
+      - alertname: SolarReleaseWaitsForPerson
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: info, release_namespace: bakery, release: cake }
+            exp_annotations:
+              summary: Release bakery/cake waits for a person.
+              description: It needs an approval, a check, a confirmation, or the end of a pause.
+              page_url: http://127.0.0.1:8084/releases/bakery/cake
+              runbook: solar-controller docs troubleshoot#an-approval-is-overdue
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#an-approval-is-overdue
+
+  - name: SolarReleaseStalled
+    interval: 1m
+    input_series:
+      - series: solar_release_state{release_namespace="bakery", release="cake", state="Stalled", pod="a"}
+        values: _x4 1x30
+      - series: solar_release_state{release_namespace="garage", release="tyre", state="Ready", pod="a"}
+        values: 1x34
+    alert_rule_test:
+      - alertname: SolarReleaseStalled
+        eval_time: 4m
+      - alertname: SolarReleaseStalled
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, release_namespace: bakery, release: cake }
+            exp_annotations:
+              summary: Release bakery/cake has stalled.
+              description: Its last change reaches no further Target.
+              page_url: http://127.0.0.1:8084/releases/bakery/cake
+              runbook: solar-controller docs troubleshoot#a-rollout-has-stalled
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-rollout-has-stalled
+
+  - name: SolarReleaseWithdrawn
+    interval: 1m
+    input_series:
+      - series: solar_release_state{release_namespace="bakery", release="cake", state="Withdrawn", pod="a"}
+        values: _x4 1x30
+      - series: solar_release_state{release_namespace="garage", release="tyre", state="Ready", pod="a"}
+        values: 1x34
+    alert_rule_test:
+      - alertname: SolarReleaseWithdrawn
+        eval_time: 4m
+      - alertname: SolarReleaseWithdrawn
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, release_namespace: bakery, release: cake }
+            exp_annotations:
+              summary: Release bakery/cake was withdrawn.
+              description: Its last change was undone, and its Targets return to an earlier revision.
+              page_url: http://127.0.0.1:8084/releases/bakery/cake
+              runbook: solar-controller docs troubleshoot#a-rollout-has-stalled
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-rollout-has-stalled
+
+  - name: SolarReleaseHeld
+    interval: 1m
+    input_series:
+      - series: solar_release_state{release_namespace="bakery", release="cake", state="Held", pod="a"}
+        values: _x4 1x30
+      - series: solar_release_state{release_namespace="garage", release="tyre", state="Ready", pod="a"}
+        values: 1x34
+    alert_rule_test:
+      - alertname: SolarReleaseHeld
+        eval_time: 4m
+      - alertname: SolarReleaseHeld
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, release_namespace: bakery, release: cake }
+            exp_annotations:
+              summary: Release bakery/cake is held.
+              description: A Target keeps what it runs until the cause is corrected.
+              page_url: http://127.0.0.1:8084/releases/bakery/cake
+              runbook: solar-controller docs troubleshoot#a-release-does-not-reach-a-cluster
+              runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-release-does-not-reach-a-cluster
+
   - name: SolarApprovalOverdue
     interval: 1m
     input_series:

@@ -142,7 +142,7 @@ spec:
         - alert: SolarRolloutStalled
           expr: |
             sum by (namespace, job) (
-              max by (namespace, job, reason) (solar_rollouts{reason=~"BudgetExceeded|InvalidRollout|RevisionNotStored|TooFewTargets|Withdrawn"})
+              max by (namespace, job, reason) (solar_rollouts{reason=~"BudgetExceeded|CheckFailed|InvalidRollout|RevisionNotStored|TooFewTargets|Withdrawn"})
             ) > 0
           for: 10m
           labels:
@@ -174,6 +174,55 @@ spec:
             description: 'It has waited for {{ $value | humanizeDuration }}.'
             runbook: solar-controller docs troubleshoot#an-approval-is-overdue
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#an-approval-is-overdue
+
+        # The next four alerts need --metrics-per-release. alertmanager.yaml routes them to the teams.
+        - alert: SolarReleaseWaitsForPerson
+          expr: max by (release_namespace, release) (solar_release_state{state="WaitsForPerson"}) > 0
+          for: 1m
+          labels:
+            severity: info
+          annotations:
+            summary: Release {{ $labels.release_namespace }}/{{ $labels.release }} waits for a person.
+            description: It needs an approval, a check, a confirmation, or the end of a pause.
+            page_url: http://127.0.0.1:8084/releases/{{$labels.release_namespace}}/{{$labels.release}}
+            runbook: solar-controller docs troubleshoot#an-approval-is-overdue
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#an-approval-is-overdue
+
+        - alert: SolarReleaseStalled
+          expr: max by (release_namespace, release) (solar_release_state{state="Stalled"}) > 0
+          for: 5m
+          labels:
+            severity: warning
+          annotations:
+            summary: Release {{ $labels.release_namespace }}/{{ $labels.release }} has stalled.
+            description: Its last change reaches no further Target.
+            page_url: http://127.0.0.1:8084/releases/{{$labels.release_namespace}}/{{$labels.release}}
+            runbook: solar-controller docs troubleshoot#a-rollout-has-stalled
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-rollout-has-stalled
+
+        - alert: SolarReleaseWithdrawn
+          expr: max by (release_namespace, release) (solar_release_state{state="Withdrawn"}) > 0
+          for: 1m
+          labels:
+            severity: warning
+          annotations:
+            summary: Release {{ $labels.release_namespace }}/{{ $labels.release }} was withdrawn.
+            description: Its last change was undone, and its Targets return to an earlier revision.
+            page_url: http://127.0.0.1:8084/releases/{{$labels.release_namespace}}/{{$labels.release}}
+            runbook: solar-controller docs troubleshoot#a-rollout-has-stalled
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-rollout-has-stalled
+
+        - alert: SolarReleaseHeld
+          expr: max by (release_namespace, release) (solar_release_state{state="Held"}) > 0
+          for: 10m
+          labels:
+            severity: warning
+          annotations:
+            summary: Release {{ $labels.release_namespace }}/{{ $labels.release }} is held.
+            description: A Target keeps what it runs until the cause is corrected.
+            page_url: http://127.0.0.1:8084/releases/{{$labels.release_namespace}}/{{$labels.release}}
+            runbook: solar-controller docs troubleshoot#a-release-does-not-reach-a-cluster
+            runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-release-does-not-reach-a-cluster
 
         # A registry may be down for a while, and a new Component may wait for its first version.
         - alert: SolarDiscoveryFails

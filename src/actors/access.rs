@@ -47,6 +47,19 @@ pub enum AccessError {
         /// The Registry.
         registry: ObjectName,
     },
+    /// The grant for a Registry does not reach this repository.
+    #[error(
+        "the ReferenceGrant for Registry {registry} only reaches the charts of namespace {namespace}, and {repository} is \
+         not among them: use a repository below {namespace}/"
+    )]
+    ForeignChart {
+        /// Namespace of the referrer.
+        namespace: String,
+        /// The Registry.
+        registry: ObjectName,
+        /// The repository.
+        repository: String,
+    },
     /// The Registry names another host.
     #[error(
         "Registry {registry} has the hostname {has}, but the chart is stored on {wanted}: set the hostname back, or create \
@@ -171,6 +184,10 @@ pub async fn endpoint(
         problem: problem.to_string(),
     })?;
     if !cached.serves(namespace, repository) {
+        if registry.namespace != *namespace && cached.serves(&registry.namespace, repository) {
+            let (namespace, repository) = (namespace.to_string(), repository.to_owned());
+            return Err(AccessError::ForeignChart { namespace, registry: registry.clone(), repository });
+        }
         return Err(other_host(format!("{base_url}/{repository}")));
     }
     let credentials = match &cached.solar_secret {

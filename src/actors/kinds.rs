@@ -25,6 +25,7 @@ use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_binding::CachedRenderBinding;
 use solar_core::render_task::CachedRenderTask;
 use solar_core::rollout::CachedRevision;
+use solar_core::rollout_check::CachedCheck;
 use solar_core::table::AnyTable;
 use solar_core::target::CachedTarget;
 use solar_core::target_report::CachedReport;
@@ -53,7 +54,21 @@ use crate::messages::watch::WatchMessage;
 
 /// The kinds needed to bring a chart from a Target to the registry. The three kinds of actors involved wait for each
 /// other, so each needs all of these.
-const CHARTS: &[&str] = solar_fleet::DELIVERIES;
+const CHARTS: &[&str] = &[
+    "ComponentVersion",
+    "ReferenceGrant",
+    "Registry",
+    "RegistryBinding",
+    "Release",
+    "ReleaseBinding",
+    "ReleaseRevision",
+    "RenderArtifact",
+    "RenderBinding",
+    "RenderTask",
+    "RolloutCheck",
+    "Target",
+    "TargetReport",
+];
 
 /// The kinds that scans need.
 const DISCOVERY: &[&str] = &["Component", "ComponentVersion", "Registry"];
@@ -203,8 +218,9 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
                 "ReleaseRevision",
             ]),
         ObjectKind::of::<api::ReleaseRevision, CachedRevision>(),
+        ObjectKind::of::<api::RolloutCheck, CachedCheck>(),
         ObjectKind::of::<api::Release, CachedRelease>()
-            .with::<ReleaseKind>(&["ComponentVersion", "ReferenceGrant", "Release"])
+            .with::<ReleaseKind>(&["ComponentVersion", "ReferenceGrant", "Release", "RolloutCheck"])
             .with::<ProtectionKind<api::Release>>(&["Profile", "Release", "ReleaseBinding"]),
         ObjectKind::of::<api::ReleaseBinding, CachedReleaseBinding>()
             .with::<BindingKind<api::ReleaseBinding>>(&[

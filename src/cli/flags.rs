@@ -35,6 +35,7 @@ impl ValueEnum for Controller {
 
 /// How the controller works.
 #[derive(Clone, Debug, Args)]
+#[allow(clippy::struct_excessive_bools, reason = "they are flags")]
 pub struct ControllerArgs {
     /// Controllers to run, separated by commas; all but PackageRevision and Component by default, and all in `dev`. Use it to take over from another manager kind by kind
     #[arg(long, value_delimiter = ',', ignore_case = true, value_name = "KIND")]
@@ -132,6 +133,9 @@ pub struct ControllerArgs {
     /// Address for /metrics: HOST:PORT, :PORT for all interfaces, or off; :8080 by default, off in `dev`
     #[arg(long, value_parser = address_or_off, value_name = "ADDRESS")]
     pub metrics_bind_address: Option<ListenAddress>,
+    /// Add the namespace, name and state of each Release to the metrics, for alerts that reach its team
+    #[arg(long)]
+    pub metrics_per_release: bool,
     /// Serve /metrics over TLS, and only to clients with a token whose user has the permission to get the URL /metrics.
     /// Needs --metrics-cert-file and --metrics-key-file
     #[arg(long)]
@@ -301,6 +305,7 @@ impl ControllerArgs {
             actor_threads: self.actor_threads,
             discovery: self.discovery,
             inherit_labels: self.inherit_labels.clone(),
+            metrics_per_release: self.metrics_per_release,
             ..Options::default()
         };
         if !self.controllers.is_empty() {

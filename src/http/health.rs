@@ -14,7 +14,7 @@ use solar_api::conditions::{discovered, following, ready};
 use solar_core::condition;
 use solar_core::condition::Status;
 use solar_core::discovery::COMPONENT_DISCOVERY;
-use solar_core::release::RELEASE;
+use solar_core::release::{RELEASE, ReleaseState};
 use solar_core::table::IndexKey;
 use solar_core::target::{Readiness, TARGET};
 use tokio::net::TcpListener;
@@ -61,10 +61,25 @@ pub async fn serve_metrics(
             }
             update_gauges(&told.1.app);
             let content_type = "text/plain; version=0.0.4; charset=utf-8";
-            Some(Page { status: StatusCode::OK, content_type, text: told.0.render() })
+            Some(Page {
+                status: StatusCode::OK,
+                content_type,
+                text: told.0.render() + &per_release(&told.1.app),
+            })
         }
     };
     pages::serve(listener, protection, page).await;
+}
+
+/// Returns the metrics that name Releases, if they are wanted.
+fn per_release(app: &App) -> String {
+    if !app.options.metrics_per_release {
+        return String::new();
+    }
+    let releases: Vec<_> = app.cache.read().releases.iter().cloned().collect();
+    let states =
+        releases.iter().map(|it| (it.meta.name.clone(), ReleaseState::of(&it.status.get().conditions)));
+    crate::telemetry::metrics::of_releases(states)
 }
 
 /// Updates the gauges that are computed only when the metrics are read.

@@ -47,6 +47,7 @@ pub const PAGES: &[Page] = &[
     page!("ui"),
     page!("changes"),
     page!("rollouts"),
+    page!("teams"),
     page!("dev"),
     page!("tasks"),
     page!("operate"),

@@ -6,6 +6,8 @@ use metrics::{Label, Unit, describe_counter, describe_gauge, describe_histogram}
 use metrics_exporter_prometheus::{
     BuildError, Matcher, PrometheusBuilder, PrometheusHandle, PrometheusRecorder,
 };
+use solar_core::object::ObjectName;
+use solar_core::release::ReleaseState;
 
 use crate::actors::kinds::{all_actors, kinds};
 use crate::actors::registry_actor;
@@ -39,7 +41,7 @@ pub struct Family {
     pub name: &'static str,
     /// Its type.
     pub measure: Measure,
-    /// Its labels. Each has a closed set of values.
+    /// Its labels. Each has a closed set of values, unless a flag asks for names.
     pub labels: &'static [&'static str],
     /// What it measures.
     pub help: &'static str,
@@ -72,6 +74,12 @@ const fn seconds(
 ) -> Family {
     Family { name, measure: Measure::Seconds(buckets), labels, help }
 }
+
+const RELEASE_STATE: Family = gauge(
+    "solar_release_state",
+    &["release_namespace", "release", "state"],
+    "Only with --metrics-per-release. 1 for the state of each Release: Ready, Progressing, WaitsForPerson, Stalled, Withdrawn, Held or Failing. Processes on standby report it, too.",
+);
 
 /// The table, sorted by name.
 pub const FAMILIES: &[Family] = &[
@@ -119,6 +127,7 @@ pub const FAMILIES: &[Family] = &[
         &["kind"],
         "Registries and Components whose Discovered condition is False. Processes with --discovery report it, also on standby.",
     ),
+    RELEASE_STATE,
     gauge("solar_releases_not_following", &["reason"], "Releases whose Following condition is False."),
     counter(
         "solar_discovery_versions_total",
@@ -306,6 +315,20 @@ fn describe() {
             Measure::Seconds(_) => describe_histogram!(family.name, Unit::Seconds, family.help),
         }
     }
+}
+
+/// Returns the text for the states of Releases. The recorder of the process would never forget a deleted Release.
+pub fn of_releases(states: impl Iterator<Item = (ObjectName, ReleaseState)>) -> String {
+    let recorder = PrometheusBuilder::new().build_recorder();
+    metrics::with_local_recorder(&recorder, || {
+        describe_gauge!(RELEASE_STATE.name, Unit::Count, RELEASE_STATE.help);
+        for (name, state) in states {
+            let values = [&*name.namespace, &*name.name, state.as_str()].map(str::to_owned);
+            let labels = RELEASE_STATE.labels.iter().zip(values).map(|(key, value)| Label::new(*key, value));
+            metrics::gauge!(RELEASE_STATE.name, labels.collect::<Vec<_>>()).set(1.0);
+        }
+    });
+    recorder.handle().render()
 }
 
 /// Returns the text of `/metrics` with one sample of each family in the table. All labels have `value`.

@@ -1,5 +1,7 @@
 //! The page that teams share: in a browser, on a real API server with OIDC, with the chart's account and proxy.
 
+mod second;
+
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
@@ -29,6 +31,29 @@ struct Scene {
 }
 
 impl Scene {
+    /// Starts an API server that trusts `issuer`, with the CRDs, and the accounts and roles of the chart.
+    fn start(issuer: Arc<Issuer>) -> Option<Self> {
+        ["kubectl", "helm"].into_iter().try_for_each(|it| tool(it).map(drop))?;
+        let cluster = Cluster::builder()
+            .flag(&format!("--oidc-issuer-url={}", issuer.url))
+            .flag(&format!("--oidc-ca-file={}", issuer.authority.display()))
+            .flag(&format!("--oidc-client-id={CLIENT}"))
+            .flag("--oidc-signing-algs=ES256")
+            .flag("--oidc-username-claim=email")
+            .flag("--oidc-groups-claim=groups");
+        let scene = Self { cluster: cluster.start()?, chart: chart(&issuer), issuer };
+        scene.kubectl("create -f crds/");
+        scene.kubectl("wait --for=condition=Established crd --all");
+        let kinds = ["ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"];
+        let rbac = scene.chart.iter().filter(|it| kinds.iter().any(|kind| it["kind"] == *kind));
+        scene.create(&rbac.cloned().collect::<Vec<_>>());
+        wait_until("the API server trusts the issuer", || {
+            scene.try_kubectl(&format!("auth whoami --token={}", scene.token("ann"))).status.success()
+        })
+        .unwrap();
+        Some(scene)
+    }
+
     fn try_kubectl(&self, line: &str) -> Output {
         let mut command = Command::new(tool("kubectl").unwrap());
         command.env("KUBECONFIG", self.cluster.kubeconfig(ADMIN)).env("HOME", self.cluster.folder());
@@ -240,24 +265,10 @@ fn lacks(browser: &mut Browser, texts: &[&str]) {
 
 #[test]
 fn two_teams_share_a_page() {
-    let tools = ["kubectl", "helm", "oauth2-proxy"].into_iter().try_for_each(|it| tool(it).map(drop));
-    let Some(mut browser) = tools.and_then(|()| Browser::start()) else { return };
+    let Some(mut browser) = tool("oauth2-proxy").and_then(|_| Browser::start()) else { return };
     let Some(registry) = Registry::builder(Generation::Three).start() else { return };
     let (issuer, _runtime) = Issuer::start(&test_bed::folder("issuer"), "ann");
-    let cluster = Cluster::builder()
-        .flag(&format!("--oidc-issuer-url={}", issuer.url))
-        .flag(&format!("--oidc-ca-file={}", issuer.authority.display()))
-        .flag(&format!("--oidc-client-id={CLIENT}"))
-        .flag("--oidc-signing-algs=ES256")
-        .flag("--oidc-username-claim=email")
-        .flag("--oidc-groups-claim=groups");
-    let Some(cluster) = cluster.start() else { return };
-    let scene = Scene { chart: chart(&issuer), issuer, cluster };
-    scene.kubectl("create -f crds/");
-    scene.kubectl("wait --for=condition=Established crd --all");
-    let kinds = ["ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"];
-    let rbac = scene.chart.iter().filter(|it| kinds.iter().any(|kind| it["kind"] == *kind));
-    scene.create(&rbac.cloned().collect::<Vec<_>>());
+    let Some(scene) = Scene::start(issuer) else { return };
     scene.create(&[objects("bakery", 2, &registry.host()), objects("garage", 4, &registry.host())].concat());
     let line = "run --leader-elect=false --metrics-bind-address=off --health-bind-address=off --debug-bind-address=off";
     let controller = scene.process("controller", &scene.cluster.kubeconfig(ADMIN), line);
@@ -269,10 +280,6 @@ fn two_teams_share_a_page() {
     let [stable, _] = ["bakery", "garage"].map(|team| scene.reaches(team, "Complete"));
     scene.change("garage", "garage-value", "For the garage");
     let revision = scene.change("bakery", MARKUP, "Ticket <b>7</b>");
-    wait_until("the API server trusts the issuer", || {
-        scene.try_kubectl(&format!("auth whoami --token={}", scene.token("ann"))).status.success()
-    })
-    .unwrap();
     let (ui, address) = scene.ui("ui", "--authenticate");
 
     each_team_sees_only_its_namespace(&scene, &mut browser, &address);
@@ -285,7 +292,7 @@ fn two_teams_share_a_page() {
     let revision =
         a_stale_page_does_not_approve_the_newer_revision(&scene, &mut browser, &address, &revision);
     a_user_logs_in_at_the_proxy_and_only_their_own_click_approves(&scene, &mut browser, &address, &revision);
-    a_release_neither_counts_nor_names_the_targets_of_another_team(&scene, &mut browser, &address);
+    a_team_reads_its_own_status_and_nothing_else_of_a_hidden_target(&scene, &mut browser, &address);
 
     ui.stop();
     let log = ui.log();
@@ -522,7 +529,7 @@ fn a_user_logs_in_at_the_proxy_and_only_their_own_click_approves(
     assert_eq!(scene.json("vic", "rollout list -n bakery"), json!([]));
 }
 
-fn a_release_neither_counts_nor_names_the_targets_of_another_team(
+fn a_team_reads_its_own_status_and_nothing_else_of_a_hidden_target(
     scene: &Scene,
     browser: &mut Browser,
     address: &str,
@@ -544,11 +551,12 @@ fn a_release_neither_counts_nor_names_the_targets_of_another_team(
     assert!(wait_until("the rollout names the Target", names_it).is_ok(), "{:#}", scene.release("bakery"));
 
     browser.authorize(Some(&scene.token("ann")));
-    for path in [RELEASE, "/", "/targets/bakery/bakery-0"] {
+    for path in [RELEASE, "/"] {
         browser.open(&format!("http://{address}{path}"));
-        browser.shows(&["the Release has Targets that you may not see"]);
-        lacks(browser, &["garage", " done "]);
+        browser.shows(&["garage-broken", "1 of 1 done"]);
+        lacks(browser, &["garage-app", "garage-0", "No ReferenceGrant"]);
     }
+    assert_eq!(request(address, "GET /targets/garage/garage-broken", Some(&scene.token("ann"))).0, 404);
     scene.kubectl("create rolebinding -n garage guest --role=bob --group=team-of-guest");
     scene.kubectl("create rolebinding -n bakery guest --role=vic --group=team-of-guest");
     browser.authorize(Some(&scene.token("guest")));

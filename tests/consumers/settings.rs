@@ -242,3 +242,70 @@ fn the_value_mirror_switches_a_running_cluster_to_another_registry_without_an_up
     assert_eq!(story.report("edge"), ["app is Installed"]);
     assert_eq!((story.objects(), story.pods()), (objects, pods));
 }
+
+#[test]
+fn a_team_with_limits_only_has_the_rights_of_its_account_and_only_reads_its_own_secrets() {
+    const TEAM: &str = "limits-team";
+    let Some(story) = Story::new("limits") else { return };
+    let (apps, group) = (story.apps(), solar_api::GROUP);
+    for namespace in [TEAM, &apps] {
+        story.kubectl(&["create", "namespace", namespace]);
+    }
+    story.kubectl(&["create", "serviceaccount", "team"]);
+    for name in ["team-login", "other-login"] {
+        story.kubectl(&[
+            "create",
+            "secret",
+            "generic",
+            name,
+            &format!("--from-literal=values.yaml=user: {name}"),
+        ]);
+    }
+    let from =
+        ["ReleaseBinding", "Release"].map(|kind| json!({ "group": group, "kind": kind, "namespace": TEAM }));
+    let to = ["Target", "ComponentVersion", "Registry"].map(|kind| json!({ "group": group, "kind": kind }));
+    let limits = json!({ "namespaces": [apps], "serviceAccountName": "team", "valuesFromPrefix": "team-" });
+    story.create("ReferenceGrant", "team", json!({ "from": from, "to": to, "limits": limits }));
+    let path = |plural: &str| format!("/apis/{group}/v1alpha1/namespaces/{TEAM}/{plural}");
+    let reading = |name: &str| json!([{ "kind": "Secret", "name": name }]);
+    let release = json!({
+        "componentVersionRef": { "name": "app", "namespace": "limits" }, "targetNamespace": apps, "values": { "name": "web" },
+        "valuesFrom": reading("team-login"), "helm": { "storageNamespace": apps, "serviceAccountName": "helm-controller" },
+    });
+    let binding =
+        json!({ "releaseRef": { "name": "web" }, "targetRef": { "name": "edge", "namespace": "limits" } });
+    for (kind, plural, spec) in
+        [("Release", "releases", release), ("ReleaseBinding", "releasebindings", binding)]
+    {
+        let object = json!({ "apiVersion": format!("{group}/v1alpha1"), "kind": kind, "metadata": { "name": "web" }, "spec": spec });
+        story.send(Method::POST, &path(plural), &object);
+    }
+    story.controller.start();
+    story.next_chart("edge");
+    let _agent = story.connect_with_agent("edge");
+    story.until("Flux is refused as the team's account", || {
+        story.get("Target", "edge")["status"]["conditions"]
+            .to_string()
+            .contains("system:serviceaccount:limits:team")
+    });
+
+    let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces";
+    let binding = json!({
+        "metadata": { "name": "team" },
+        "roleRef": { "apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin" },
+        "subjects": [{ "kind": "ServiceAccount", "name": "team", "namespace": "limits" }],
+    });
+    story.send(Method::POST, &format!("{roles}/{apps}/rolebindings"), &binding);
+    request(&story, INNER, &["requestedAt", "resetAt"], "allowed");
+    story.until_installed_is("Target", "edge", "UpToDate");
+    assert_eq!(story.values("web")["user"], "team-login");
+
+    story.send(
+        Method::PATCH,
+        &path("releases/web"),
+        &json!({ "spec": { "valuesFrom": reading("other-login") } }),
+    );
+    let message = story.until_condition("Target", "edge", "Ready", "HeldBack");
+    assert!(message.contains("spec.valuesFrom[0].name must begin with team-"), "{message}");
+    assert_eq!(story.values("web")["user"], "team-login");
+}

@@ -54,6 +54,7 @@ mod support;
 mod tag_deletion;
 mod takeover;
 mod targets;
+mod teams;
 mod triggers;
 mod unreadable;
 mod upgrade;

@@ -35,8 +35,10 @@ fn the_chart_has_current_copies_of_the_definitions_alerts_and_dashboard() {
     let definitions = files(&root().join("crds")).into_iter();
     let mut expected: BTreeMap<_, _> =
         definitions.map(|(name, text)| (Path::new("crds").join(name), text)).collect();
-    for name in ["prometheus-rule.yaml", "dashboard.json"] {
-        let text = fs::read_to_string(root().join("deploy/monitoring").join(name)).unwrap();
+    for (folder, name) in
+        [("monitoring", "prometheus-rule.yaml"), ("monitoring", "dashboard.json"), ("checks", "checks.yaml")]
+    {
+        let text = fs::read_to_string(root().join("deploy").join(folder).join(name)).unwrap();
         expected.insert(name.into(), text);
     }
     let copies = files(&chart().join("files"));

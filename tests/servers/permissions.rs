@@ -42,6 +42,7 @@ const RARE: &[(&str, &str)] = &[
     ("get", "releaserevisions"),
     ("create", "releaserevisions"),
     ("delete", "releaserevisions"),
+    ("delete", "rolloutchecks"),
     // The test may delete the bindings of a Profile before the controller does.
     ("delete", "releasebindings"),
     // A Release with `chart` or `targetSelector`.

@@ -40,6 +40,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use teams::Plot;
 use trace::Keep;
 
 /// A run spends most of its time on allocations.
@@ -56,8 +57,12 @@ const HEALTH_SEEDS: &[u64] = &[0, 1, 2, 3];
 const TEAM_SEEDS: &[u64] =
     &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248, 5290, 5937, 8312, 8976, 9145, 9992];
 /// The same for the story of versions.
-const VERSION_SEEDS: &[u64] =
-    &[0, 1, 32, 119, 1168, 1289, 20039, 20220, 20454, 20688, 30381, 30760, 30962, 31279, 31435];
+const VERSION_SEEDS: &[u64] = &[
+    0, 1, 32, 119, 1168, 1289, 20039, 20220, 20454, 20688, 30381, 30760, 30962, 31279, 31435, 40270, 40711,
+    41662, 41680, 41811,
+];
+/// The same for the story of limits.
+const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 
@@ -74,6 +79,8 @@ enum Story {
     Teams,
     /// The story of teams, with ranges, publishers and undos.
     Versions,
+    /// The story of versions, with the limits and checks of a grant.
+    Limits,
 }
 
 impl Story {
@@ -84,17 +91,19 @@ impl Story {
             Self::Health => "health",
             Self::Teams => "teams",
             Self::Versions => "versions",
+            Self::Limits => "limits",
         }
     }
 
     /// Returns the story in `STORY`, or all.
     fn selected() -> Vec<Self> {
         let wanted = std::env::var("STORY").unwrap_or_default();
-        let mut stories = vec![Self::Fleet, Self::Rollouts, Self::Health, Self::Teams, Self::Versions];
+        let mut stories =
+            vec![Self::Fleet, Self::Rollouts, Self::Health, Self::Teams, Self::Versions, Self::Limits];
         stories.retain(|story| wanted.is_empty() || story.name() == wanted);
         assert!(
             !stories.is_empty(),
-            "there is no story {wanted}: set STORY to fleet, rollouts, health, teams or versions"
+            "there is no story {wanted}: set STORY to fleet, rollouts, health, teams, versions or limits"
         );
         stories
     }
@@ -104,7 +113,9 @@ impl Story {
         match self {
             Self::Fleet => story::run(seed, keep).map(|report| format!("{:?}", report.summary)),
             Self::Rollouts | Self::Health => rollouts::run(seed, self == Self::Health),
-            Self::Teams | Self::Versions => teams::run(seed, keep, self == Self::Versions),
+            Self::Teams => teams::run(seed, keep, Plot::Mistakes),
+            Self::Versions => teams::run(seed, keep, Plot::Versions),
+            Self::Limits => teams::run(seed, keep, Plot::Limits),
         }
     }
 }
@@ -136,6 +147,12 @@ fn known_seeds_keep_the_mistakes_of_teams_small() {
 #[test]
 fn known_seeds_follow_versions_and_undo_only_what_failed() {
     let failed = all(&[Story::Versions], VERSION_SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_keep_a_team_within_its_limits() {
+    let failed = all(&[Story::Limits], LIMIT_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 

@@ -16,8 +16,10 @@ pub const STALLED: &[&str] = &[
     accepted::INVALID_UNIQUE_NAME,
     accepted::ANTI_AFFINITY,
     accepted::INVALID_ANTI_AFFINITY,
+    accepted::OUTSIDE_LIMITS,
     render_task::TAG_TAKEN,
     rolled_out::BUDGET_EXCEEDED,
+    rolled_out::CHECK_FAILED,
     rolled_out::INVALID,
     rolled_out::TOO_FEW_TARGETS,
     rolled_out::WITHDRAWN,
@@ -66,6 +68,7 @@ pub const HARMLESS: &[&str] = &[
     rolled_out::PROGRESSING,
     rolled_out::SOAKING,
     rolled_out::AWAITING_APPROVAL,
+    rolled_out::AWAITING_CHECK,
     rolled_out::PAUSED,
 ];
 
@@ -216,6 +219,10 @@ pub mod deliverable {
     pub const WAITING: &str = "Waiting";
     /// The Release is bound, but no Target accepts it.
     pub const NOT_ACCEPTED: &str = "NotAccepted";
+    /// A Target holds the Release until a check of its ReferenceGrant has passed.
+    pub const AWAITING_CHECK: &str = super::rolled_out::AWAITING_CHECK;
+    /// A Target holds the Release, because such a check has failed.
+    pub const CHECK_FAILED: &str = super::rolled_out::CHECK_FAILED;
 }
 
 /// `Installed` of a Target with a report, and of the Releases of such Targets.
@@ -364,6 +371,8 @@ pub mod accepted {
     pub const INVALID_ANTI_AFFINITY: &str = "InvalidAntiAffinity";
     /// The Release or its ComponentVersion is missing, or its use is not granted.
     pub const MISSING_DEPENDENCIES: &str = "MissingDependencies";
+    /// The Release is outside the limits of its ReferenceGrant.
+    pub const OUTSIDE_LIMITS: &str = "OutsideLimits";
     /// The Target does not exist.
     pub const TARGET_NOT_RESOLVED: &str = "TargetNotResolved";
 }
@@ -486,6 +495,10 @@ pub mod rolled_out {
     pub const TOO_FEW_TARGETS: &str = "TooFewTargets";
     /// The revision of the spec was undone.
     pub const WITHDRAWN: &str = "Withdrawn";
+    /// A stage needs a check that has no result yet.
+    pub const AWAITING_CHECK: &str = "AwaitingCheck";
+    /// The latest result of a check is `Failed`.
+    pub const CHECK_FAILED: &str = "CheckFailed";
     /// All reasons.
     pub const REASONS: &[&str] = &[
         COMPLETE,
@@ -499,6 +512,8 @@ pub mod rolled_out {
         OUTSIDE_WINDOW,
         TOO_FEW_TARGETS,
         WITHDRAWN,
+        AWAITING_CHECK,
+        CHECK_FAILED,
     ];
 }
 

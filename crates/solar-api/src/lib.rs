@@ -24,6 +24,7 @@ mod render_artifact;
 mod render_binding;
 mod render_task;
 mod rollout;
+mod rollout_check;
 mod rollout_status;
 mod schema;
 mod shared;
@@ -53,7 +54,7 @@ pub use package_revision_resources::{
     PackageRevisionResourcesStatus, RenderStatus, ResourceIdentifier, ResultField, ResultFile,
 };
 pub use profile::{Profile, ProfileSpec, ProfileStatus};
-pub use reference_grant::{GrantFrom, GrantTo, ReferenceGrant, ReferenceGrantSpec};
+pub use reference_grant::{GrantCheck, GrantFrom, GrantLimits, GrantTo, ReferenceGrant, ReferenceGrantSpec};
 pub use registry::{Registry, RegistrySpec, RegistryStatus, RepositoryLayout};
 pub use registry_binding::{RegistryBinding, RegistryBindingSpec, RegistryBindingStatus};
 pub use release::{Release, ReleaseSpec, ReleaseStatus, TargetCounts};
@@ -67,6 +68,7 @@ pub use render_task::{
     ResolvedResourceAccess,
 };
 pub use rollout::{Approval, FirstInstall, Gate, Rollout, Stage, StageApproval, TargetSkip, Window};
+pub use rollout_check::{CheckRecord, CheckReference, CheckResult, RolloutCheck, RolloutCheckSpec};
 pub use rollout_status::{
     Blame, PassedStages, RevisionCount, RolloutPhase, RolloutStatus, StagePhase, StageRecord, StageStatus,
     Withdrawal,
@@ -111,6 +113,7 @@ pub fn crds() -> Vec<CustomResourceDefinition> {
         RenderArtifact::crd(),
         RenderBinding::crd(),
         RenderTask::crd(),
+        RolloutCheck::crd(),
         Target::crd(),
         TargetReport::crd(),
     ];

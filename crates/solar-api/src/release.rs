@@ -169,6 +169,15 @@ pub struct ReleaseStatus {
     /// How far the last change has come. Absent without `spec.rollout`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
+    /// The checks that have not passed, although a stage or a Target needs them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub open_checks: Vec<crate::CheckReference>,
+    /// The last 32 RolloutChecks, the oldest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub checks: Vec<crate::CheckRecord>,
+    /// Hashes of the approvals and skips of the current revision that have had their events.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub announced: Vec<String>,
 }
 
 /// Numbers of Targets.

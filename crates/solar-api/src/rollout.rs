@@ -82,6 +82,13 @@ pub struct Stage {
     /// `Manual` waits for an entry in `approvals` before the stage starts.
     #[serde(default)]
     pub approval: Approval,
+    /// The names of the checks that must have a passed RolloutCheck before the stage starts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(
+        length(max = 16),
+        inner(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))
+    )]
+    pub checks: Vec<String>,
     /// How many Targets get the change together, such as `5` or `10%`; all by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_share")]
@@ -147,7 +154,7 @@ pub struct TargetSkip {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub time: Option<Time>,
-    /// Who gave it, as the client states it. The proof is in the audit log of the API server.
+    /// Who gave it, as the client claims. Anyone who may edit the Release can write any name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
 }
@@ -163,7 +170,7 @@ pub struct StageApproval {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub time: Option<Time>,
-    /// Who gave it, as the client states it. The proof is in the audit log of the API server.
+    /// Who gave it, as the client claims. Anyone who may edit the Release can write any name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
 }

@@ -49,6 +49,7 @@ pub mod render_artifact;
 pub mod render_binding;
 pub mod render_task;
 pub mod rollout;
+pub mod rollout_check;
 pub mod target;
 pub mod target_report;
 

@@ -175,6 +175,7 @@ pub fn of(explanation: &Explanation) -> Advice {
             describe(kind, name),
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
+        (_, deliverable::AWAITING_CHECK | deliverable::CHECK_FAILED) => return rollout(name, reason),
         _ if type_ == rolled_out::TYPE => return rollout(name, reason),
         _ if type_ == render_task::JOB_FAILED => (
             "Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.",
@@ -211,6 +212,12 @@ pub fn rollout(release: &ObjectName, reason: &str) -> Advice {
         ),
         rolled_out::OUTSIDE_WINDOW => ("Wait for the window of the stage, or edit it.", "status", waits),
         rolled_out::AWAITING_APPROVAL => ("Approve the next stage.", "approve", waits),
+        rolled_out::AWAITING_CHECK => {
+            ("Record the result of the check, as the message says.", "status", "teams#checks")
+        }
+        rolled_out::CHECK_FAILED => {
+            ("Correct the Release, or record another result of the check.", "history", "teams#checks")
+        }
         rolled_out::PAUSED => ("Resume the rollout.", "resume", waits),
         _ => ("Follow the rollout.", "status", waits),
     };

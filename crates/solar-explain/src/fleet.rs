@@ -234,6 +234,12 @@ pub struct Summary {
     /// The selectors and stages that match no Target, one sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unmatched: Vec<String>,
+    /// What is wrong with the limits of ReferenceGrants, one sentence each.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub grants: Vec<String>,
+    /// The Releases with Targets that are not shown.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub elsewhere: Vec<crate::releases::Elsewhere>,
     /// What to do, by the subjects of `causes` and `waiting`.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub advice: BTreeMap<String, Advice>,

@@ -1,11 +1,16 @@
-//! What a summary of the fleet says about single Releases: which are held, and which select nothing.
+//! What a summary of the fleet says about single Releases: which are held, which select nothing, and which run out of sight.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::Serialize;
 use solar_api::conditions::profile_ready;
 use solar_core::cache::Cache;
+use solar_core::release::{CachedRelease, ReleaseState};
+use solar_core::table::IndexKey;
 use solar_core::target::HoldReason;
+
+use crate::{Gap, Snapshot};
 
 /// The most Releases in each list.
 const MOST: usize = 20;
@@ -39,6 +44,43 @@ pub fn held(cache: &Cache) -> Vec<Held> {
     .collect()
 }
 
+/// A Release whose Targets a reader does not see. Its own status still says how it does there.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Elsewhere {
+    /// Its namespace and name.
+    pub release: String,
+    /// Its state in one word.
+    pub state: &'static str,
+    /// The number of these Targets.
+    pub targets: usize,
+    /// Their namespaces.
+    pub namespaces: BTreeSet<String>,
+}
+
+/// Returns the Releases that are bound to Targets outside of what `snapshot` has read, the ready ones last.
+pub fn elsewhere(snapshot: &Snapshot) -> Vec<Elsewhere> {
+    let cache = &snapshot.cache;
+    let is_unseen = |namespace: &Arc<str>| {
+        !snapshot.shows("Target", Some(namespace))
+            || snapshot.namespace.as_ref().is_some_and(|own| own != namespace)
+            || matches!(snapshot.listing("Target"), Some(Err(Gap::Forbidden(_))))
+    };
+    let of_release = |release: &Arc<CachedRelease>| {
+        let bindings = cache.release_bindings.by(&IndexKey::Release(release.meta.name.clone()));
+        let targets: BTreeSet<_> =
+            bindings.map(|it| &it.target).filter(|it| is_unseen(&it.namespace)).collect();
+        (!targets.is_empty()).then(|| Elsewhere {
+            release: release.meta.name.to_string(),
+            state: ReleaseState::of(&release.status.get().conditions).as_str(),
+            targets: targets.len(),
+            namespaces: targets.iter().map(|it| it.namespace.to_string()).collect(),
+        })
+    };
+    let mut found: Vec<_> = cache.releases.iter().filter_map(of_release).collect();
+    found.sort_by_key(|it| it.state == ReleaseState::Ready.as_str());
+    found
+}
+
 /// Returns a sentence for each selector and each stage that matches no Target. They are valid, but usually typos.
 pub fn unmatched(cache: &Cache) -> Vec<String> {
     let selectors = cache.profiles.iter().filter_map(|profile| {
@@ -54,8 +96,7 @@ pub fn unmatched(cache: &Cache) -> Vec<String> {
     });
     let stages = cache.releases.iter().flat_map(|release| {
         let stages = release.rollout.as_ref().and_then(|rollout| rollout.stages.as_ref().ok());
-        let bindings =
-            cache.release_bindings.by(&solar_core::table::IndexKey::Release(release.meta.name.clone()));
+        let bindings = cache.release_bindings.by(&IndexKey::Release(release.meta.name.clone()));
         // The reader may not see all Targets, and a Release without any is named above.
         let targets: Option<Vec<_>> = bindings.map(|binding| cache.targets.get(&binding.target)).collect();
         let empty = stages.zip(targets.filter(|targets| !targets.is_empty()));

@@ -27,9 +27,8 @@ impl Phase {
             (installed::TYPE, ..) if kind == "Release" => Self::Ready,
             (.., installed::SILENT) => Self::Silent,
             (.., ready::SUSPENDED | releases_resolved::NO_RELEASE_BINDINGS | following::VERSION_SKIPPED)
-            | (.., rolled_out::AWAITING_APPROVAL | rolled_out::PAUSED | rolled_out::OUTSIDE_WINDOW) => {
-                Self::Idle
-            }
+            | (.., rolled_out::AWAITING_APPROVAL | rolled_out::AWAITING_CHECK)
+            | (.., rolled_out::PAUSED | rolled_out::OUTSIDE_WINDOW) => Self::Idle,
             (_, "Unknown", _)
             | (.., installed::INSTALLING | rolled_out::PROGRESSING | rolled_out::SOAKING)
             | (.., accepted::TARGET_NOT_RESOLVED) => Self::Updating,

@@ -197,9 +197,11 @@ pub fn outdated_in_openapi(document: &Value) -> BTreeMap<&'static str, String> {
 /// fields.
 pub async fn outdated_crds(client: &Client) -> Vec<Notice> {
     let api = Api::<CustomResourceDefinition>::all(client.clone());
-    let check = async |BuiltIn { name, schema: ours, .. }: &BuiltIn| {
+    let check = async |BuiltIn { name, schema: ours, kind }: &BuiltIn| {
         let message = match timeout(TIMEOUT, api.get_opt(name)).await.ok()?.ok()? {
             Some(theirs) => format!("it is outdated, and lacks {}", &lacking(ours, &schema(&theirs))?[1..]),
+            // A Release that needs it says so.
+            None if kind == "RolloutCheck" => return None,
             None => "it is not installed".to_owned(),
         };
         Some(Notice { subject: format!("CRD {name}"), message, advice: advice::crds() })

@@ -3,16 +3,17 @@
 //! A [`Source`] lists whole kinds, watches them, or fetches only what a question needs. Values, userdata and Secrets are never
 //! stored. The controller shares the parser and the errors of this crate.
 
+mod authors;
 mod deliveries;
 mod error;
 mod health;
-mod hidden;
 mod kinds;
 mod namespaced;
 mod seen;
 mod source;
 mod views;
 
+pub use authors::Authors;
 pub use deliveries::deliveries;
 pub use error::{ApiError, NotLeading, Problem, cause, chain};
 pub use health::{LEASE, outdated_crds, outdated_in_openapi, wrong_clock};

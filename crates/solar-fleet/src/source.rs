@@ -13,7 +13,6 @@ use kube::{Api, Client};
 use solar_core::object::ObjectName;
 use solar_explain::{Gap, Object, Query, Snapshot};
 
-use crate::hidden::hide_targets;
 use crate::kinds::Kind;
 use crate::views::Views;
 use crate::{Problem, Raw};
@@ -93,22 +92,6 @@ impl Source {
                 return answer;
             }
             fresh.read_all(wanted).await;
-            fresh.change(|it| self.limit_releases(it));
-        }
-    }
-
-    /// Gives `fresh` the Releases of this view. It lacks the bindings that tell whether they have hidden Targets.
-    fn limit_releases(&self, fresh: &mut Snapshot) {
-        if fresh.scope.is_none() {
-            return;
-        }
-        let (own, names) = (self.snapshot(), fresh.cache.releases.names().cloned().collect::<Vec<_>>());
-        for name in &names {
-            if own.cache.releases.get(name).is_some() {
-                fresh.cache.mirror(&own.cache, "Release", name);
-            } else {
-                hide_targets(&mut fresh.cache, name);
-            }
         }
     }
 

@@ -9,7 +9,6 @@ use solar_explain::{Object, Query, Scope, Snapshot};
 
 use crate::Source;
 use crate::health::{expiring_tokens, is_about_token};
-use crate::hidden::{has_hidden_targets, hide_targets};
 
 /// The views of a source, and what is needed to find the scope of a reader.
 #[derive(Default)]
@@ -34,24 +33,6 @@ impl Views {
         let views = self.by_scope.iter().filter(|(scope, _)| scope.allows(object.kind, Some(namespace)));
         for view in views.filter_map(|(_, view)| view.upgrade()) {
             view.change(|to| mirror(from, to, object));
-        }
-        if object.kind == "ReleaseBinding"
-            && let Some(binding) = from.cache.release_bindings.get(&object.name)
-        {
-            self.target_bound(from, &binding.release, &binding.target);
-        }
-    }
-
-    /// A binding can arrive after the status of the Release that counts it.
-    fn target_bound(&self, from: &Snapshot, release: &ObjectName, target: &ObjectName) {
-        let views =
-            self.by_scope.iter().filter(|(scope, _)| !scope.allows("Target", Some(&target.namespace)));
-        for view in views.filter_map(|(_, view)| view.upgrade()) {
-            let both =
-                |to: &Snapshot| to.cache.releases.get(release).cloned().zip(from.cache.releases.get(release));
-            if both(&view.snapshot()).is_some_and(|(shown, whole)| Arc::ptr_eq(&shown, whole)) {
-                view.change(|to| hide_targets(&mut to.cache, release));
-            }
         }
     }
 
@@ -118,8 +99,6 @@ fn mirror(from: &Snapshot, to: &mut Snapshot, object: &Object) {
     mirror_entry(&from.deleted, &mut to.deleted, object);
     if *kind == "Target" {
         mirror_entry(&from.states, &mut to.states, name);
-    } else if *kind == "Release" && has_hidden_targets(&from.cache, to, name) {
-        hide_targets(&mut to.cache, name);
     }
 }
 

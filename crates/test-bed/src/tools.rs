@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The programs that [`tool`] can find, besides the optional `helm-controller`.
+/// The programs that [`tool`] can find, besides `prometheus`, `prometheus-alertmanager` and the optional `helm-controller`.
 pub const PROGRAMS: [&str; 14] = [
     "etcd",
     "kube-apiserver",
@@ -23,7 +23,16 @@ pub const PROGRAMS: [&str; 14] = [
 ];
 
 /// Programs that are also taken from the `PATH`.
-const INSTALLED: [&str; 6] = [OPTIONAL, "docker-registry", "promtool", "curl", "chromium", "bwrap"];
+const INSTALLED: [&str; 8] = [
+    OPTIONAL,
+    "docker-registry",
+    "promtool",
+    "prometheus",
+    "prometheus-alertmanager",
+    "curl",
+    "chromium",
+    "bwrap",
+];
 
 /// The program that may also be missing in CI: it is neither a Go module nor a Debian package.
 const OPTIONAL: &str = "helm-controller";
@@ -52,7 +61,7 @@ fn find(part: &str) -> Option<PathBuf> {
 /// # Panics
 /// With `CI=true`, if a program other than helm-controller is missing.
 pub fn tool(name: &str) -> Option<PathBuf> {
-    assert!(PROGRAMS.contains(&name) || name == OPTIONAL, "{name} is not in PROGRAMS");
+    assert!(PROGRAMS.contains(&name) || INSTALLED.contains(&name), "{name} is not in PROGRAMS");
     find_or_skip(name)
 }
 

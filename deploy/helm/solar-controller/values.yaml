@@ -77,7 +77,7 @@ ui:
         memory: 128Mi
 
 crds:
-  # Install the CRDs, and upgrade them with the chart. They always stay when the chart is uninstalled
+  # Install the CRDs with the policy and the role for RolloutChecks, and upgrade them with the chart. The CRDs always stay when the chart is uninstalled
   install: true
 
 serviceAccount:
@@ -124,6 +124,10 @@ podDisruptionBudget:
 metrics:
   # Address of a copy of the folder docs/, for the links in alerts and the dashboard. The default is the debug port, behind kubectl port-forward
   runbookBaseURL: http://127.0.0.1:8082/debug/docs
+  # Name each Release in the metrics, for alerts that reach its team
+  perRelease: false
+  # Address of the page, for the links in the alerts that name a Release
+  pageURL: http://127.0.0.1:8084
   secure:
     # Serve the metrics over TLS, and only to clients whose user may get the URL /metrics
     enabled: false

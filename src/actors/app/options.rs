@@ -38,6 +38,8 @@ pub struct Options {
     pub max_background_tasks: usize,
     /// The keys of the labels that created objects inherit.
     pub inherit_labels: Vec<String>,
+    /// Whether the metrics name each Release.
+    pub metrics_per_release: bool,
     /// Options for Targets.
     pub target: TargetOptions,
     /// Options for RenderArtifacts.
@@ -86,6 +88,7 @@ impl Default for Options {
             shutdown_grace: Duration::from_secs(20),
             max_background_tasks: 20,
             inherit_labels: Vec::new(),
+            metrics_per_release: false,
             target: TargetOptions {
                 strict: false,
                 stale_grace: Duration::from_secs(3_600),

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use object_actors::{Action, Context, ReconcileReason, Reconciler};
 use serde_json::json;
-use solar_api::Release;
 use solar_api::names::{RELEASE_FINALIZER, ROLLOUT_ANNOTATION};
+use solar_api::{Release, RolloutCheck};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
@@ -50,7 +50,13 @@ impl Reconciler for ReleaseKind {
         }
         let Some(mut stored) = observe(ctx) else {
             hand_out(ctx, None);
-            return Ok(Action::await_change());
+            let (app, answers) = (&ctx.app, Answers::default());
+            let (checks, due_in) =
+                release::leftovers(&app.cache.read(), &ctx.key.object, &situation(app, &answers));
+            for check in checks {
+                steps::delete::<RolloutCheck>(app, &check).await?;
+            }
+            return Ok(due_in.into());
         };
         let app = ctx.app.clone();
         if stored.meta.terminating {

@@ -2,7 +2,9 @@
 
 use serde_json::{Value, json};
 use solar_api::names::{COMPONENT_VERSION_REF_FINALIZER, PROFILE_FINALIZER, RECONCILE_ANNOTATION};
-use solar_api::{Component, ComponentVersion, Profile, Release, ReleaseRevision, RenderBinding};
+use solar_api::{
+    Component, ComponentVersion, Profile, Release, ReleaseRevision, RenderBinding, RolloutCheck,
+};
 use solar_core::object::Meta;
 use solar_core::release::{CachedRelease, Step};
 
@@ -43,6 +45,7 @@ pub(super) async fn carry_out(app: &App, release: &CachedRelease, step: Step) ->
             delete::<Profile>(app, &profile).await
         }
         Step::DeleteRevision(revision) => delete::<ReleaseRevision>(app, &revision).await,
+        Step::DeleteCheck(check) => delete::<RolloutCheck>(app, &check).await,
         Step::ReleaseCopy(binding) => delete::<RenderBinding>(app, &binding).await,
         Step::DeleteVersion(version) => delete::<ComponentVersion>(app, &version).await,
         Step::DeleteComponent(component) => delete::<Component>(app, &component).await,
@@ -60,6 +63,7 @@ pub(super) fn describe(step: &Step) -> String {
         Step::CorrectProfile(it, _) => format!("Correct Profile {}.", it.name),
         Step::DeleteProfile(it) => format!("Delete Profile {}.", it.name),
         Step::DeleteRevision(it) => format!("Delete ReleaseRevision {}.", it.name),
+        Step::DeleteCheck(it) => format!("Delete RolloutCheck {}.", it.name),
         Step::ReleaseCopy(it) => format!("Delete RenderBinding {}.", it.name),
         Step::DeleteVersion(it) => format!("Delete ComponentVersion {}.", it.name),
         Step::DeleteComponent(it) => format!("Delete Component {}.", it.name),
@@ -93,7 +97,7 @@ async fn replace<K: Namespaced>(
     Ok(())
 }
 
-async fn delete<K: Namespaced>(app: &App, meta: &Meta) -> Result<(), ReconcileError> {
+pub(super) async fn delete<K: Namespaced>(app: &App, meta: &Meta) -> Result<(), ReconcileError> {
     app.api.delete::<K>(&meta.name, Expect { uid: &meta.uid, resource_version: None }).await?;
     Ok(())
 }

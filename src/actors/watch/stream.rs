@@ -16,7 +16,7 @@ use solar_api::names::TRACE_PARENT_ANNOTATION;
 use solar_core::actor::ActorKey;
 use solar_core::event::NewEvent;
 use solar_core::object::{Meta, ObjectName};
-use solar_core::triggers::{Affected, Triggers, cause_of_work};
+use solar_core::triggers::{Affected, Listing, Triggers, cause_of_work};
 use solar_core::unreadable::Unreadable;
 use tracing::Span;
 
@@ -147,7 +147,7 @@ impl Stream {
                     if let Some(listed) = listed.take() {
                         affected.keys.extend(app.cache.sweep::<R>(self.scope.as_deref(), &listed));
                     }
-                    app.cache.set_forbidden::<R>(self.scope.as_ref(), false);
+                    affected.keys.extend(app.cache.set_listing::<R>(self.scope.as_ref(), Listing::Done));
                     affected.wake();
                     if self.scopes.listed(self.scope.as_ref()) && !tell_root(&self.root, kind).await {
                         return;
@@ -168,8 +168,9 @@ impl Stream {
                     self.wake::<R>(kind, &object.meta, None, &app.cache.remove::<R>(&object.name()));
                 }
                 Err(error) if R::IS_OPTIONAL && self.is_unavailable::<K>(&error).await => {
-                    let is_forbidden = is_list_forbidden(&error);
-                    app.cache.set_forbidden::<R>(self.scope.as_ref(), is_forbidden);
+                    let listing =
+                        if is_list_forbidden(&error) { Listing::Forbidden } else { Listing::Undefined };
+                    affected.keys.extend(app.cache.set_listing::<R>(self.scope.as_ref(), listing));
                     if !std::mem::replace(&mut refused, true) {
                         let (watch, error) = (of_scope(kind, self.scope.as_deref()), describe(&error));
                         tracing::info!(

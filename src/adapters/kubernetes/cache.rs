@@ -10,7 +10,7 @@ use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, Handed};
-use solar_core::triggers::{Affected, Triggers, status_owner};
+use solar_core::triggers::{Affected, Listing, Triggers, status_owner};
 use solar_core::unreadable::{self, Unreadable};
 use tokio::time::Instant;
 
@@ -116,9 +116,11 @@ impl SharedCache {
         affected
     }
 
-    /// Notes whether the controller lacks the permission to list a kind in a namespace, or in all.
-    pub fn set_forbidden<R: Triggers>(&self, namespace: Option<&Arc<str>>, is_forbidden: bool) {
-        R::set_forbidden(&mut self.write(), namespace, is_forbidden);
+    /// Notes whether a kind can be listed in a namespace, or in all. Returns the affected actors.
+    pub fn set_listing<R: Triggers>(&self, namespace: Option<&Arc<str>>, listing: Listing) -> Affected {
+        let mut affected = Affected::new();
+        R::set_listing(&mut self.write(), namespace, listing, &mut affected);
+        affected
     }
 
     /// Stores the Targets that may take the new revision of `release`. Returns the affected actors.

@@ -3,6 +3,7 @@
 mod apply;
 mod changes;
 mod manifests;
+mod own;
 mod print;
 mod shorthand;
 mod workloads;
@@ -89,7 +90,11 @@ pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Pla
     let now = clock.wall();
     let (world, crds) =
         tokio::join!(biased; World::list(client, &manifests), solar_fleet::outdated_crds(client));
-    let mut world = world?;
+    let mut world = match world {
+        Ok(world) => world,
+        Err(why) if why.is_forbidden => return own::show(args, client, &manifests, &why.message, now).await,
+        Err(why) => return Err(why.message),
+    };
     let outdated = |Notice { subject, message, advice }| {
         format!("{subject}: {message}, so this plan may not come true. Run: {}", advice.command)
     };

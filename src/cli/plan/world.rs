@@ -21,7 +21,7 @@ use solar_core::share::Share;
 use solar_core::table::IndexKey;
 use solar_core::target::{self, CachedTarget, Preview, TargetOptions};
 use solar_core::triggers::Triggers as _;
-use solar_explain::Snapshot;
+use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
 
 use super::apply::{Applied, apply};
@@ -37,6 +37,12 @@ pub(super) struct World {
     objects: Objects,
     /// The stored objects that manifests replace.
     replaced: BTreeMap<(&'static str, ObjectName), Value>,
+}
+
+/// Why the objects of the fleet are not known.
+pub(super) struct Unlisted {
+    pub message: String,
+    pub is_forbidden: bool,
 }
 
 /// What a plan needs beyond the cache.
@@ -105,7 +111,7 @@ impl Objects {
 }
 
 impl World {
-    pub(super) async fn list(client: &Client, manifests: &[Manifest]) -> Result<Self, String> {
+    pub(super) async fn list(client: &Client, manifests: &[Manifest]) -> Result<Self, Unlisted> {
         let edited: BTreeSet<_> = manifests.iter().map(|it| (it.kind, it.name.clone())).collect();
         let (objects, replaced) = (RefCell::new(Objects::default()), RefCell::new(BTreeMap::new()));
         let keep = |kind, raw: &Raw| {
@@ -121,7 +127,8 @@ impl World {
         if let Some((kind, gap)) =
             kinds.iter().find_map(|kind| Some((kind, snapshot.listing(kind)?.as_ref().err()?)))
         {
-            return Err(format!("cannot list the kind {kind} in all namespaces: {}", gap.describe(kind)));
+            let message = format!("cannot list the kind {kind} in all namespaces: {}", gap.describe(kind));
+            return Err(Unlisted { message, is_forbidden: matches!(gap, Gap::Forbidden(_)) });
         }
         Ok(Self { snapshot, objects: objects.into_inner(), replaced: replaced.into_inner() })
     }

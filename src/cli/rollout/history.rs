@@ -4,9 +4,10 @@ use jiff::Timestamp;
 use kube::ResourceExt as _;
 use serde::Serialize;
 use serde_json::json;
-use solar_api::{ReleaseRevision, RolloutStatus};
+use solar_api::{CheckRecord, ReleaseRevision, RolloutStatus};
 use solar_core::rollout;
 use solar_explain::escape;
+use solar_fleet::Authors;
 
 use super::{Subject, as_json, stored};
 use crate::cli::diff::{self, differences};
@@ -71,10 +72,36 @@ struct Entry<'a> {
     targets: i32,
     /// The Targets that are still getting it.
     pending: i32,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    checks: Vec<&'a Checked<'a>>,
+}
+
+/// The result of a check in the history.
+#[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
+struct Checked<'a> {
+    #[serde(flatten)]
+    record: &'a CheckRecord,
+    author_is_verified: bool,
+}
+
+/// Returns a table of the results, the latest one last.
+fn results(checks: &[Checked<'_>], now: Timestamp) -> String {
+    let mut rows = vec![["REVISION", "STAGE", "CHECK", "RESULT", "BY", "AGE", "MESSAGE"].map(Cell::from)];
+    for Checked { record: CheckRecord { check, result, author, time, message, link }, author_is_verified } in
+        checks
+    {
+        let by = if *author_is_verified { author.clone() } else { format!("{author} (claimed)") };
+        let age = time.as_ref().map(|time| age(time.0, now)).unwrap_or_default();
+        let details = message.iter().chain(link).map(String::as_str).collect::<Vec<_>>().join(" ");
+        let (name, result) = (format!("{}/{}", check.namespace, check.name), format!("{result:?}"));
+        rows.push([&*check.revision, &check.stage, &name, &result, &by, &age, &details].map(Cell::from));
+    }
+    table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() })
 }
 
 impl<'a> Entry<'a> {
-    fn of(revision: &'a ReleaseRevision, state: &RolloutStatus) -> Self {
+    fn of(revision: &'a ReleaseRevision, state: &RolloutStatus, checks: &'a [Checked<'a>]) -> Self {
         let id = rollout::id_in(revision.metadata.name.as_deref().unwrap_or_default());
         let count = state.revisions.iter().find(|it| it.revision == id);
         let pending = count.and_then(|it| it.pending).unwrap_or_default();
@@ -87,17 +114,32 @@ impl<'a> Entry<'a> {
             version: revision.spec.chart.as_ref().map(|chart| &*chart.version),
             targets: count.map_or(0, |it| it.targets) - pending,
             pending,
+            checks: checks.iter().filter(|it| it.record.check.revision == id).collect(),
         }
     }
 }
 
 impl Subject<'_> {
     pub(super) async fn history(&self, now: Timestamp, output: Output) -> Result<String, String> {
+        let records = self.release.status.as_ref().map_or(&[][..], |status| &status.checks);
+        let authors = if records.is_empty() { Authors::default() } else { Authors::read(self.client).await };
+        let checks =
+            records.iter().map(|record| Checked { record, author_is_verified: authors.is_verified(record) });
+        let checks: Vec<_> = checks.collect();
+        let results =
+            results(&checks, now) + &authors.warning().filter(|_| !checks.is_empty()).unwrap_or_default();
+        if self.release.spec.rollout.is_none() {
+            return Ok(if output == Output::Json {
+                as_json(&[json!({ "checks": checks })])
+            } else {
+                results
+            });
+        }
         let selector = format!("spec.releaseRef.name={}", self.name.name);
         let mut revisions = self.list::<ReleaseRevision>(&self.name.namespace, &selector).await?;
         revisions.sort_by_key(kube::ResourceExt::creation_timestamp);
         let state = self.state()?;
-        let entries: Vec<_> = revisions.iter().map(|it| Entry::of(it, state)).collect();
+        let entries: Vec<_> = revisions.iter().map(|it| Entry::of(it, state, &checks)).collect();
         if output == Output::Json {
             return Ok(as_json(&entries));
         }
@@ -113,7 +155,8 @@ impl Subject<'_> {
                 (it.version.unwrap_or(it.component_version), it.change_cause.unwrap_or_default());
             rows.push([it.revision, it.role.word(), version, &age, &targets, &cause].map(Cell::from));
         }
-        Ok(table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() }))
+        let revisions = table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() });
+        Ok(if checks.is_empty() { revisions } else { format!("{revisions}\n{results}") })
     }
 
     pub(super) async fn diff(

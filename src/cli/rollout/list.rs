@@ -2,7 +2,7 @@
 
 use kube::Client;
 use serde::Serialize;
-use solar_api::{Release, RolloutStatus};
+use solar_api::{CheckReference, Release, RolloutStatus};
 use solar_core::object::Meta;
 use solar_explain::fleet::NOT_RECONCILED;
 use solar_fleet::{Raw, Source};
@@ -19,6 +19,8 @@ pub(super) struct Progress {
     reason: String,
     message: String,
     rollout: Option<RolloutStatus>,
+    #[serde(rename = "openChecks", skip_serializing_if = "Vec::is_empty")]
+    open_checks: Vec<CheckReference>,
 }
 
 impl From<&Release> for Progress {
@@ -30,6 +32,7 @@ impl From<&Release> for Progress {
             reason: condition.map_or(NOT_RECONCILED, |it| &it.reason).to_owned(),
             message: condition.map_or(super::status::UNSEEN, |it| &it.message).to_owned(),
             rollout: release.status.as_ref().and_then(|status| status.rollout.clone()),
+            open_checks: release.status.as_ref().map(|status| status.open_checks.clone()).unwrap_or_default(),
         }
     }
 }
@@ -37,7 +40,10 @@ impl From<&Release> for Progress {
 pub(super) async fn open(client: &Client, namespace: Option<&str>, output: Output) -> Result<String, String> {
     let (source, open) = (Source::new(client.clone(), namespace), std::cell::RefCell::new(Vec::new()));
     let collect = |_, raw: &Raw| match raw.parse::<Release>() {
-        Ok(release) if release.spec.rollout.is_some() => {
+        Ok(release)
+            if release.spec.rollout.is_some()
+                || release.status.as_ref().is_some_and(|it| !it.open_checks.is_empty()) =>
+        {
             open.borrow_mut().extend(Some(Progress::from(&release)).filter(|it| !it.complete));
         }
         Ok(_) => {}
@@ -56,8 +62,13 @@ pub(super) async fn open(client: &Client, namespace: Option<&str>, output: Outpu
         return Ok("No rollout is open.".to_owned());
     }
     let mut rows = vec![["RELEASE", "REVISION", "STATE", "STAGE", "DONE", "MESSAGE"].map(Cell::from)];
-    for Progress { release, reason, message, rollout, .. } in open {
-        let RolloutStatus { revision, stage, awaits_approval, progress, .. } = rollout.unwrap_or_default();
+    for Progress { release, reason, message, rollout, open_checks, .. } in open {
+        let without_stages = || {
+            let CheckReference { revision, stage, .. } = open_checks.into_iter().next().unwrap_or_default();
+            RolloutStatus { revision, stage: Some(stage), ..RolloutStatus::default() }
+        };
+        let RolloutStatus { revision, stage, awaits_approval, progress, .. } =
+            rollout.unwrap_or_else(without_stages);
         let stage = awaits_approval.or(stage).unwrap_or_default();
         rows.push([release, revision, reason, stage, progress.unwrap_or_default(), message].map(Cell::from));
     }

@@ -1,5 +1,6 @@
 //! `solar-controller rollout`: follows and steers the staged rollout of a Release.
 
+pub(in crate::cli) mod check;
 mod history;
 mod list;
 mod order;
@@ -14,12 +15,13 @@ use clap::{ArgAction, Args, Subcommand};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Client;
 use kube::api::{Api, ListParams};
-use solar_api::conditions::rolled_out;
+use solar_api::conditions::{rolled_out, summary};
 use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RolloutStatus};
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout};
 
+use self::check::CheckArgs;
 pub(super) use self::history::{Role, compared};
 use self::order::Edit;
 pub(super) use self::order::Order;
@@ -91,6 +93,8 @@ pub enum RolloutCommand {
         #[arg(long, value_name = "NAME")]
         stage: Option<String>,
     },
+    /// Record the result of a test or a review, which a stage or a ReferenceGrant asks for
+    Check(CheckArgs),
     /// Keep the change from further Targets
     Pause(RolloutArgs),
     /// Continue a paused rollout, or try a withdrawn revision again
@@ -147,6 +151,7 @@ impl RolloutCommand {
     fn connect(&self) -> &ConnectArgs {
         match self {
             Self::List { connect, .. } => connect,
+            Self::Check(check) => &check.release.connect,
             Self::Status { release, .. } | Self::History { release, .. } | Self::Diff { release, .. } => {
                 &release.connect
             }
@@ -218,6 +223,7 @@ pub async fn execute_with(
         RolloutCommand::Approve { rollout, stage } => {
             give(rollout, Order::Approve { stage: stage.clone() }).await?
         }
+        RolloutCommand::Check(args) => check::run(args, client, clock.wall()).await?,
         RolloutCommand::Pause(rollout) => give(rollout, Order::Pause).await?,
         RolloutCommand::Resume(rollout) => give(rollout, Order::Resume).await?,
         RolloutCommand::Skip { rollout, targets } => {
@@ -260,7 +266,10 @@ async fn get<K: Namespaced>(client: &Client, name: &ObjectName) -> Result<K, Str
 
 async fn staged(client: &Client, name: &ObjectName) -> Result<Release, String> {
     let release = get::<Release>(client, name).await?;
-    if release.spec.rollout.is_none() {
+    // A ReferenceGrant can give it checks.
+    let has_checks =
+        release.status.as_ref().is_some_and(|it| !it.checks.is_empty() || !it.open_checks.is_empty());
+    if release.spec.rollout.is_none() && !has_checks {
         let plain =
             || format!("Release {name} has no spec.rollout, so its changes reach all Targets at once");
         let hidden = super::crds::outdated_crd::<Release>(client).await;
@@ -276,11 +285,13 @@ async fn staged(client: &Client, name: &ObjectName) -> Result<Release, String> {
 
 /// Returns the condition `RolledOut`, if it describes the current spec.
 fn current_condition(release: &Release) -> Option<&Condition> {
-    let found = condition::find(&release.status.as_ref()?.conditions, rolled_out::TYPE);
+    // Without stages, only checks keep a change from its Targets.
+    let type_ = if release.spec.rollout.is_some() { rolled_out::TYPE } else { summary::READY };
+    let found = condition::find(&release.status.as_ref()?.conditions, type_);
     found.filter(|found| found.observed_generation == release.metadata.generation)
 }
 
-/// A Release with `spec.rollout`.
+/// A Release with `spec.rollout`, or with checks.
 pub(super) struct Subject<'a> {
     client: &'a Client,
     name: ObjectName,

@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 use k8s_openapi::api::authentication::v1::SelfSubjectReview;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::ResourceExt as _;
 use kube::api::{Api, Patch, PatchParams, PostParams};
+use kube::{Client, ResourceExt as _};
 use serde_json::{Value, json};
 use solar_api::names::ROLLOUT_REQUEST_ANNOTATION;
 use solar_api::{Release, RolloutStatus, StageApproval};
@@ -43,6 +43,13 @@ impl Edit {
     }
 }
 
+/// Returns the name under which the API server knows `client`, if it tells that.
+pub(super) async fn user(client: &Client) -> Option<String> {
+    let review =
+        Api::all(client.clone()).create(&PostParams::default(), &SelfSubjectReview::default()).await.ok()?;
+    review.status?.user_info?.username
+}
+
 impl Subject<'_> {
     /// Returns how the revision stands. The same order has another effect once that changes.
     pub(in crate::cli) fn standing(&self) -> &'static str {
@@ -61,6 +68,9 @@ impl Subject<'_> {
         time: Timestamp,
     ) -> Result<Edit, String> {
         let name = &self.name;
+        if self.release.spec.rollout.is_none() {
+            return Err(format!("Release {name} has no spec.rollout, so only `rollout check` steers it"));
+        }
         if let Some(expected) = expected {
             let revision = &self.state()?.revision;
             if revision != expected {
@@ -106,13 +116,6 @@ impl Subject<'_> {
         format!("cannot change Release {}: {problem}", self.name)
     }
 
-    /// Returns the name under which the API server knows the client, if it tells that.
-    pub(super) async fn user(&self) -> Option<String> {
-        let api = Api::all(self.client.clone());
-        let review = api.create(&PostParams::default(), &SelfSubjectReview::default()).await.ok()?;
-        review.status?.user_info?.username
-    }
-
     /// Returns the field that asks the controller for `action`. It is an annotation, so no manager of the spec removes it.
     pub(super) fn request(&self, action: Action, revision: &str, to: Option<&str>) -> (&'static str, Value) {
         let id = self.release.resource_version().unwrap_or_default();
@@ -152,7 +155,7 @@ impl Subject<'_> {
         spec.approvals.retain(|approval| approval.revision == *revision);
         // The first approval stays on record.
         if spec.approvals.iter().all(|approval| approval.stage != stage) {
-            let (time, by) = (Some(Time(now)), self.user().await);
+            let (time, by) = (Some(Time(now)), user(self.client).await);
             spec.approvals.push(StageApproval {
                 revision: revision.clone(),
                 stage: stage.to_owned(),

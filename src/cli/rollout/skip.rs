@@ -19,7 +19,7 @@ impl Subject<'_> {
         let mut skips = self.release.spec.rollout.clone().unwrap_or_default().skips;
         skips.retain(|skip| skip.revision == state.revision);
         let targets: Vec<_> = targets.iter().map(|target| target_name(target, &name.namespace)).collect();
-        let by = self.user().await;
+        let by = super::order::user(self.client).await;
         for target in &targets {
             if skips.iter().any(|skip| target_name(&skip.target, &name.namespace) == *target) {
                 continue;

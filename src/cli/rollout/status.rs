@@ -47,9 +47,12 @@ pub(super) async fn follow(
         if is_outdated {
             subject.release.status = None;
         }
+        let conditions = subject.release.status.as_ref().map_or(&[][..], |status| &status.conditions);
+        // A first installation has no stages, and its Targets wait for the checks by themselves.
+        let has_failed_check = conditions.iter().any(|it| it.reason == rolled_out::CHECK_FAILED);
         let code = match subject.condition() {
             Some(condition) if condition.status == "True" => Some(COMPLETE),
-            Some(condition) if STALLED.contains(&&*condition.reason) => Some(HAS_STALLED),
+            Some(condition) if STALLED.contains(&&*condition.reason) || has_failed_check => Some(HAS_STALLED),
             _ => is_over.then_some(UNFINISHED),
         };
         let text = text(&subject, terminal, terminal.is_screen || code.is_some()) + &remark;

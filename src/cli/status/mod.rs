@@ -4,6 +4,8 @@ mod print;
 #[cfg(test)]
 mod tests;
 
+use solar_core::reference_grant::limits;
+use solar_core::release::ReleaseState;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -61,7 +63,8 @@ pub fn run(args: &StatusArgs) -> Result<ExitCode, String> {
 
 /// Returns whether `--check` fails. Updates, and changes that wait on purpose, do not count. No Target at all is no good news.
 fn needs_attention(summary: &Summary) -> bool {
-    summary.targets == 0
+    summary.targets == 0 && summary.elsewhere.is_empty()
+        || summary.elsewhere.iter().any(|it| it.state == ReleaseState::Failing.as_str())
         || summary.failed > 0
         || summary.silent > 0
         || !summary.causes.is_empty()
@@ -84,15 +87,20 @@ async fn read(
     namespace.map(connect::namespace_name).transpose().map_err(|why| format!("--namespace: {why}"))?;
     let source = Source::new(client.clone(), namespace);
     // The tasks and artifacts are many, so they are only read for the Targets that are explained.
-    let kinds = [&["Target", "TargetReport", "ComponentVersion"][..], &OBSTACLES].concat();
+    let kinds = [&["Target", "TargetReport", "ComponentVersion", "ReferenceGrant"][..], &OBSTACLES].concat();
     let show = |summary: &Summary, terminal| match args.output {
         Output::Text => print::text(summary, terminal, clock.wall(), args.all),
         // All values are text and numbers.
         Output::Json => escape::lines(&serde_json::to_string_pretty(summary).unwrap_or_default()),
     };
-    let has_targets = || match source.snapshot().listing("Target") {
-        Some(Err(gap)) => Err(refused(gap, namespace, url)),
-        _ => Ok(()),
+    let has_targets = || {
+        let snapshot = source.snapshot();
+        match (snapshot.listing("Target"), snapshot.listing("Release")) {
+            // A team may only have Releases.
+            (Some(Err(Gap::Forbidden(_))), Some(Ok(()))) if namespace.is_some() => Ok(()),
+            (Some(Err(gap)), _) => Err(refused(gap, namespace, url)),
+            _ => Ok(()),
+        }
     };
     if !args.watch {
         source.list(&kinds, |_, _| ()).await;
@@ -165,7 +173,8 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     let gap = |kind| Some((kind, snapshot.listing(kind)?.as_ref().err()?.describe(kind)));
     (summary.held, summary.unmatched) =
         (releases::held(&snapshot.cache), releases::unmatched(&snapshot.cache));
-    Summary { unchecked: OBSTACLES.into_iter().filter_map(gap).collect(), ..summary }
+    (summary.grants, summary.elsewhere) = (limits::warnings(&snapshot.cache), releases::elsewhere(snapshot));
+    Summary { unchecked: OBSTACLES.into_iter().chain(["Target"]).filter_map(gap).collect(), ..summary }
 }
 
 fn refused(gap: &Gap, namespace: Option<&str>, url: &str) -> String {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::escape;
 use solar_explain::fleet::{Group, NOT_RECONCILED, Namespace, Phase, SampledCause, Summary};
-use solar_explain::releases::Held;
+use solar_explain::releases::{Elsewhere, Held};
 
 use crate::cli::{as_typed, program_name};
 use crate::terminal::{Cell, Color, Terminal, age, counted, grouped, table};
@@ -19,9 +19,11 @@ const BAR: usize = 30;
 /// Returns the summary as a table, with the causes and a command below it.
 pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_all: bool) -> String {
     let mut text = match summary.targets {
+        0 if summary.unchecked.contains_key("Target") => "You may not list the Targets here.\n".to_owned(),
         0 => "There are no Targets here.\n".to_owned(),
         _ => targets(summary, terminal, now, shows_all),
     };
+    text.push_str(&elsewhere(&summary.elsewhere, terminal));
     // Writing to a String does not fail.
     for (at, Held { release, reason, targets }) in summary.held.iter().enumerate() {
         let (gap, word) = (if at == 0 { "\n" } else { "" }, terminal.paint(Color::Waiting, "Held:"));
@@ -54,7 +56,7 @@ pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_
         let kinds: Vec<_> = summary.unchecked.keys().copied().collect();
         let _ = writeln!(text, "\nNot checked: {} ({})", kinds.join(", "), escape::line(why));
     }
-    for sentence in &summary.unmatched {
+    for sentence in summary.unmatched.iter().chain(&summary.grants) {
         let _ = writeln!(text, "\n{} {}", terminal.paint(Color::Waiting, "Warning:"), escape::line(sentence));
     }
     if let Some(warning) = &summary.warning {
@@ -64,6 +66,22 @@ pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_
         let _ = write!(text, "\n{purpose}:\n  {command}\n");
     }
     text
+}
+
+/// Returns a table of the Releases whose Targets are not shown.
+fn elsewhere(releases: &[Elsewhere], terminal: Terminal) -> String {
+    if releases.is_empty() {
+        return String::new();
+    }
+    let mut rows = vec![["RELEASE", "STATE", "TARGETS", "IN NAMESPACE"].map(Cell::from)];
+    for Elsewhere { release, state, targets, namespaces } in releases {
+        let namespaces = namespaces.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        rows.push([&**release, *state, &grouped(*targets), &namespaces].map(Cell::from));
+    }
+    format!(
+        "\nThe Targets of these Releases are not shown, so their own statuses are all that counts:\n{}",
+        table(&rows, terminal)
+    )
 }
 
 fn describe(

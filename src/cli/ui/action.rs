@@ -1,11 +1,13 @@
 //! Approve, pause, resume, skip and undo. The address of an action names the revision that the reader saw: a GET shows what
 //! would happen, and a POST does it.
 
+use std::collections::BTreeSet;
+
 use http::request::Parts;
 use http::{Method, StatusCode};
 use jiff::Timestamp;
 use maud::{Markup, html};
-use solar_api::{RolloutPhase, RolloutStatus};
+use solar_api::{CheckResult, RolloutPhase, RolloutStatus};
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout};
 use solar_explain::Object;
@@ -15,6 +17,7 @@ use super::filter::Filter;
 use super::parts::{self, Page};
 use super::readers::{Grade, Reader};
 use super::revisions::Contents;
+use super::{checks, question};
 use crate::adapters::kubernetes::Problem;
 use crate::cli::rollout::{Order, Subject};
 
@@ -85,6 +88,64 @@ pub(super) fn buttons(release: &ObjectName, rollout: &CachedRollout) -> Markup {
     } }
 }
 
+fn back(release: &ObjectName) -> Markup {
+    html! { a href=(parts::href("releases", release)) { "Back to the Release" } }
+}
+
+fn notice(release: &ObjectName, status: StatusCode, phase: Phase, title: &str, why: Markup) -> Outcome {
+    let body = html! { (parts::headline(phase, title, why)) p { (back(release)) } };
+    Outcome::Shown(Page { status, is_live: false, ..Page::new(title, body) })
+}
+
+pub(super) fn refused(release: &ObjectName, status: StatusCode, why: &str, now: Timestamp) -> Outcome {
+    notice(release, status, Phase::Failed, "Nothing was changed", parts::prose(why, now))
+}
+
+/// Returns what the answer of the API server to a write leads to.
+pub(super) fn answered(
+    release: &ObjectName,
+    answer: Result<(), Problem>,
+    refusal: impl Fn(&Problem) -> String,
+    now: Timestamp,
+) -> Outcome {
+    match answer {
+        Ok(()) => Outcome::Done,
+        Err(problem @ Problem::Forbidden(_)) => {
+            refused(release, StatusCode::FORBIDDEN, &refusal(&problem), now)
+        }
+        Err(problem @ (Problem::Unreachable(_) | Problem::TimedOut(_) | Problem::Server { .. })) => {
+            let why = format!("The API server has not confirmed it, so look at the Release: {problem}");
+            notice(
+                release,
+                StatusCode::BAD_GATEWAY,
+                Phase::Silent,
+                "The result is not known",
+                parts::prose(&why, now),
+            )
+        }
+        Err(problem) => refused(release, StatusCode::CONFLICT, &refusal(&problem), now),
+    }
+}
+
+/// The top of a question: what will be true afterwards, and the button that posts to `address`.
+pub(super) fn question(
+    release: &ObjectName,
+    revision: &str,
+    label: &str,
+    effect: &str,
+    address: &str,
+    now: Timestamp,
+) -> Markup {
+    let below = html! { "Release " (parts::text(&release.to_string())) ", revision " code { (parts::text(revision)) } };
+    html! {
+        (parts::headline(Phase::Updating, &format!("{label}?"), below))
+        div.panel {
+            p { b { "Afterwards: " } (parts::prose(effect, now)) }
+            form method="post" action=(address) { button { (parts::text(label)) } (back(release)) }
+        }
+    }
+}
+
 /// Answers a request for the action `verb` on the Release `name`. All requests to the API server are the reader's own.
 pub(super) async fn handle(
     reader: &Reader,
@@ -94,14 +155,14 @@ pub(super) async fn handle(
     head: &Parts,
     now: Timestamp,
 ) -> Outcome {
-    let back = html! { a href=(parts::href("releases", name)) { "Back to the Release" } };
-    let refused = |status, why: &str| {
-        let title = "Nothing was changed";
-        let body = html! { (parts::headline(Phase::Failed, title, parts::prose(why, now))) p { (back) } };
-        Outcome::Shown(Page { status, is_live: false, ..Page::new(title, body) })
-    };
+    let refused = |status, why: &str| refused(name, status, why, now);
     if !reader.source.snapshot().has(&Object::new("Release", name)) {
         return refused(StatusCode::NOT_FOUND, "The Release does not exist, or you may not see it.");
+    }
+    match verb {
+        "pass" => return checks::handle(reader, contents, name, CheckResult::Passed, head, now).await,
+        "fail" => return checks::handle(reader, contents, name, CheckResult::Failed, head, now).await,
+        _ => {}
     }
     let filter = Filter::of(&head.uri);
     let Some((order, revision)) = parse(verb, &filter).zip(filter.get("revision")) else {
@@ -127,37 +188,22 @@ pub(super) async fn handle(
         Err(why) => return refused(StatusCode::CONFLICT, &why),
     };
     if head.method == Method::POST {
-        return match subject.apply(&edit).await {
-            Ok(()) => Outcome::Done,
-            Err(problem @ Problem::Forbidden(_)) => {
-                refused(StatusCode::FORBIDDEN, &subject.refusal(&problem))
-            }
-            Err(problem @ (Problem::Unreachable(_) | Problem::TimedOut(_) | Problem::Server { .. })) => {
-                let why = format!("The API server has not confirmed it, so look at the Release: {problem}");
-                let body = html! { (parts::headline(Phase::Silent, "The result is not known", parts::prose(&why, now))) p { (back) } };
-                Outcome::Shown(Page {
-                    status: StatusCode::BAD_GATEWAY,
-                    is_live: false,
-                    ..Page::new("The result is not known", body)
-                })
-            }
-            Err(problem) => refused(StatusCode::CONFLICT, &subject.refusal(&problem)),
-        };
+        return answered(name, subject.apply(&edit).await, |problem| subject.refusal(problem), now);
     }
     if reader.grade != Grade::Acts {
         return refused(StatusCode::FORBIDDEN, "You may not patch this Release.");
     }
     let (from, to) = edit.destination.as_deref().map_or((None, revision), |to| (Some(revision), to));
     let changes = contents.changes(&reader.source, name, from, Some(to), reader.grade).await;
-    let title = format!("{}?", label(&order));
-    let body = html! {
-        (parts::headline(Phase::Updating, &title, html! { "Release " (parts::text(&name.to_string())) ", revision " code { (parts::text(revision)) } }))
-        div.panel {
-            p { b { "Afterwards: " } (parts::prose(&edit.effect, now)) }
-            form method="post" action=(filter.link("was", standing)) { button { (parts::text(&label(&order))) } (back) }
-        }
-        (changes)
+    let evidence = if let Order::Approve { stage: Some(stage) } = &order {
+        let checks = checks::section(&reader.source, name, &BTreeSet::new(), now).await;
+        html! { (question::evidence(&reader.source.snapshot(), name, revision, stage, now)) (checks) }
+    } else {
+        html! {}
     };
+    let title = format!("{}?", label(&order));
+    let asked = question(name, revision, &label(&order), &edit.effect, &filter.link("was", standing), now);
+    let body = html! { (asked) (evidence) (changes) };
     Outcome::Shown(Page { is_live: false, ..Page::new(title, body) })
 }
 

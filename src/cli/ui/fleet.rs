@@ -5,10 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 use maud::{Markup, html};
+use solar_api::conditions::rolled_out;
 use solar_core::object::ObjectName;
+use solar_core::rollout::target_name;
 use solar_core::table::IndexKey;
 use solar_explain::fleet::{self, Counts, Phase, SharedCause, State};
-use solar_explain::{Explanation, Snapshot, advice};
+use solar_explain::releases::{self, Elsewhere};
+use solar_explain::{Explanation, Object, Snapshot, advice};
 
 use super::filter::Filter;
 use super::grid::Grid;
@@ -43,11 +46,27 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
     };
     let mut obstacles = snapshot.obstacles();
     obstacles.retain(|it| it.is_broken() && is_in_scope(it) && subjects.insert(it.subject()));
+    // A rollout that Targets have stalled only repeats their cause.
+    let failing: BTreeSet<_> = causes.iter().flat_map(|it| &it.targets).collect();
+    let is_told = |release: &ObjectName| {
+        let records =
+            snapshot.cache.releases.get(release).and_then(|it| it.rollout_state()).map(|it| &it.records);
+        let mut failed =
+            records.into_iter().flatten().flat_map(|it| &it.failed).map(|it| target_name(it, ""));
+        failed.any(|target| failing.contains(&target))
+    };
+    obstacles.retain(|it| {
+        let is_stall = it.condition.as_ref().is_some_and(|it| it.reason == rolled_out::BUDGET_EXCEEDED);
+        !(is_stall && is_told(&it.path[0].object.name))
+    });
+    let elsewhere = releases::elsewhere(snapshot);
     let (phase, title) = verdict(
         &counts,
         snapshot.listing("Target") == Some(&Ok(())) && snapshot.warning.is_none(),
         filter.narrows(),
     );
+    let is_blind = counts.total() == 0 && (!elsewhere.is_empty() || !snapshot.shows("Target", None));
+    let title = if is_blind { "You may not see the Targets".to_owned() } else { title };
     let phase = if obstacles.is_empty() { phase } else { Phase::Failed };
     let unconfirmed = rows.iter().filter(|(_, state)| state.is_unconfirmed()).count();
     let rollouts = snapshot.cache.releases.by(&IndexKey::Staged).filter(|it| {
@@ -59,6 +78,9 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
             && filter.get("release").is_none_or(|name| is_named(&it.meta.name, name))
     });
     let rollouts: Vec<_> = rollouts.collect();
+    let is_listed = |release: &ObjectName| {
+        obstacles.iter().take(MORE_CAUSES).any(|it| it.path[0].object == Object::new("Release", release))
+    };
     let below = html! {
         (counted(snapshot.cache.releases.len(), "Release")) " · " (counted(rollouts.len(), "open rollout"))
         @if !obstacles.is_empty() { " · " (counted(obstacles.len(), "problem")) " in other objects" }
@@ -66,7 +88,7 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
     };
     let body = html! {
         (parts::headline(phase, &title, below))
-        (tiles(filter, &counts))
+        @if !is_blind { (tiles(filter, &counts)) }
         div.columns {
             div hidden[causes.is_empty() && obstacles.is_empty()] {
                 h2 { "Causes" }
@@ -83,17 +105,31 @@ pub(super) fn page(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: T
             div hidden[rollouts.is_empty()] {
                 h2 { "Rollouts" }
                 @for release in rollouts.iter().take(ROLLOUTS) {
-                    div.panel { h3 { (link("releases", &release.meta.name)) } (release::progress(release, now)) }
+                    div.panel { h3 { (link("releases", &release.meta.name)) } (release::progress(release, is_told(&release.meta.name) || is_listed(&release.meta.name), now)) }
                 }
                 @if rollouts.len() > ROLLOUTS { p { a href="/releases" { "And " (counted(rollouts.len() - ROLLOUTS, "other rollout")) } } }
             }
         }
+        div { @if !elsewhere.is_empty() { (out_of_sight(&elsewhere)) } }
         h2 #targets { "Targets" }
         (form(snapshot, filter))
         div { @if let Some(by) = filter.get("group") { (groups(snapshot, filter, by, &rows)) } }
         @if rows.is_empty() { p.soft { "No Target to show." } } @else { (table(snapshot, memo, filter, &rows, now)) }
     };
     Page::new(title, body)
+}
+
+/// The Releases whose Targets the reader does not see, as their own statuses describe them.
+fn out_of_sight(releases: &[Elsewhere]) -> Markup {
+    html! {
+        h2 { "Releases on Targets that are not shown" }
+        div.table { table.wide {
+            thead { tr { th { "Release" } th { "State" } th { "Targets" } } }
+            tbody { @for it in releases.iter().take(ROWS) {
+                tr { th scope="row" { (link("releases", &target_name(&it.release, ""))) } td { (it.state) } td { (grouped(it.targets)) } }
+            } }
+        } }
+    }
 }
 
 fn verdict(counts: &Counts, is_current: bool, is_filtered: bool) -> (Phase, String) {

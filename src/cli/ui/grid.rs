@@ -4,18 +4,24 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use solar_api::Health;
+use solar_api::conditions::accepted;
 use solar_api::conditions::installed::UNHEALTHY;
+use solar_core::condition;
 use solar_core::delivery::{Checks, Contact, Delivery, State};
 use solar_core::object::ObjectName;
 use solar_core::release::CachedRelease;
-use solar_core::table::IndexKey;
-use solar_core::target::CachedTarget;
+use solar_core::release_binding::CachedReleaseBinding;
+use solar_core::table::{CachedObject as _, IndexKey};
+use solar_core::target::{CachedTarget, refusal};
 use solar_core::target_report::{Chart, Trouble};
 use solar_explain::fleet::Phase;
 use solar_explain::{Object, Query, Snapshot};
 
 /// The word for a workload that is installed and healthy.
 pub(super) const INSTALLED: &str = "Installed";
+
+/// The word for a workload of which the reader may see no more than that.
+pub(super) const ACCEPTED: &str = "Accepted";
 
 /// The cells of a fleet at one time.
 pub(super) struct Grid<'s> {
@@ -42,6 +48,22 @@ pub(super) struct Cell {
     pub version: Option<Box<str>>,
     /// The cause of a problem.
     pub message: Option<String>,
+}
+
+impl Cell {
+    /// Returns what the status of a binding says about a Target that the reader may not see.
+    pub fn of_binding(binding: &CachedReleaseBinding) -> Self {
+        let message = refusal(binding);
+        let is_accepted = condition::is_true(&binding.conditions(), accepted::TYPE);
+        let word = if is_accepted {
+            ACCEPTED
+        } else if message.is_some() {
+            "Not accepted"
+        } else {
+            "Bound"
+        };
+        Self { phase: Phase::Idle, word, version: None, message }
+    }
 }
 
 /// The cells of a Target, each with its Release.
@@ -131,6 +153,10 @@ fn describe(
     wanted: Option<&str>,
     problem: Option<&'static str>,
 ) -> (Phase, &'static str) {
+    if delivery.content.is_none() && delivery.state == State::Rendered {
+        // The reader may not see the RenderTasks, which say what the Target has. Its report still shows a problem.
+        return problem.map_or((Phase::Idle, ACCEPTED), |problem| (Phase::Failed, problem));
+    }
     match (delivery.towards(wanted), problem) {
         (State::Refused(_), _) => (Phase::Idle, "Not accepted"),
         (State::Suspended, _) => (Phase::Idle, "Suspended"),

@@ -5,12 +5,14 @@
 
 mod action;
 mod catalog;
+mod checks;
 mod filter;
 mod fleet;
 mod grid;
 mod memo;
 mod pages;
 mod parts;
+mod question;
 mod readers;
 mod release;
 mod revisions;

@@ -1,5 +1,6 @@
 //! Chooses the page for an address. Readers with the same permissions share what was rendered.
 
+use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::num::NonZeroUsize;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -8,6 +9,8 @@ use std::time::Duration;
 use http::{StatusCode, Uri};
 use jiff::Timestamp;
 use lru::LruCache;
+use maud::html;
+use solar_api::CheckReference;
 use solar_core::object::ObjectName;
 use solar_core::table::IndexKey;
 use solar_explain::{Object, Scope, Snapshot};
@@ -19,7 +22,7 @@ use super::memo::Memo;
 use super::parts::{self, Page};
 use super::readers::Grade;
 use super::revisions::Contents;
-use super::{catalog, fleet, release, target};
+use super::{catalog, checks, fleet, release, target};
 
 /// Without a change, a page is renewed after this many seconds, for its ages.
 const RENEWAL: i64 = 5;
@@ -64,7 +67,7 @@ impl<'a> Route<'a> {
 }
 
 /// All that a page depends on, besides the objects and the time.
-type Key = (Option<Arc<Scope>>, Grade, Uri);
+type Key = (Option<Arc<Scope>>, Grade, BTreeSet<CheckReference>, Uri);
 
 /// A page, and which one.
 #[derive(Clone)]
@@ -87,15 +90,23 @@ impl Pages {
         Self { kept: Mutex::new(LruCache::new(KEPT)), memos: Mutex::default(), contents }
     }
 
-    /// Returns the page at `uri` with the objects of `source`.
-    pub async fn get(&self, source: &Arc<Source>, grade: Grade, uri: &Uri, now: Timestamp) -> Rendered {
-        let (key, route) = ((source.snapshot().scope.clone(), grade, uri.clone()), Route::of(uri.path()));
+    /// Returns the page at `uri` with the objects of `source`. The reader may record the `checks`.
+    pub async fn get(
+        &self,
+        source: &Arc<Source>,
+        grade: Grade,
+        checks: BTreeSet<CheckReference>,
+        uri: &Uri,
+        now: Timestamp,
+    ) -> Rendered {
+        let (key, route) =
+            ((source.snapshot().scope.clone(), grade, checks, uri.clone()), Route::of(uri.path()));
         let (tag, time) = (tag(&source.snapshot(), &key, &route, now), Instant::now());
         let kept = self.kept().get(&key).cloned();
         if let Some(kept) = kept.filter(|it| it.tag == tag || it.time.elapsed() < SHARED_FOR) {
             return kept;
         }
-        let page = Arc::new(self.render(source, grade, &route, &Filter::of(uri), now).await);
+        let page = Arc::new(self.render(source, grade, &key.2, &route, &Filter::of(uri), now).await);
         let rendered = Rendered { page, tag, time };
         self.kept().put(key, rendered.clone());
         rendered
@@ -126,6 +137,7 @@ impl Pages {
         &self,
         source: &Arc<Source>,
         grade: Grade,
+        recordable: &BTreeSet<CheckReference>,
         route: &Route<'_>,
         filter: &Filter,
         now: Timestamp,
@@ -137,6 +149,8 @@ impl Pages {
             Route::Release(name) => {
                 let changes =
                     self.contents.changes(source, name, filter.get("from"), filter.get("to"), grade).await;
+                let checks = checks::section(source, name, recordable, now).await;
+                let changes = html! { (checks) (changes) };
                 self.with_memo(source, |it, memo| release::page(it, memo, name, filter, grade, &changes, now))
             }
             Route::Target(name) => {
@@ -175,6 +189,6 @@ fn version_of(snapshot: &Snapshot, target: &ObjectName) -> u64 {
 /// Returns the status and the HTML of the read-only page at `uri`. `url` is the address of the API server.
 pub async fn document(source: &Arc<Source>, url: &str, uri: &Uri, now: Timestamp) -> (StatusCode, String) {
     let pages = Pages::new(Contents::new(source.client().clone()));
-    let Rendered { page, .. } = pages.get(source, Grade::SeesNoValues, uri, now).await;
+    let Rendered { page, .. } = pages.get(source, Grade::SeesNoValues, BTreeSet::new(), uri, now).await;
     (page.status, parts::frame(&page, uri, None, &source.snapshot(), url).into_string())
 }

@@ -80,7 +80,8 @@ pub(super) fn frame(
 /// Returns a note for each kind that is missing or out of date, and for each warning.
 fn notes(filter: &Filter, snapshot: &Snapshot, cluster: &str) -> Markup {
     let mut kinds: BTreeMap<Option<String>, Vec<&str>> = BTreeMap::new();
-    for kind in super::kinds() {
+    let hidden: Vec<_> = super::kinds().filter(|kind| !snapshot.shows(kind, None)).collect();
+    for kind in super::kinds().filter(|kind| !hidden.contains(kind)) {
         match snapshot.listing(kind) {
             Some(Ok(())) => {}
             None => kinds.entry(None).or_default().push(kind),
@@ -99,6 +100,10 @@ fn notes(filter: &Filter, snapshot: &Snapshot, cluster: &str) -> Markup {
                 p.note.updating role="status" { "Still loading: " (kinds) "." }
             }
         }
+        @if !hidden.is_empty() {
+            @let kinds = if hidden.len() == super::kinds().count() { "everything".to_owned() } else { hidden.join(", ") };
+            p.note.idle role="status" { b { "Not shown: " (kinds) ". " } "You may not list them in any namespace with objects." }
+        }
         @for warning in snapshot.warnings().into_iter().chain(unreadable) {
             p.note.failed role="status" { b { "Warning: " } (text(&warning)) }
         }
@@ -113,9 +118,6 @@ fn describe(gap: &Gap, snapshot: &Snapshot, cluster: &str) -> String {
     let restart = "After a change of the kubeconfig, start this command again";
     match (gap, &snapshot.namespace) {
         (Gap::Undefined, _) => "the CRD is not installed: apply crds/, or correct --context".to_owned(),
-        (Gap::Forbidden(_), _) if snapshot.scope.is_some() => {
-            "you may not list them in any namespace with objects".to_owned()
-        }
         (Gap::Forbidden(_), Some(_)) => "you may not list and watch them in this namespace".to_owned(),
         (Gap::Forbidden(_), None) => {
             "you may not list and watch them in all namespaces: choose one with --namespace".to_owned()

@@ -90,14 +90,17 @@ fn patching(release: &ObjectName) -> ResourceAttributes {
     }
 }
 
-/// Returns what the user of `client` may do with `release`. A server without reviews, as in `dev`, allows everything.
-pub(super) async fn own_grade(client: &Client, release: &ObjectName) -> Grade {
-    let spec =
-        SelfSubjectAccessReviewSpec { resource_attributes: Some(patching(release)), ..Default::default() };
+/// Returns whether the user of `client` may do `what`. A server without reviews, as in `dev`, allows everything.
+pub(super) async fn may(client: &Client, what: ResourceAttributes) -> bool {
+    let spec = SelfSubjectAccessReviewSpec { resource_attributes: Some(what), ..Default::default() };
     let review = SelfSubjectAccessReview { spec, ..Default::default() };
     let reviewed = Api::all(client.clone()).create(&PostParams::default(), &review).await;
-    let is_refused = reviewed.is_ok_and(|it| it.status.is_some_and(|status| !status.allowed));
-    if is_refused { Grade::SeesValues } else { Grade::Acts }
+    !reviewed.is_ok_and(|it| it.status.is_some_and(|status| !status.allowed))
+}
+
+/// Returns what the user of `client` may do with `release`.
+pub(super) async fn own_grade(client: &Client, release: &ObjectName) -> Grade {
+    if may(client, patching(release)).await { Grade::Acts } else { Grade::SeesValues }
 }
 
 /// Returns whether the user of `client` certainly has no permission for our kinds in `namespace`. That one request saves a

@@ -5,18 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use maud::{Markup, html};
-use solar_api::conditions::rolled_out;
+use solar_api::conditions::{self, rolled_out};
 use solar_api::{RolloutPhase, StageStatus};
 use solar_core::condition;
 use solar_core::object::ObjectName;
 use solar_core::release::CachedRelease;
 use solar_core::rollout::{id_in, installed, target_name};
+use solar_core::table::IndexKey;
 use solar_explain::advice::{self, Advice};
 use solar_explain::fleet::{Counts, Phase};
 use solar_explain::{Explanation, Object, Snapshot};
 
 use super::filter::Filter;
-use super::grid::{Cell, Grid};
+use super::grid::{ACCEPTED, Cell, Grid};
 use super::memo::Memo;
 use super::parts::{self, Page, badge, field, link, text};
 use super::readers::Grade;
@@ -42,13 +43,15 @@ fn phase_of(rollout: &Condition) -> Phase {
     Phase::of("Release", rollout)
 }
 
-/// What a rollout waits for, and a bar for each stage.
-pub(super) fn progress(release: &CachedRelease, now: Timestamp) -> Markup {
+/// What a rollout waits for, and a bar for each stage. If its failure `is_told` elsewhere on the page, one word is enough.
+pub(super) fn progress(release: &CachedRelease, is_told: bool, now: Timestamp) -> Markup {
     let stages = release.status.get().rollout.map(|it| it.stages).unwrap_or_default();
     // A copied command must not approve a revision that comes later.
     let state = release.rollout.as_ref().and_then(|it| it.state.as_ref());
     html! {
-        @if let Some(rollout) = rollout(release) {
+        @if let Some(rollout) = rollout(release).filter(|it| is_told && phase_of(it).is_broken()) {
+            p { b { (badge(phase_of(&rollout), &rollout.reason)) } }
+        } @else if let Some(rollout) = rollout(release) {
             p { b { (badge(phase_of(&rollout), &rollout.reason)) } br; (parts::prose(&rollout.message, now)) }
             @if phase_of(&rollout).is_broken() || phase_of(&rollout) == Phase::Idle {
                 @let Advice { fix, command, .. } = advice::rollout(&release.meta.name, &rollout.reason);
@@ -62,7 +65,7 @@ pub(super) fn progress(release: &CachedRelease, now: Timestamp) -> Markup {
     }
 }
 
-fn stage(stage: &StageStatus) -> Markup {
+pub(super) fn stage(stage: &StageStatus) -> Markup {
     let StageStatus { name, total, done, pending, failed, silent } = stage;
     let count = |number: &i32| usize::try_from(*number).unwrap_or_default();
     let mut counts = Counts::default();
@@ -142,7 +145,11 @@ pub(super) fn page(
     };
     let grid = Grid::new(snapshot, now);
     let rows: Vec<_> = grid.targets_of(name).map(|it| (it, memo.row(&grid, it))).collect();
-    let cells: BTreeMap<_, _> = rows.iter().filter_map(|(it, row)| Some((*it, row.get(name)?))).collect();
+    let bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(name.clone()));
+    let unseen = bindings.filter(|it| !snapshot.shows("Target", Some(&it.target.namespace)));
+    let unseen: Vec<_> = unseen.map(|it| (&it.target, Cell::of_binding(it))).collect();
+    let cells = rows.iter().filter_map(|(it, row)| Some((*it, row.get(name)?)));
+    let cells: BTreeMap<_, _> = cells.chain(unseen.iter().map(|(it, cell)| (*it, cell))).collect();
     let mut versions: BTreeMap<_, Vec<&ObjectName>> = BTreeMap::new();
     for (target, cell) in &cells {
         versions.entry((cell.phase, cell.word, cell.version.as_deref())).or_default().push(target);
@@ -158,18 +165,21 @@ pub(super) fn page(
     };
     let state = release.rollout.as_ref().and_then(|it| it.state.as_ref());
     let stages = release.rollout.as_ref().and_then(|it| it.stages.as_ref().ok());
+    let is_told =
+        problem.as_ref().zip(rollout(release)).is_some_and(|(problem, it)| problem.message == it.message);
     let body = html! {
         (parts::headline(phase, &title, below))
         div { @if let Some(problem) = &problem { (parts::cause(problem, &problem.message, now)) } }
         h2 { "Rollout" }
         @if let Some(rollout) = &release.rollout {
-            div.panel { (progress(release, now)) @if grade == Grade::Acts { (action::buttons(name, rollout)) } }
+            div.panel { (progress(release, is_told, now)) @if grade == Grade::Acts { (action::buttons(name, rollout)) } }
         } @else {
             p.soft { "It has no stages, so a change goes to all Targets at once." }
         }
         div { (changes) }
         div { @if let Some((stages, state)) = stages.zip(state) { (timeline::of(snapshot, name, stages, state, now)) } }
         h2 { "What runs where" }
+        @if let Some(it) = condition::find(&release.status.get().conditions, conditions::installed::TYPE) { p { (parts::prose(&it.message, now)) } }
         p.names { (parts::legend(&counts, word)) a href={ "/" (Filter::default().link("release", &name.to_string())) } { "Show " (counted(cells.len(), "Target")) " in the fleet" } }
         div.table { table.wide {
             thead { tr { th { "Installed version" } th { "State" } th { "Count" } th { "Targets" } } }
@@ -233,7 +243,7 @@ fn targets(
                     td {
                         @if is_skipped(target) {
                             span.soft { "skipped" }
-                        } @else if may_skip && cell.phase != Phase::Ready && (cell.phase != Phase::Updating || revision == Some(&state.revision)) {
+                        } @else if may_skip && cell.phase != Phase::Ready && cell.word != ACCEPTED && (cell.phase != Phase::Updating || revision == Some(&state.revision)) {
                             (action::button(name, &state.revision, &Order::Skip { targets: vec![target.to_string()] }))
                         }
                     }

@@ -1,5 +1,6 @@
 //! Decides whether a request is answered, and adds the headers that protect the pages.
 
+use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +13,7 @@ use solar_fleet::Source;
 use tokio::net::TcpListener;
 
 use super::action::{self, Outcome};
+use super::checks;
 use super::pages::{Pages, Route};
 use super::parts::{self, Page};
 use super::readers::{self, Grade, Reader, Readers};
@@ -155,7 +157,11 @@ impl Site {
                 }
                 "/icon.svg" => response(StatusCode::OK, "image/svg+xml", include_str!("icon.svg")),
                 _ => {
-                    let rendered = self.pages.get(&reader.source, reader.grade, &head.uri, now).await;
+                    let checks = match &route {
+                        Route::Release(name) => checks::recordable(&reader, name).await,
+                        _ => BTreeSet::new(),
+                    };
+                    let rendered = self.pages.get(&reader.source, reader.grade, checks, &head.uri, now).await;
                     let is_known =
                         head.headers.get(header::IF_NONE_MATCH).is_some_and(|it| *it == rendered.tag);
                     let answer =

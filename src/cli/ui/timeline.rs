@@ -23,15 +23,12 @@ pub(super) fn of(
 ) -> Markup {
     let made = snapshot.cache.revisions.get(&rollout::name(release, &state.revision));
     let made = made.and_then(|it| Timestamp::from_second(it.created).ok().map(Time));
+    // Whoever may edit the Release can write any name into `by`.
     let event = |what: &str, by: Option<&str>, time: Option<&Time>| {
-        html! { span { (text(what)) @if let Some(by) = by { " by " b { (text(by)) } } @if let Some(time) = time { " " (parts::time(time.0, now)) } } }
+        html! { span { (text(what)) @if let Some(time) = time { " " (parts::time(time.0, now)) } @if let Some(by) = by { " (claimed, not verified: by " b { (text(by)) } ")" } } }
     };
     let approvals = || stages.approvals.iter().filter(|it| it.revision == state.revision);
-    let is_shown = |target: &str| {
-        snapshot.shows("Target", Some(&rollout::target_name(target, &release.namespace).namespace))
-    };
-    let skips: Vec<_> =
-        stages.skips.iter().filter(|it| it.revision == state.revision && is_shown(&it.target)).collect();
+    let skips: Vec<_> = stages.skips.iter().filter(|it| it.revision == state.revision).collect();
     html! {
         h2 { "Timeline" }
         ol.timeline {

@@ -32,6 +32,10 @@ pub enum Mistake {
     MissingUserdata,
     PatchWithoutName,
     MisspeltReference,
+    /// Only with limits: it has the highest priority, and excludes the platform's Releases.
+    Displaces,
+    /// Only with limits.
+    ForeignSecret,
 }
 
 impl Mistake {
@@ -199,6 +203,14 @@ impl App {
         }
         match self.mistake {
             Some(Mistake::UnknownDependency) => spec["dependsOn"] = json!([{ "name": "database" }]),
+            Some(Mistake::Displaces) => {
+                spec["priority"] = 100.into();
+                spec["antiAffinity"] = json!({ "matchExpressions": [{ "key": "chart", "operator": "NotIn", "values": [CART] }] });
+            }
+            Some(Mistake::ForeignSecret) => {
+                spec["valuesFrom"] = json!([{ "kind": "Secret", "name": "db-login", "optional": true }]);
+                spec["values"]["readsForeignSecret"] = true.into();
+            }
             Some(Mistake::MissingUserdata) => {
                 spec["valuesFromTarget"] = json!([{ "from": "userdata.domian", "to": "host" }]);
             }

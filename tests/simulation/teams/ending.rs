@@ -138,6 +138,7 @@ impl World {
             self.pass(60).await;
             self.confirm_removals().await;
             self.approve().await;
+            self.record_checks("--pass").await;
             self.commit_again_if_asked();
             self.delete_orphans().await;
             self.finish_deletion().await;

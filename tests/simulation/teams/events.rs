@@ -22,9 +22,10 @@ const NEXT_LOOKUP: u64 = 300;
 impl World {
     /// Lets one thing happen, and some time pass.
     pub async fn step(&mut self) {
-        let kinds = if self.versions.is_some() { 50 } else { 20 };
+        let kinds = 20 + self.versions.as_ref().map_or(0, |_| 30) + self.limits.as_ref().map_or(0, |_| 20);
         match self.rng.u32(0..kinds) {
-            20.. => self.step_of_versions().await,
+            50.. => self.step_of_limits().await,
+            20..50 => self.step_of_versions().await,
             0..11 => self.edit(),
             11..14 => self.disturb(),
             14..16 => self.change_link(),

@@ -9,6 +9,7 @@ mod ending;
 mod events;
 mod git;
 mod judge;
+mod limits;
 mod platform;
 mod site;
 mod statuses;
@@ -22,12 +23,23 @@ use world::World;
 /// The number of things that happen in a story before its ending.
 const STEPS: u32 = 10;
 
-/// Runs the story of `seed`. If it `follows_ranges`, the events of [versions] happen, too. Returns what has happened, or the message of the failed check.
-pub fn run(seed: u64, keep: Keep, follows_ranges: bool) -> Result<String, String> {
+/// What happens in a story. Each has all that the one before has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Plot {
+    Mistakes,
+    /// The events of [versions], too.
+    Versions,
+    /// The events of [limits], too.
+    Limits,
+}
+
+/// Runs the story of `seed`. Returns what has happened, or the message of the failed check.
+pub fn run(seed: u64, keep: Keep, plot: Plot) -> Result<String, String> {
     on_own_thread(seed, move || {
-        let (runtime, mut steps_left) = (paused_runtime(), if follows_ranges { 2 * STEPS } else { STEPS });
+        let (runtime, mut steps_left) =
+            (paused_runtime(), if plot == Plot::Mistakes { STEPS } else { 2 * STEPS });
         let mut world = in_system(&runtime, async {
-            let mut world = World::new(seed, keep, follows_ranges).await;
+            let mut world = World::new(seed, keep, plot).await;
             tell(&mut world, &mut steps_left).await;
             world
         });

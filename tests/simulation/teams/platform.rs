@@ -18,7 +18,7 @@ pub fn foundations() -> Vec<Value> {
 }
 
 /// Returns its files in git.
-pub fn objects(signs: bool) -> Vec<Value> {
+pub fn objects(signs: bool, limits: Option<Value>) -> Vec<Value> {
     let mut charts = registry("fleet", "charts", "push");
     if signs {
         charts["spec"]["signingSecretRef"] = json!({ "name": "signing" });
@@ -26,7 +26,10 @@ pub fn objects(signs: bool) -> Vec<Value> {
     let group = "solar.opendefense.cloud";
     let from = ["Profile", "ReleaseBinding"]
         .map(|kind| json!({ "group": group, "kind": kind, "namespace": "shop" }));
-    let grant = json!({ "from": from, "to": [{ "group": group, "kind": "Target" }] });
+    let mut grant = json!({ "from": from, "to": [{ "group": group, "kind": "Target" }] });
+    if let Some(limits) = limits {
+        grant["limits"] = limits;
+    }
     let mut objects =
         vec![charts, registry("shop", "charts", "push"), object("ReferenceGrant", "fleet", "shop", grant)];
     objects.extend(SITES.map(|site| {

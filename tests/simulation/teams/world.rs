@@ -13,10 +13,11 @@ use solar_controller::actors::root::Running;
 use super::app::{ALL, App, SITES};
 use super::git::Git;
 use super::judge::{Apps, Judge, Verdict};
-use super::platform;
+use super::limits::{self, Limits};
 use super::site::Site;
 use super::statuses::Statuses;
 use super::versions::{self, Versions};
+use super::{Plot, platform};
 use crate::scene::pass;
 use crate::story::install_crds;
 use crate::support::{self, Simulation};
@@ -45,6 +46,8 @@ pub struct World {
     pub calm_from: u64,
     /// The publishers and their judge, if the story is about versions.
     pub versions: Option<Versions>,
+    /// What has passed the platform's check, if the story is about limits.
+    pub limits: Option<Limits>,
     statuses: Statuses,
     seed: u64,
     clock: Arc<TokioClock>,
@@ -79,7 +82,7 @@ fn empty_server(clock: &Arc<TokioClock>, weather: &Arc<Mutex<Weather>>, seed: u6
 
 impl World {
     /// Starts a controller, and lets the clusters get the first commit.
-    pub async fn new(seed: u64, keep: Keep, follows_ranges: bool) -> Self {
+    pub async fn new(seed: u64, keep: Keep, plot: Plot) -> Self {
         let mut rng = fastrand::Rng::with_seed(seed);
         let clock = Arc::new(TokioClock::starting_at("2026-01-01T00:00:00Z".parse().unwrap()));
         let (weather, lookups_fail) = (Arc::default(), Arc::<AtomicBool>::default());
@@ -95,7 +98,8 @@ impl World {
         let mut apps = ALL.into_iter().map(|chart| (chart, App::random(chart, &mut rng))).collect();
         let mut world = Self {
             sim: Simulation { client: server.client("default"), server, store, running },
-            versions: follows_ranges.then(|| Versions::new(&mut apps, &mut rng)),
+            versions: (plot != Plot::Mistakes).then(|| Versions::new(&mut apps, &mut rng)),
+            limits: (plot == Plot::Limits).then(Limits::default),
             apps,
             git: Git::default(),
             sites: SITES.map(Site::new).into(),
@@ -150,7 +154,9 @@ impl World {
             .values()
             .flat_map(App::objects)
             .chain(self.versions.iter().flat_map(|_| versions::registries()));
-        self.git.commit(objects.chain(platform::objects(self.seed.is_multiple_of(2))).collect());
+        let platform =
+            platform::objects(self.seed.is_multiple_of(2), self.limits.as_ref().map(|_| limits::spec()));
+        self.git.commit(objects.chain(platform).collect());
         self.versions.iter_mut().for_each(|versions| versions.judge.watch(&self.apps, false));
         self.expect_delay(TICK);
         self.judge.watch(&self.apps, self.second, false);
@@ -251,6 +257,7 @@ impl World {
                 let verdict = versions.judge.hear(&self.sim, &self.sites, at, &news);
                 self.require(verdict);
             }
+            self.require(self.is_within_limits(name, &news));
             let server = &self.sim.server;
             let Some(target) = server.get_object("Target", "fleet", name) else { continue };
             let is_lost = server.get_object("TargetReport", "fleet", name).is_none();

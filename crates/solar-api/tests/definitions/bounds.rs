@@ -52,6 +52,7 @@ fn text(length: u64, schema: &Value) -> Value {
             json!(format!("{}d{}", "1".repeat(1 + length % 2), "1s".repeat(length / 2 - 1)))
         }
         Some(pattern) if pattern.contains("https?") => json!(format!("{:a<length$}", "http://")),
+        Some(pattern) if pattern.starts_with("^r[") => json!(format!("{:a<length$}", "r")),
         _ => json!("a".repeat(length)),
     }
 }
@@ -329,5 +330,5 @@ fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
             count += 1;
         }
     }
-    assert_eq!(count, 25);
+    assert_eq!(count, 26);
 }

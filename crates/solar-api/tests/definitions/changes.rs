@@ -57,6 +57,12 @@ pub fn on_change() -> Vec<OnChange> {
             json!({ "spec": { "targetNamespace": "other" } }),
             "spec: Invalid value: spec is immutable: edit the Release instead",
         ),
+        (
+            "RolloutCheck",
+            json!({}),
+            json!({ "spec": { "result": "Failed" } }),
+            "spec: Invalid value: spec is immutable: record another result instead",
+        ),
         immutable(
             "baseURL",
             json!("other"),

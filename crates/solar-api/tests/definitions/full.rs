@@ -56,7 +56,7 @@ fn reported_chart() -> Value {
     json!({
         "name": "web", "state": "Failed", "since": "2026-01-02T03:04:05Z", "digest": digest, "attemptedDigest": digest,
         "chartVersion": "1.0.0", "appVersion": "1.0", "message": "why", "waitsFor": "db", "isHandedOver": true,
-        "hasDrifted": true,
+        "hasDrifted": true, "scaledToZero": 1,
         "health": {
             "state": "Unhealthy", "reason": "Failing", "since": "2026-01-02T03:04:05Z", "message": "why",
             "restarts": { "container": "web/web-0/main", "reason": "OOMKilled", "times": [1_767_323_045] },
@@ -130,6 +130,7 @@ fn rollout() -> Value {
         "stages": [{
             "name": "canary", "targetSelector": selector(), "approval": "Manual", "batchSize": 2, "maxFailed": "1%",
             "maxSilent": "100%", "deadline": "1h", "soak": "2d", "gate": "Installed", "minTargets": 1, "batchInterval": "15m",
+            "checks": ["smoke"],
             "window": { "days": ["Mon"], "from": "22:00", "to": "04:00", "timeZone": "Europe/Berlin" },
         }],
         "approvals": [{ "revision": "r2", "stage": "canary", "time": "2026-01-02T03:04:05Z", "by": "a" }],
@@ -186,6 +187,23 @@ fn release_revision() -> Full {
         })),
         status: Value::Null,
         cells: json!(["web", "web-1"]),
+    }
+}
+
+fn check_reference() -> Value {
+    json!({ "revision": "r2", "stage": "canary", "namespace": "edge", "name": "smoke" })
+}
+
+fn rollout_check() -> Full {
+    Full {
+        kind: "RolloutCheck",
+        plural: "rolloutchecks",
+        spec: json!({
+            "releaseRef": reference("web"), "revision": "r0a1b2c3d4", "stage": "canary", "name": "smoke",
+            "result": "Failed", "message": "why", "link": "https://ci.example/1", "author": "tester",
+        }),
+        status: Value::Null,
+        cells: json!(["web", "r0a1b2c3d4", "canary", "smoke", "Failed"]),
     }
 }
 
@@ -350,6 +368,12 @@ fn catalog() -> Vec<Full> {
                 "renderTaskRef": "rt",
                 "targets": { "installed": 4, "installing": 3, "failed": 2, "unknown": 1 },
                 "rollout": rollout_status(),
+                "openChecks": [check_reference()],
+                "checks": [{
+                    "check": check_reference(), "result": "Passed", "author": "tester", "time": "2026-01-02T03:04:05Z",
+                    "message": "why", "link": "https://ci.example/1",
+                }],
+                "announced": ["AwaitingCheck"],
             }),
             cells: json!(["web-1", "True", 4, 3, 2, 1, "Paused", "canary", "4/10", null]),
         },
@@ -367,12 +391,17 @@ fn catalog() -> Vec<Full> {
             cells: json!([null, null, null, null, null, null, null, null, null, "1.0.0"]),
         },
         release_revision(),
+        rollout_check(),
         Full {
             kind: "ReferenceGrant",
             plural: "referencegrants",
             spec: json!({
                 "from": [{ "group": "solar.opendefense.cloud", "kind": "Target", "namespace": "other" }],
                 "to": [{ "group": "solar.opendefense.cloud", "kind": "Registry" }],
+                "limits": {
+                    "namespaces": ["shop-*"], "serviceAccountName": "shop", "valuesFromPrefix": "shop-",
+                    "checks": [{ "name": "review", "targetSelector": selector() }],
+                },
             }),
             status: Value::Null,
             cells: json!([]),
@@ -472,7 +501,10 @@ fn rendering() -> Vec<Full> {
                 "bootstrap": reported_chart(),
                 "releases": [reported_chart()],
             }),
-            status: json!({ "conditions": [condition("Problem", "True", "ClockAhead")] }),
+            status: json!({
+                "conditions": [condition("Problem", "True", "ClockAhead")],
+                "stopped": [{ "name": "web", "digest": "sha256:00", "scaledToZero": 1, "reason": "Failing", "message": "why" }],
+            }),
             // A time in the future has no age.
             cells: json!([3, "<invalid>", "ClockAhead"]),
         },

@@ -8,7 +8,7 @@ use crate::support::{definition, good_of, object, run};
 #[test]
 fn every_kind_has_its_short_name_columns_and_selectable_fields() {
     // Kind, short name, columns without Age (wide ones in parentheses), selectable fields.
-    let table: [(&str, &str, &[&str], &[&str]); 14] = [
+    let table: [(&str, &str, &[&str], &[&str]); 15] = [
         ("Component", "comp", &["Registry", "Repository", "Discovery"], &[]),
         (
             "ComponentVersion",
@@ -47,6 +47,12 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
             &[".spec.targetRef.name", ".spec.releaseRef.name"],
         ),
         ("ReleaseRevision", "rrev", &["Release", "ComponentVersion"], &[".spec.releaseRef.name"]),
+        (
+            "RolloutCheck",
+            "rchk",
+            &["Release", "Revision", "Stage", "Check", "Result"],
+            &[".spec.releaseRef.name"],
+        ),
         ("Profile", "prf", &["Release", "Matched", "Selects"], &[".spec.releaseRef.name"]),
         ("ReferenceGrant", "rg", &[], &[]),
         (
@@ -93,7 +99,8 @@ fn every_kind_has_its_short_name_columns_and_selectable_fields() {
         assert_eq!(crd.spec.scope, "Namespaced", "{kind}");
         let has_status =
             version.subresources.as_ref().is_some_and(|subresources| subresources.status.is_some());
-        let no_status = ["ReferenceGrant", "ReleaseRevision", "RenderBinding"].contains(&kind);
+        let no_status =
+            ["ReferenceGrant", "ReleaseRevision", "RenderBinding", "RolloutCheck"].contains(&kind);
         assert_eq!(has_status, !no_status, "{kind}");
         assert!(crd.name_any().ends_with(".solar.opendefense.cloud"));
     }

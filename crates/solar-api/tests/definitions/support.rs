@@ -242,6 +242,18 @@ pub fn good() -> Vec<(&'static str, &'static str, Value)> {
             }),
         ),
         (
+            "RolloutCheck",
+            "rolloutchecks",
+            json!({
+                "releaseRef": { "name": "web" },
+                "revision": "r0a1b2c3d4",
+                "stage": "all",
+                "name": "smoke",
+                "result": "Passed",
+                "author": "tester",
+            }),
+        ),
+        (
             "RenderBinding",
             "renderbindings",
             json!({

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::Arc;
 
 use solar_api as api;
 
@@ -11,7 +12,10 @@ use crate::grant;
 use crate::hostname::is_within;
 use crate::object::ObjectName;
 use crate::pull_access::PullAccess;
+use crate::reference_grant::{CachedGrant, limits};
+use crate::registry::CachedRegistry;
 use crate::registry_binding::{self, Targets};
+use crate::table::IndexKey;
 
 /// The pull secrets that a Target's RegistryBindings define.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,6 +29,8 @@ pub struct PullSecrets {
     pub missing: Vec<MissingRegistry>,
     /// The bindings that have no effect because of a mistake, by hostname and pull secret.
     pub ineffective: BTreeMap<(Box<str>, Option<PullAccess>), Ineffective>,
+    /// By hostname, why a team with limits pulls from there without the settings of its Registry.
+    pub withheld: BTreeMap<Box<str>, String>,
 }
 
 /// A RegistryBinding that has no effect because of a mistake. Charts that use its pull secret keep it.
@@ -47,6 +53,11 @@ impl PullSecrets {
         let parents = address.rmatch_indices('/').map(|(at, _)| &address[..at]);
         let found = std::iter::once(address).chain(parents).find_map(|it| self.by_host.get_key_value(it));
         found.map(|(hostname, access)| (&**hostname, access))
+    }
+
+    /// Returns why the repository at `address` is pulled without the settings of its Registry.
+    pub fn withheld_for(&self, address: &str) -> Option<&str> {
+        self.withheld.get(self.serving(address)?.0).map(String::as_str)
     }
 
     /// Returns a conflict about the hostname that serves the repository at `address`.
@@ -113,10 +124,48 @@ impl fmt::Display for MissingRegistry {
 ///
 /// A Registry that is being deleted without protection counts as missing.
 pub fn resolve(cache: &Cache, target: &ObjectName) -> PullSecrets {
+    resolve_for(cache, target, None)
+}
+
+/// Returns why the Releases of `team`, which has limits, do not get the pull settings of `registry`. `grants` confine its
+/// RegistryBinding.
+fn withholding(
+    cache: &Cache,
+    team: &str,
+    registry: &CachedRegistry,
+    grants: &[&Arc<CachedGrant>],
+) -> Option<String> {
+    let (name, pull) = (&registry.meta.name, registry.pull.as_ref()?);
+    if *name.namespace != *team {
+        let mut grants = cache.grants.by(&IndexKey::Namespace(name.namespace.clone()));
+        let may_use = grants.any(|it| it.from.iter().any(|from| it.allows(&from.kind, team, "Registry")));
+        return (!may_use).then(|| {
+            format!("Namespace {team} has limits, and gets no pull Secret of Registry {name}: grant Release to Registry for it")
+        });
+    }
+    // A team's own Registry could name the Secret of another team, and have it sent to any host.
+    let options = pull.options.iter().flat_map(api::PullOptions::fields).map(|(_, value)| value);
+    let named: Vec<_> = pull.secret.as_deref().into_iter().chain(options).collect();
+    let mut prefixes =
+        grants.iter().map(|it| it.limits.as_ref().and_then(|it| it.values_from_prefix.as_deref()));
+    let prefix = prefixes.clone().next().flatten()?;
+    (!prefixes.any(|prefix| named.iter().all(|it| it.starts_with(prefix.unwrap_or_default())))).then(|| {
+        format!(
+            "The pull settings of Registry {name} are not used, because their names must begin with {prefix}"
+        )
+    })
+}
+
+/// As [`resolve`], for the Releases of a `team` with limits. A RegistryBinding with limits only serves its own team.
+pub fn resolve_for(cache: &Cache, target: &ObjectName, team: Option<&str>) -> PullSecrets {
     let mut secrets = PullSecrets::default();
     let mut first: BTreeMap<Box<str>, ObjectName> = BTreeMap::new();
     for binding in registry_binding::of_target(cache, target) {
         let name = &binding.meta.name;
+        let confining = limits::confining(cache, "RegistryBinding", &name.namespace, &target.namespace);
+        if !confining.is_empty() && team != Some(&name.namespace) {
+            continue;
+        }
         let registry = cache.registries.get(&binding.registry);
         let mistake =
             if grant::allowed(cache, "RegistryBinding", &name.namespace, "Target", &target.namespace) {
@@ -140,6 +189,10 @@ pub fn resolve(cache: &Cache, target: &ObjectName) -> PullSecrets {
         };
         let answer = registry.pull.clone();
         let hostname: Box<str> = registry.hostname.to_string().into();
+        if let Some(why) = team.and_then(|team| withholding(cache, team, registry, &confining)) {
+            secrets.withheld.insert(hostname, why);
+            continue;
+        }
         match secrets.by_host.get(&hostname) {
             None => {
                 secrets.by_host.insert(hostname.clone(), answer);
@@ -153,6 +206,8 @@ pub fn resolve(cache: &Cache, target: &ObjectName) -> PullSecrets {
             }),
         }
     }
+    secrets.withheld.retain(|hostname, _| !secrets.by_host.contains_key(hostname));
+    secrets.by_host.extend(secrets.withheld.keys().map(|hostname| (hostname.clone(), None)));
     secrets.conflicts.sort_by(|a, b| (&a.host, &a.second.0).cmp(&(&b.host, &b.second.0)));
     secrets
 }

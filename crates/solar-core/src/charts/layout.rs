@@ -81,6 +81,12 @@ pub fn is_for_targets_in(namespace: &str, repository: &str) -> bool {
     parse_chart_path(repository).is_some_and(|path| path.split('/').next() == Some(namespace))
 }
 
+/// Returns the namespace whose Targets or Components push to `repository`, with some path and layout.
+pub fn namespace_of(repository: &str) -> Option<String> {
+    component_namespace(repository)
+        .or_else(|| Some(parse_chart_path(repository)?.split('/').next()?.to_owned()))
+}
+
 fn parse_chart_path(repository: &str) -> Option<Cow<'_, str>> {
     let last = chart_name(repository);
     if let Some((flat, hash)) = last.rsplit_once(FLAT_SEPARATOR).filter(|(_, hash)| is_hash8(hash)) {

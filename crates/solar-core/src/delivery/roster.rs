@@ -10,10 +10,12 @@ use super::state::{Checks, Contact, Count, Delivery, Seen, State};
 use crate::cache::Cache;
 use crate::journal::Bookmark;
 use crate::object::ObjectName;
+use crate::reference_grant::{CachedGrant, limits};
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::rollout::members::{Members, Position};
 use crate::rollout::{self, Handed, Handout, Stage, Stages};
+use crate::rollout_check::Open;
 use crate::table::IndexKey;
 use crate::target::CachedTarget;
 use crate::target_report::Silence;
@@ -51,6 +53,8 @@ pub struct Roster {
     moved: BTreeSet<ObjectName>,
     /// The Targets by stage, if the Release has valid stages.
     pub(crate) stages: Vec<Members>,
+    /// By stage, the checks that the current content has not passed.
+    pub(crate) open_checks: Vec<Vec<Open>>,
     basis: Basis,
     bookmark: Bookmark,
 }
@@ -64,6 +68,8 @@ struct Basis {
     stages: Option<(String, Vec<(Gate, bool)>)>,
     /// Whether the controller may not read some reports.
     is_hidden: bool,
+    /// The ReferenceGrants for the Release's namespace, if one of them has limits.
+    grants: Vec<Arc<CachedGrant>>,
 }
 
 #[derive(Debug, Default)]
@@ -177,7 +183,12 @@ impl Roster {
             .and_then(|it| it.state.as_ref())
             .filter(|it| it.phase == RolloutPhase::Staged);
         self.is_first = open.is_some_and(|state| state.stable.is_empty());
+        let mut grants: Vec<_> = cache.grants.by(&IndexKey::From(name.namespace.clone())).cloned().collect();
+        if grants.iter().all(|grant| grant.limits.is_none()) {
+            grants.clear();
+        }
         let basis = Basis {
+            grants,
             content: cache
                 .component_versions
                 .get(&release.content.component_version)
@@ -209,6 +220,10 @@ impl Roster {
         for target in changed {
             self.update_target(cache, release, stages, target);
         }
+        let both = stages.zip(self.basis.content.as_deref());
+        let open =
+            both.map(|(stages, revision)| rollout::open_checks(cache, name, revision, stages, &self.stages));
+        self.open_checks = open.unwrap_or_default();
     }
 
     fn update_target(
@@ -218,7 +233,7 @@ impl Roster {
         stages: Option<&Stages>,
         name: ObjectName,
     ) {
-        let (state, release) = (release.rollout_state(), &release.meta.name);
+        let (state, content, release) = (release.rollout_state(), &release.content, &release.meta.name);
         let earlier = self.entries.remove(&name).inspect(|earlier| self.add(earlier, -1));
         let was_known = earlier.is_some();
         let delivery = self.received.remove(&name).or(earlier.and_then(|earlier| earlier.delivery));
@@ -266,6 +281,11 @@ impl Roster {
             let of_other = Seen::default();
             let seen = if delivery.content.as_deref() == wanted { &delivery.seen } else { &of_other };
             self.stages[stages.of(&target.labels)].note(&name, seen);
+        }
+        if let Some(stages) = stages.filter(|_| !self.basis.grants.is_empty())
+            && let Ok(Some(grant)) = limits::permit(cache, release, content, &name.namespace)
+        {
+            self.stages[stages.of(&target.labels)].require(&name, grant.checks_for(&target.labels));
         }
         let unheard = if has_report { Count::Installing } else { Count::Unknown };
         let count = is_member.then(|| delivery.as_ref().map_or(unheard, |it| it.count(wanted)));

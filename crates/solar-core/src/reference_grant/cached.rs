@@ -16,11 +16,14 @@ pub struct CachedGrant {
     pub from: Vec<api::GrantFrom>,
     /// The kinds that may be referred to, in the namespace of the grant.
     pub to: Vec<api::GrantTo>,
+    /// What Releases may do on the Targets of this namespace.
+    pub limits: Option<api::GrantLimits>,
 }
 
 impl From<&api::ReferenceGrant> for CachedGrant {
     fn from(grant: &api::ReferenceGrant) -> Self {
-        Self { meta: Meta::of(&grant.metadata), from: grant.spec.from.clone(), to: grant.spec.to.clone() }
+        let api::ReferenceGrantSpec { from, to, limits } = grant.spec.clone();
+        Self { meta: Meta::of(&grant.metadata), from, to, limits }
     }
 }
 

@@ -1,6 +1,7 @@
 //! ReferenceGrants.
 
 mod cached;
+pub mod limits;
 mod triggers;
 
 pub use cached::CachedGrant;

@@ -1,5 +1,6 @@
 //! The actors that a change of a ReferenceGrant affects.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::cache::Cache;
@@ -22,7 +23,7 @@ use crate::triggers::{Affected, Triggers, add};
 impl Triggers for CachedGrant {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
         if let (Some(old), Some(new)) = (old, new)
-            && (&old.from, &old.to) == (&new.from, &new.to)
+            && (&old.from, &old.to, &old.limits) == (&new.from, &new.to, &new.limits)
         {
             return;
         }
@@ -30,8 +31,23 @@ impl Triggers for CachedGrant {
             for from in grant.from.iter().filter(|from| from.group == solar_api::GROUP) {
                 for object in grant.to.iter().filter(|object| object.group == solar_api::GROUP) {
                     granted(cache, &grant.meta.name.namespace, &from.kind, &from.namespace, &object.kind, to);
+                    limited(cache, grant, &from.namespace.as_str().into(), &object.kind, to);
                 }
             }
+        }
+    }
+}
+
+/// Adds what depends on the limits of `team`, if `grant` to `kind` may change them: its checks, or its pull Secrets.
+fn limited(cache: &Cache, grant: &CachedGrant, team: &Arc<str>, kind: &str, to: &mut Affected) {
+    let others = cache.grants.by(&IndexKey::From(team.clone())).map(AsRef::as_ref);
+    let confining =
+        others.chain([grant]).filter(|it| it.limits.is_some() && ["Target", "Registry"].contains(&kind));
+    for namespace in confining.map(|it| it.meta.name.namespace.clone()).collect::<BTreeSet<_>>() {
+        let bindings = cache.release_bindings.by(&IndexKey::Into(namespace));
+        for binding in bindings.filter(|it| it.meta.name.namespace == *team) {
+            add(to, RELEASE, &binding.release);
+            add(to, TARGET, &binding.target);
         }
     }
 }

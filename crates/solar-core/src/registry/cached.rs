@@ -92,11 +92,19 @@ impl CachedRegistry {
             && *coordinates.repository == *self.repository(&coordinates.chart_path())
     }
 
-    /// Returns whether objects in `namespace` may use the credentials for `repository`: it is within the path, or has
-    /// charts of this namespace, which may have been pushed before the path was changed.
+    /// Returns whether objects in `namespace` may use the credentials for `repository`. They may for their own charts, which
+    /// may have been pushed before the path was changed. The Registry's namespace has its whole path. Any other one only has
+    /// the folder with its name, without the charts of others.
     pub fn serves(&self, namespace: &str, repository: &str) -> bool {
-        hostname::is_within(repository, &self.hostname.path)
-            || layout::is_for_targets_in(namespace, repository)
+        let owner = layout::namespace_of(repository);
+        if *self.meta.name.namespace == *namespace {
+            return hostname::is_within(repository, &self.hostname.path)
+                || layout::is_for_targets_in(namespace, repository);
+        }
+        owner.map_or_else(
+            || hostname::is_within(repository, &self.hostname.repository(namespace)),
+            |it| it == namespace,
+        )
     }
 }
 

@@ -26,6 +26,8 @@ pub struct Candidate<'a> {
     pub is_running: bool,
     /// When the binding was created, in seconds since 1970.
     pub created: i64,
+    /// Whether its ReferenceGrant has limits. Then its priority and its selector only count within its namespace.
+    pub is_limited: bool,
 }
 
 /// The result of [`resolve`].
@@ -123,9 +125,29 @@ pub enum FilterReason {
 /// Candidates are ordered by priority (highest first), then running releases before others, then by age of the binding
 /// (oldest first), then by `<namespace>/<name>` of the binding. So a new binding never replaces a running release by
 /// chance. Among running releases, the ones with a selector come last, so that a selector that is too wide only stops its own.
+///
+/// The candidates of each namespace with limits first compete among themselves. The winners go on with a priority of at most 0.
 pub fn resolve<'a>(candidates: impl IntoIterator<Item = Candidate<'a>>) -> Resolution<'a> {
-    let mut candidates: Vec<Candidate<'a>> = candidates.into_iter().collect();
-    candidates.sort_by(order);
+    let (limited, mut all): (Vec<_>, Vec<_>) = candidates.into_iter().partition(|it| it.is_limited);
+    let mut teams: BTreeMap<&str, Vec<Candidate<'a>>> = BTreeMap::new();
+    for candidate in limited {
+        teams.entry(&candidate.release.meta.name.namespace).or_default().push(candidate);
+    }
+    let mut filtered = Vec::new();
+    for team in teams.into_values() {
+        let own = in_turn(team, |it| it.release.priority);
+        all.extend(own.accepted);
+        filtered.extend(own.filtered);
+    }
+    let mut resolution =
+        in_turn(all, |it| if it.is_limited { it.release.priority.min(0) } else { it.release.priority });
+    resolution.filtered.extend(filtered);
+    resolution.filtered.sort_by(|a, b| by_text(&a.binding, &b.binding));
+    resolution
+}
+
+fn in_turn<'a>(mut candidates: Vec<Candidate<'a>>, priority: fn(&Candidate<'_>) -> i32) -> Resolution<'a> {
+    candidates.sort_by(|a, b| priority(b).cmp(&priority(a)).then_with(|| order(a, b)));
     let mut winners: BTreeMap<&str, Candidate<'a>> = BTreeMap::new();
     let mut accepted: Vec<Candidate<'a>> = Vec::new();
     // Most releases have no selector, so only the few that have one are compared with all others.
@@ -142,7 +164,6 @@ pub fn resolve<'a>(candidates: impl IntoIterator<Item = Candidate<'a>>) -> Resol
             Err(reason) => filtered.push(Filtered { binding: candidate.binding.clone(), reason }),
         }
     }
-    filtered.sort_by(|a, b| by_text(&a.binding, &b.binding));
     Resolution { accepted, filtered }
 }
 
@@ -161,7 +182,12 @@ fn accept<'a>(
     }
     // The name stays taken even if anti-affinity excludes its release: a lower priority must not profit from that.
     winners.insert(candidate.unique_name, *candidate);
-    others.iter().find_map(|other| conflict(candidate.release, other.release)).map_or(Ok(()), Err)
+    others
+        .iter()
+        .find_map(|other| {
+            conflict((candidate.release, candidate.is_limited), (other.release, other.is_limited))
+        })
+        .map_or(Ok(()), Err)
 }
 
 fn check(candidate: &Candidate<'_>) -> Result<(), FilterReason> {
@@ -176,12 +202,16 @@ fn check(candidate: &Candidate<'_>) -> Result<(), FilterReason> {
     selector::validate(selector).map_err(|source| FilterReason::Selector { release: release(), source })
 }
 
-/// Returns why two Releases must not run on one Target.
-pub fn conflict(one: &CachedRelease, other: &CachedRelease) -> Option<FilterReason> {
-    excludes(one, other).and_then(|()| excludes(other, one)).err()
+/// Returns why two Releases must not run on one Target. Each comes with whether it has limits.
+pub fn conflict(one: (&CachedRelease, bool), other: (&CachedRelease, bool)) -> Option<FilterReason> {
+    let is_one_team = one.0.meta.name.namespace == other.0.meta.name.namespace;
+    let pairs = [(one, other.0), (other, one.0)].into_iter();
+    let mut counting = pairs.filter(|((_, is_limited), _)| is_one_team || !is_limited);
+    counting.find_map(|((holder, _), other)| excludes(holder, other).err())
 }
 
-fn excludes(holder: &CachedRelease, other: &CachedRelease) -> Result<(), FilterReason> {
+/// Checks the selector of `holder` against the labels of `other`.
+pub(crate) fn excludes(holder: &CachedRelease, other: &CachedRelease) -> Result<(), FilterReason> {
     let Some(selector) = &holder.anti_affinity else {
         return Ok(());
     };
@@ -205,10 +235,11 @@ pub fn is_dns_label(name: &str) -> bool {
         && !name.ends_with('-')
 }
 
+/// Orders candidates with the same priority.
 fn order(a: &Candidate<'_>, b: &Candidate<'_>) -> Ordering {
     let rank = |it: &Candidate<'_>| {
         let may_exclude = it.is_running && it.release.anti_affinity.is_some();
-        (Reverse(it.release.priority), Reverse(it.is_running), may_exclude, it.created)
+        (Reverse(it.is_running), it.is_running && it.is_limited, may_exclude, it.created)
     };
     rank(a).cmp(&rank(b)).then_with(|| by_text(a.binding, b.binding))
 }

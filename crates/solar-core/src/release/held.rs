@@ -17,6 +17,7 @@ fn reason_for(hold: HoldReason, is_accepted_anywhere: impl FnOnce() -> bool) -> 
         HoldReason::TooManyUninstalls | HoldReason::UnbindingNotSeen | HoldReason::MaybeBound => {
             Some(REMOVAL_UNCONFIRMED)
         }
+        HoldReason::AwaitingCheck | HoldReason::CheckFailed => Some(hold.as_str()),
         HoldReason::Waiting | HoldReason::RemovalDelay => Some(WAITING),
         HoldReason::NotAccepted => (!is_accepted_anywhere()).then_some(NOT_ACCEPTED),
         HoldReason::Leaving => None,

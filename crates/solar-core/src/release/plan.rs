@@ -12,7 +12,9 @@ use super::{CachedRelease, Resolved, as_requested, resolve, shorthand, status, v
 use crate::cache::Cache;
 use crate::delivery::Roster;
 use crate::event::NewEvent;
+use crate::object::{Meta, ObjectName};
 use crate::rollout::{self, Decision, Failures};
+use crate::rollout_check::{self, Cleanup};
 
 /// How often the charts are checked that may still need the copy of an unused version.
 const CHECK_COPIES: Duration = Duration::from_mins(10);
@@ -121,6 +123,20 @@ pub fn plan(
     Next { preparations, plan: rest(cache, &release, &resolved, situation, memory), release }
 }
 
+/// Returns the checks to delete for a Release that does not exist, and when to look again.
+pub fn leftovers(
+    cache: &Cache,
+    name: &ObjectName,
+    situation: &Situation<'_>,
+) -> (Vec<Meta>, Option<Duration>) {
+    // Another controller may be in charge of it.
+    if situation.watched.is_some_and(|watched| !watched.contains(&name.namespace)) {
+        return (Vec::new(), None);
+    }
+    let Cleanup { unused, due_in } = rollout_check::cleanup(cache, name, None, &[], situation.now);
+    (unused, due_in)
+}
+
 fn rest(
     cache: &Cache,
     release: &CachedRelease,
@@ -136,13 +152,18 @@ fn rest(
     let status = status(cache, release, resolved, roster, decision.as_ref(), situation.now)
         .filter(|_| !release.meta.terminating || !release.meta.finalizers.is_empty());
     let empty_stages = decision.as_ref().map_or(&[][..], |decision| &decision.empty_stages);
-    let events =
-        status.iter().flat_map(|it| rollout::events(&release.status.get(), it, empty_stages)).collect();
+    let events = status
+        .iter()
+        .flat_map(|it| rollout::events(release.rollout.as_deref(), &release.status.get(), it, empty_stages))
+        .collect();
 
     // Only their tasks show what the Targets still need.
-    let cleanup = match situation.targets {
-        TargetActors::Running => steps::cleanup(cache, release, &mut memory.kept_copies),
-        TargetActors::Absent | TargetActors::Starting => Vec::new(),
+    let (cleanup, checks_due_in) = match situation.targets {
+        TargetActors::Running => {
+            let steps = steps::cleanup(cache, release, &mut memory.kept_copies);
+            steps::with_checks(cache, release, steps, situation.now)
+        }
+        TargetActors::Absent | TargetActors::Starting => (Vec::new(), None),
     };
     let needs_targets =
         release.rollout.is_some() || shorthand::components(cache, &release.meta.name).next().is_some();
@@ -151,6 +172,7 @@ fn rest(
         (situation.targets == TargetActors::Starting && needs_targets).then_some(CHECK_START),
         (!memory.kept_copies.is_empty()).then_some(CHECK_COPIES),
         decision.as_ref().and_then(|decision| decision.wake_after),
+        checks_due_in,
     ];
     let (cursor_copy, wake_after) =
         (cursor_copy(release, decision.as_ref()), timers.into_iter().flatten().min());

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use solar_api::conditions::rolled_out::{
-    BUDGET_EXCEEDED, INVALID, PROGRESSING, REVISION_NOT_STORED, TYPE, WITHDRAWN,
+    BUDGET_EXCEEDED, CHECK_FAILED, INVALID, PROGRESSING, REVISION_NOT_STORED, TYPE, WITHDRAWN,
 };
 use solar_api::{RolloutPhase, RolloutStatus};
 
@@ -136,7 +136,14 @@ pub(super) fn decide(
 
 fn stays(state: Option<RolloutStatus>, halt: &Halt) -> Decision {
     let handout = Handout::Only(Vec::new());
-    Decision { state, condition: halt.condition(), wake_after: None, handout, empty_stages: Vec::new() }
+    Decision {
+        state,
+        condition: halt.condition(),
+        wake_after: None,
+        handout,
+        empty_stages: Vec::new(),
+        open_checks: Vec::new(),
+    }
 }
 
 /// One decision about the rollout of a Release.
@@ -204,7 +211,7 @@ impl Progress<'_> {
         let decision =
             self.rollout.state.clone().filter(is_open).map(|state| self.pass_gates(stages, state, memory));
         decision
-            .filter(|it| [BUDGET_EXCEEDED, WITHDRAWN].contains(&it.condition.reason))
+            .filter(|it| [BUDGET_EXCEEDED, CHECK_FAILED, WITHDRAWN].contains(&it.condition.reason))
             .ok_or(Halt::Waits(why))
     }
 

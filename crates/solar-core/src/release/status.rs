@@ -13,6 +13,7 @@ use crate::condition::{self, Wanted};
 use crate::delivery::Roster;
 use crate::release::CachedRelease;
 use crate::rollout::Decision;
+use crate::rollout_check;
 use crate::share::Share;
 use crate::summary::Summary;
 
@@ -67,6 +68,13 @@ pub fn status(
             own.for_each(|condition| condition.last_transition_time.0 = now);
         }
     }
+    status.checks = rollout_check::records(cache, &release.meta.name, &stored.checks);
+    if release.rollout.is_none() || rollout.is_some() {
+        let mut open = rollout_check::open_on_targets(cache, release, now);
+        open.extend(rollout.iter().flat_map(|decision| decision.open_checks.iter().cloned()));
+        status.open_checks = open.into_iter().collect();
+    }
+    status.announced = crate::rollout::announced(release.rollout.as_deref(), &status);
     status.chart = chart_status(cache, release, resolved, &status);
     match held::condition(cache, &release.meta.name) {
         None => status.conditions.retain(|condition| condition.type_ != deliverable::TYPE),

@@ -1,15 +1,17 @@
 //! The writes to other objects that a Release needs.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
+use jiff::Timestamp;
 use solar_api as api;
 
 use super::{CachedRelease, Resolved, shorthand, versions};
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::object::{Meta, ObjectName};
-use crate::rollout;
 use crate::table::IndexKey;
+use crate::{rollout, rollout_check};
 
 /// A write of the actor of a Release. What it creates belongs to the Release.
 #[derive(Clone, Debug, PartialEq)]
@@ -30,6 +32,8 @@ pub enum Step {
     DeleteProfile(Meta),
     /// Delete a ReleaseRevision.
     DeleteRevision(Meta),
+    /// Delete a RolloutCheck.
+    DeleteCheck(Meta),
     /// Delete the RenderBinding that keeps the copy of a chart.
     ReleaseCopy(Meta),
     /// Delete a ComponentVersion.
@@ -100,6 +104,21 @@ pub(super) fn cleanup(cache: &Cache, release: &CachedRelease, kept: &mut KeptCop
     });
     steps.extend(former.cloned().map(Step::DeleteComponent));
     steps
+}
+
+/// Adds the deletion of the checks whose revisions are gone, or go with `steps`. Also returns when the next one is due.
+pub(super) fn with_checks(
+    cache: &Cache,
+    release: &CachedRelease,
+    steps: Vec<Step>,
+    now: Timestamp,
+) -> (Vec<Step>, Option<Duration>) {
+    let deleted = steps
+        .iter()
+        .filter_map(|step| if let Step::DeleteRevision(it) = step { Some(&it.name) } else { None });
+    let checks =
+        rollout_check::cleanup(cache, &release.meta.name, Some(release), &deleted.collect::<Vec<_>>(), now);
+    (steps.into_iter().chain(checks.unused.into_iter().map(Step::DeleteCheck)).collect(), checks.due_in)
 }
 
 /// A copy stays as long as a release chart may name it. Such a chart stays while a kept bootstrap chart or a report needs it.

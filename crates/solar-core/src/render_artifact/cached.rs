@@ -185,10 +185,8 @@ impl CachedObject for CachedRenderArtifact {
         let Coordinates { repository, tag, .. } = &*self.coordinates;
         let path = self.coordinates.chart_path();
         let shared = if *path == **repository { repository.clone() } else { (&*path).into() };
-        let mut keys = vec![
-            IndexKey::Repository(Box::new((namespace.clone(), shared))),
-            IndexKey::tag(namespace, &path, tag),
-        ];
+        let mut keys =
+            vec![IndexKey::Repository(Box::new((namespace.clone(), shared))), IndexKey::tag(&path, tag)];
         keys.extend(layout::parse_release_repository(&path).map(IndexKey::Release));
         keys.extend(self.registry.clone().map(IndexKey::Registry));
         keys.extend(IndexKey::into_another(&self.meta.name, self.registry.as_ref()));

@@ -6,28 +6,31 @@
 use std::sync::Arc;
 
 use crate::cache::Cache;
+use crate::layout;
 use crate::object::ObjectName;
 use crate::render_artifact::CachedRenderArtifact;
 use crate::table::IndexKey;
 
-/// Returns the other artifacts of the namespace with the same chart path and tag, on any host and below any path.
+/// Returns the other artifacts with the same chart path and tag, in any namespace, on any host and below any path.
 pub fn others<'w>(
     cache: &'w Cache,
     artifact: &CachedRenderArtifact,
 ) -> impl Iterator<Item = &'w Arc<CachedRenderArtifact>> {
     let (name, coordinates) = (artifact.meta.name.clone(), artifact.coordinates.clone());
-    let found = cache.render_artifacts.by(&IndexKey::tag(
-        &name.namespace,
-        &coordinates.chart_path(),
-        &coordinates.tag,
-    ));
+    let found = cache.render_artifacts.by(&IndexKey::tag(&coordinates.chart_path(), &coordinates.tag));
     // The key is a hash, which may collide.
     found.filter(move |other| {
         let theirs = &other.coordinates;
         other.meta.name != name
-            && other.meta.name.namespace == name.namespace
             && (theirs.chart_path(), &theirs.tag) == (coordinates.chart_path(), &coordinates.tag)
     })
+}
+
+/// Returns whether `other` may make `artifact` wait. A copy in a foreign namespace may only keep a tag from being deleted.
+fn has_a_say(other: &CachedRenderArtifact, artifact: &CachedRenderArtifact) -> bool {
+    let namespace = &other.meta.name.namespace;
+    *namespace == artifact.meta.name.namespace
+        || layout::namespace_of(&other.coordinates.repository).is_some_and(|owner| *owner == **namespace)
 }
 
 /// Returns whether the artifact keeps its tag: it is live, or still bound.
@@ -47,7 +50,9 @@ pub fn duplicate(cache: &Cache, artifact: &CachedRenderArtifact) -> Option<Objec
 /// same repository below another path.
 pub fn on_other_hosts(cache: &Cache, artifact: &CachedRenderArtifact) -> Vec<Arc<CachedRenderArtifact>> {
     let mut found: Vec<Arc<CachedRenderArtifact>> = Vec::new();
-    for other in others(cache, artifact).filter(|other| keeps_its_tag(cache, other)) {
+    for other in
+        others(cache, artifact).filter(|other| has_a_say(other, artifact) && keeps_its_tag(cache, other))
+    {
         let is_known = other.coordinates.base_url == artifact.coordinates.base_url
             || found.iter().any(|known| known.coordinates == other.coordinates);
         if !is_known {
@@ -60,5 +65,6 @@ pub fn on_other_hosts(cache: &Cache, artifact: &CachedRenderArtifact) -> Vec<Arc
 /// Returns whether another artifact with the same chart path and tag is terminating. If both addresses lead to one
 /// repository, its cleanup may delete this tag.
 pub fn is_deleted_elsewhere(cache: &Cache, artifact: &CachedRenderArtifact) -> bool {
-    others(cache, artifact).any(|other| other.meta.terminating)
+    others(cache, artifact)
+        .any(|other| other.meta.terminating && other.meta.name.namespace == artifact.meta.name.namespace)
 }

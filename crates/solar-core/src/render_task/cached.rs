@@ -195,7 +195,11 @@ impl CachedObject for CachedRenderTask {
         self.push_secret.iter_mut().for_each(|name| with.name(name));
     }
     fn index(&self) -> Vec<IndexKey> {
-        let mut keys = vec![IndexKey::Owner(self.owner.clone()), IndexKey::Artifact(self.artifact.clone())];
+        let mut keys = vec![IndexKey::Artifact(self.artifact.clone())];
+        // Any team can write a task that names a Target of another namespace.
+        keys.extend(
+            (self.owner.namespace == self.meta.name.namespace).then(|| IndexKey::Owner(self.owner.clone())),
+        );
         keys.extend(self.registry.clone().map(IndexKey::Registry));
         keys.extend(
             self.installs.iter().filter_map(|it| Some(IndexKey::Revision(it.revision.as_deref()?.clone()))),

@@ -10,7 +10,7 @@ use solar_api::conditions::STALLED;
 use solar_api::conditions::rolled_out::{
     AWAITING_APPROVAL, COMPLETE, OUTSIDE_WINDOW, PAUSED, PROGRESSING, TYPE, WITHDRAWN,
 };
-use solar_api::{RolloutPhase, RolloutStatus, StagePhase, StageRecord};
+use solar_api::{CheckReference, RolloutPhase, RolloutStatus, StagePhase, StageRecord};
 
 use super::begin::{complete, was_stable, withdrawal};
 use super::members::{Members, Position};
@@ -21,6 +21,7 @@ use super::tally::listed;
 use crate::condition::Wanted;
 use crate::delivery::{Roster, State};
 use crate::object::ObjectName;
+use crate::rollout_check::Open;
 
 /// How long a restored rollout waits for the rest of the backup. A stage could pass with only some of its Targets.
 const AFTER_RESTORE: SignedDuration = SignedDuration::from_mins(5);
@@ -45,6 +46,8 @@ pub struct Decision {
     pub handout: Handout,
     /// The stages that this step skips, because they never had a Target.
     pub empty_stages: Vec<String>,
+    /// The checks that the revision has yet to pass.
+    pub open_checks: Vec<CheckReference>,
 }
 
 /// A change of the Targets that may take the revision.
@@ -71,6 +74,7 @@ pub fn advance(
         records: records::current(&state, stages, members, &skipped),
         stages,
         members,
+        checks: &roster.open_checks,
         failures,
         skipped,
         now,
@@ -82,6 +86,8 @@ pub fn advance(
     };
     let condition = run.decide();
     let handout = run.handout(&condition);
+    let open_checks =
+        run.open_checks().filter(|_| run.unless_withdrawn().is_ok()).map(|it| it.check.clone()).collect();
     let Run { mut state, mut empty_stages, due, .. } = run;
     if let Some(summary) = roster.summary() {
         (state.revisions, state.without_health) = summary;
@@ -91,7 +97,7 @@ pub fn advance(
     }
     let due = due.filter(|_| state.phase != RolloutPhase::Complete);
     let wake_after = due.map(|due| due.duration_since(now).unsigned_abs());
-    Decision { state: Some(state), condition, wake_after, handout, empty_stages }
+    Decision { state: Some(state), condition, wake_after, handout, empty_stages, open_checks }
 }
 
 /// `Err` is the condition that says what the rollout waits for, and how a person can end the wait.
@@ -102,6 +108,8 @@ pub(super) struct Run<'a> {
     pub stages: &'a Stages,
     /// By stage.
     pub members: &'a [Members],
+    /// By stage, the checks that have not passed.
+    pub checks: &'a [Vec<Open>],
     /// By stage.
     pub records: Vec<StageRecord>,
     pub failures: &'a mut Failures,
@@ -395,6 +403,7 @@ impl<'a> Run<'a> {
     }
 
     fn start(&mut self, at: usize) -> Flow {
+        self.await_checks(at)?;
         self.check_approval(at)?;
         self.state.stage = Some(self.stages.name(at).to_owned());
         (self.state.cursor, self.state.previous_cursor, self.state.soak_repeats) = (None, None, None);
@@ -429,6 +438,8 @@ impl<'a> Run<'a> {
             if self.queue(at).next().is_none() {
                 return Ok(());
             }
+            // A Target that joins the stage may bring a check with it.
+            self.await_checks(at)?;
             let is_first = is_current && self.state.cursor.is_none() && self.members[at].done.is_empty();
             let began = self.batch_time();
             if let Some(end) = stage.batch_interval.filter(|_| !is_first).and_then(|it| self.until(began, it))

@@ -1,12 +1,15 @@
 //! Events about a changed rollout.
 
-use solar_api::ReleaseStatus;
 use solar_api::conditions::rolled_out::{
-    AWAITING_APPROVAL, BUDGET_EXCEEDED, COMPLETE, INVALID, TOO_FEW_TARGETS, TYPE, WITHDRAWN,
+    AWAITING_APPROVAL, AWAITING_CHECK, BUDGET_EXCEEDED, CHECK_FAILED, COMPLETE, INVALID, TOO_FEW_TARGETS,
+    TYPE, WITHDRAWN,
 };
+use solar_api::{CheckRecord, CheckResult, ReleaseStatus};
 
+use super::{Action, CachedRollout, was_stable};
 use crate::condition;
 use crate::event::NewEvent;
+use crate::hash::hash8;
 
 const STARTED_EVENT: &str = "RolloutStarted";
 const STAGE_EVENT: &str = "StageStarted";
@@ -15,14 +18,92 @@ const WITHDRAWN_EVENT: &str = "RevisionWithdrawn";
 const APPROVAL_EVENT: &str = "AwaitingApproval";
 const STALLED_EVENT: &str = "RolloutStalled";
 const COMPLETE_EVENT: &str = "RolloutComplete";
+const CHECK_EVENT: &str = "AwaitingCheck";
+const APPROVED_EVENT: &str = "StageApproved";
+const TARGET_SKIPPED_EVENT: &str = "TargetSkipped";
+const UNDONE_EVENT: &str = "RolloutUndone";
+const PASSED_EVENT: &str = "CheckPassed";
+const FAILED_EVENT: &str = "CheckFailed";
+/// The most approvals and skips of one revision that get an event.
+const MAX_ANNOUNCED: usize = 64;
 
-/// Returns the events about the step from `old` to `new`, which has skipped `empty_stages`.
-pub fn events(old: &ReleaseStatus, new: &ReleaseStatus, empty_stages: &[String]) -> Vec<NewEvent> {
+fn event(warning: bool, reason: &'static str, note: &str) -> NewEvent {
+    NewEvent { warning, reason, note: condition::fit_text(note, condition::MAX_NOTE) }
+}
+
+/// Returns an event for each approval and skip of the revision in `status`.
+fn orders(rollout: Option<&CachedRollout>, status: &ReleaseStatus) -> Vec<NewEvent> {
+    let Some((stages, state)) = rollout.and_then(|it| it.stages.as_ref().ok()).zip(status.rollout.as_ref())
+    else {
+        return Vec::new();
+    };
+    let revision = &state.revision;
+    let claim = |by: &Option<String>| {
+        by.as_ref().map(|by| format!(". The entry claims to be from {by}")).unwrap_or_default()
+    };
+    let approvals = stages.approvals.iter().filter(|it| it.revision == *revision).map(|it| {
+        event(
+            false,
+            APPROVED_EVENT,
+            &format!("Revision {revision} is approved for stage {}{}", it.stage, claim(&it.by)),
+        )
+    });
+    let skips = stages.skips.iter().filter(|it| it.revision == *revision).map(|it| {
+        event(
+            false,
+            TARGET_SKIPPED_EVENT,
+            &format!("Revision {revision} goes on without {}{}", it.target, claim(&it.by)),
+        )
+    });
+    approvals.chain(skips).take(MAX_ANNOUNCED).collect()
+}
+
+/// Returns `status.announced`. With it, each approval and skip has one event, even if the controller restarts.
+pub fn announced(rollout: Option<&CachedRollout>, status: &ReleaseStatus) -> Vec<String> {
+    orders(rollout, status).iter().map(|it| hash8(&it.note)).collect()
+}
+
+fn of_check(CheckRecord { check, result, author, message, .. }: &CheckRecord) -> NewEvent {
+    let has_passed = *result == CheckResult::Passed;
+    let (reason, verb) = if has_passed { (PASSED_EVENT, "passed") } else { (FAILED_EVENT, "failed") };
+    let message = message.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
+    let note = format!(
+        "Revision {} has {verb} the check {} for stage {}, whose author is given as {author}{message}",
+        check.revision, check.name, check.stage
+    );
+    event(!has_passed, reason, &note)
+}
+
+/// Returns the event for a request to undo, or for a return to an earlier stable revision.
+fn undo(rollout: Option<&CachedRollout>, old: &ReleaseStatus, new: &ReleaseStatus) -> Option<NewEvent> {
+    let (before, after) = (old.rollout.as_ref()?, new.rollout.as_ref()?);
+    let request = rollout?
+        .request
+        .as_ref()
+        .filter(|it| it.action != Action::Resume && before.last_request != after.last_request);
+    let goes_back = after.revision != before.revision
+        && before.revision == before.stable
+        && was_stable(before, &after.revision);
+    let undone = request.map(|it| &it.revision).or(goes_back.then_some(&before.revision))?;
+    Some(event(false, UNDONE_EVENT, &format!("Revision {undone} is undone")))
+}
+
+/// Returns the events about the step from `old` to `new`, which has skipped `empty_stages`: first what people have done.
+pub fn events(
+    rollout: Option<&CachedRollout>,
+    old: &ReleaseStatus,
+    new: &ReleaseStatus,
+    empty_stages: &[String],
+) -> Vec<NewEvent> {
+    let orders = orders(rollout, new).into_iter().filter(|it| !old.announced.contains(&hash8(&it.note)));
+    let checks = new.checks.iter().filter(|it| !old.checks.contains(it)).map(of_check);
+    orders.chain(checks).chain(undo(rollout, old, new)).chain(progress(old, new, empty_stages)).collect()
+}
+
+fn progress(old: &ReleaseStatus, new: &ReleaseStatus, empty_stages: &[String]) -> Vec<NewEvent> {
     let Some(condition) = condition::find(&new.conditions, TYPE) else { return Vec::new() };
     let mut events = Vec::new();
-    let mut add = |warning, reason, note: &str| {
-        events.push(NewEvent { warning, reason, note: condition::fit_text(note, condition::MAX_NOTE) });
-    };
+    let mut add = |warning, reason, note: &str| events.push(event(warning, reason, note));
     let mut is_new = false;
     if let Some(state) = &new.rollout {
         let (revision, before) =
@@ -46,8 +127,11 @@ pub fn events(old: &ReleaseStatus, new: &ReleaseStatus, empty_stages: &[String])
         match &*condition.reason {
             COMPLETE => add(false, COMPLETE_EVENT, &condition.message),
             AWAITING_APPROVAL => add(false, APPROVAL_EVENT, &condition.message),
+            AWAITING_CHECK => add(false, CHECK_EVENT, &condition.message),
             WITHDRAWN => add(true, WITHDRAWN_EVENT, &condition.message),
-            BUDGET_EXCEEDED | INVALID | TOO_FEW_TARGETS => add(true, STALLED_EVENT, &condition.message),
+            BUDGET_EXCEEDED | CHECK_FAILED | INVALID | TOO_FEW_TARGETS => {
+                add(true, STALLED_EVENT, &condition.message);
+            }
             _ => {}
         }
     }

@@ -135,6 +135,10 @@ pub fn recover(
     settings.never_adopts = false;
     settings.helm.release_name.take_if(|_| own.release_name.is_none());
     settings.helm.storage_namespace.take_if(|_| own.storage_namespace.is_none());
+    let mut accounts = cache.grants.by(&IndexKey::From(name.namespace.clone())).filter_map(|it| it.account());
+    if accounts.any(|it| Some(it) == settings.helm.service_account_name.as_deref()) {
+        settings.helm.service_account_name.clone_from(&own.service_account_name);
+    }
     Ok(ReleaseRevisionSpec {
         target_namespace: Some(namespace.clone()).filter(|it| !it.is_empty()),
         values_from_target: rules,

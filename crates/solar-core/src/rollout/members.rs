@@ -45,6 +45,8 @@ pub(crate) struct Members {
     pub(super) recoveries: BTreeMap<ObjectName, Timestamp>,
     /// The Targets on which the revision has crashed.
     pub(super) restarts: BTreeMap<ObjectName, Restarts>,
+    /// The checks that ReferenceGrants add to the stage, each with the Targets that need it.
+    pub(super) checks: BTreeMap<ObjectName, BTreeSet<ObjectName>>,
 }
 
 impl Members {
@@ -60,6 +62,10 @@ impl Members {
         self.without_health.remove(name);
         self.restarts.remove(name);
         self.recoveries.remove(name);
+        self.checks.retain(|_, targets| {
+            targets.remove(name);
+            !targets.is_empty()
+        });
         let Some(position) = position else { return };
         match position {
             Position::Done(time) => self.done.insert((time, name.clone())),
@@ -84,6 +90,13 @@ impl Members {
         }
         self.recoveries.extend(seen.recovered_at.map(|at| (name.clone(), at)));
         self.restarts.extend(seen.restarts.clone().map(|it| (name.clone(), *it)));
+    }
+
+    /// Notes the checks that a Target needs, until it is set again.
+    pub(crate) fn require(&mut self, name: &ObjectName, checks: impl Iterator<Item = ObjectName>) {
+        for check in checks.filter(|_| self.all.contains_key(name)) {
+            self.checks.entry(check).or_default().insert(name.clone());
+        }
     }
 
     /// Returns whether it has this Target.

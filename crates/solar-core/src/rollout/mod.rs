@@ -8,6 +8,7 @@
 //! | `begin` | what an edit or a request does to the status: new, withdrawn and stable revisions |
 //! | `blame` | the versions that are withdrawn with their revisions |
 //! | `advance`, `stalls` | the gates, and the next status |
+//! | `checks` | how RolloutChecks gate the stages |
 //! | `members`, `tally` | the Targets of a stage, and how they count |
 //! | `records` | the Targets and failures that a rollout remembers |
 //! | `pick` | the revision of a Target |
@@ -16,6 +17,7 @@
 mod advance;
 mod begin;
 pub mod blame;
+mod checks;
 mod events;
 mod first;
 pub(crate) mod members;
@@ -32,7 +34,8 @@ mod window;
 
 pub use advance::{Decision, Handout, advance};
 pub use begin::{Action, Request, begin, stage_takeover, was_stable, withdrawal};
-pub use events::events;
+pub(crate) use checks::open_checks;
+pub use events::{announced, events};
 pub use first::{Running, Sample, recover, running};
 pub use pick::{CachedRollout, Handed, durable, installed, is_published, publish};
 pub(crate) use pick::{

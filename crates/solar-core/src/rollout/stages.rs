@@ -23,6 +23,7 @@ pub(crate) struct Stage {
     selector: LabelSelector,
     pub gate: api::Gate,
     pub is_manual: bool,
+    pub checks: Vec<String>,
     pub min_targets: usize,
     pub batch: Share,
     pub batch_interval: Option<SignedDuration>,
@@ -72,6 +73,7 @@ impl Stage {
             name: stage.name.clone(),
             selector: stage.target_selector.clone().unwrap_or_default(),
             is_manual: stage.approval == api::Approval::Manual,
+            checks: stage.checks.clone(),
             gate: stage.gate.unwrap_or(gate),
             min_targets: usize::try_from(stage.min_targets.unwrap_or_default()).unwrap_or_default(),
             batch,
@@ -175,6 +177,11 @@ impl Stages {
     /// Returns the names of the stages, in order.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.list.iter().map(|stage| &*stage.name)
+    }
+
+    /// Returns the name that RolloutChecks use for the stage at `position`.
+    pub fn name_in_checks(&self, position: usize) -> &str {
+        if self.name(0) == OTHERS { api::RolloutCheckSpec::ALL } else { self.name(position) }
     }
 
     /// Returns the name of the stage at `position`.

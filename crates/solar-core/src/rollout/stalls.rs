@@ -1,8 +1,8 @@
-//! What stalls a rollout: too many failed or silent Targets, or too few Targets.
+//! What stalls a rollout: too many failed or silent Targets, a failed check, or too few Targets.
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::conditions::rolled_out::{BUDGET_EXCEEDED, TOO_FEW_TARGETS};
+use solar_api::conditions::rolled_out::{BUDGET_EXCEEDED, CHECK_FAILED, TOO_FEW_TARGETS};
 use solar_api::{RolloutPhase, StagePhase};
 
 use super::advance::{Flow, Run};
@@ -45,20 +45,19 @@ impl<'a> Run<'a> {
                 )
             };
             let skip = if is_everywhere && failed.iter().any(fails_now) { "" } else { " or `rollout skip`" };
-            let mut remedy = format!("correct the Release, or run `rollout undo`{skip}");
-            if let Some(delay) = self.stages.undo_after.filter(|_| self.state.phase == RolloutPhase::Staged) {
-                // After a restart, the Targets may have recovered.
-                let is_known = failed.iter().any(|name| self.find(name) != Some(&Position::Unheard));
-                match self.until(since, delay.saturating_sub(before)) {
-                    Some(end) => remedy = format!("{remedy}. It is withdrawn at {end}"),
-                    None if is_known => {
-                        let (revision, cause) = (self.state.revision.clone(), format!("It {fails}. {cause}"));
-                        withdraw(&mut self.state, &revision, None, &cause, self.now);
-                    }
-                    None => {}
-                }
-            }
-            return self.stall(at, &format!("it {fails}: {remedy}. {cause}"));
+            // After a restart, the Targets may have recovered.
+            let is_known = failed.iter().any(|name| self.find(name) != Some(&Position::Unheard));
+            let end = self.undo_in_time(since, is_known.then(|| format!("It {fails}. {cause}")));
+            return self.stall(
+                at,
+                &format!("it {fails}: correct the Release, or run `rollout undo`{skip}{end}. {cause}"),
+            );
+        }
+        if let Some(check) = self.open_checks().find(|it| it.has_failed()) {
+            self.state.stall_time = Some(Time(since));
+            let end = self.undo_in_time(since, Some(format!("It {check}")));
+            let remedy = "Correct the Release, record another result, or run `rollout undo`";
+            return self.waits(CHECK_FAILED, &format!("{check}. {remedy}{end}"));
         }
         let stalled = self.now.duration_since(since).as_secs();
         let total = before.as_secs().saturating_add(stalled);
@@ -75,6 +74,23 @@ impl<'a> Run<'a> {
             }
         }
         Ok(())
+    }
+
+    /// Withdraws the revision for `cause`, if there is one and the stall `since` then has used up `undoAfter`. Until then,
+    /// returns a sentence that announces it.
+    fn undo_in_time(&mut self, since: Timestamp, cause: Option<String>) -> String {
+        let before = SignedDuration::from_secs(self.state.stalled_seconds.unwrap_or_default());
+        let Some(delay) = self.stages.undo_after.filter(|_| self.state.phase == RolloutPhase::Staged) else {
+            return String::new();
+        };
+        if let Some(end) = self.until(since, delay.saturating_sub(before)) {
+            return format!(". It is withdrawn at {end}");
+        }
+        if let Some(cause) = cause {
+            let revision = self.state.revision.clone();
+            withdraw(&mut self.state, &revision, None, &cause, self.now);
+        }
+        String::new()
     }
 
     /// Returns what to say if the stage at `at` cannot go on because of the Targets in `failed`, and the first cause. `is_all`:

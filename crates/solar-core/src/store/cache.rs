@@ -32,6 +32,8 @@ macro_rules! tables {
             pub unreadable: UnreadableObjects,
             /// The namespaces whose TargetReports the controller may not list; `None` stands for all.
             pub forbidden_reports: BTreeSet<Option<Arc<str>>>,
+            /// The same for RolloutChecks, whose CRD may be missing, too.
+            pub unlisted_checks: BTreeSet<Option<Arc<str>>>,
             /// The Targets that may take the new revision of each Release.
             pub(crate) handed: BTreeMap<ObjectName, Arc<crate::rollout::Handed>>,
             pub(crate) journal: Journal,
@@ -104,6 +106,7 @@ tables! {
     Release in releases: crate::release::CachedRelease;
     ReleaseBinding in release_bindings: crate::release_binding::CachedReleaseBinding, then release_binding_changed;
     ReleaseRevision in revisions: crate::rollout::CachedRevision;
+    RolloutCheck in checks: crate::rollout_check::CachedCheck;
     Component in components: crate::component::CachedComponent;
     ComponentVersion in component_versions: crate::component_version::CachedComponentVersion;
     Registry in registries: crate::registry::CachedRegistry;

@@ -201,6 +201,16 @@ impl Pack for api::RolloutPhase {
     }
 }
 
+impl Pack for api::CheckResult {
+    fn write(&self, to: &mut Vec<u8>) {
+        (*self == Self::Passed).write(to);
+    }
+
+    fn read(from: &mut &[u8]) -> Option<Self> {
+        Some(if bool::read(from)? { Self::Passed } else { Self::Failed })
+    }
+}
+
 impl Pack for api::StagePhase {
     fn write(&self, to: &mut Vec<u8>) {
         (*self as u64).write(to);
@@ -295,7 +305,12 @@ pack_fields! {
     Condition { type_, status, reason, message, observed_generation, last_transition_time }
     api::TargetStatus { bootstrap_version, chart_url, certificates, observed_generation, report_time, report_request_time, conditions, cause, held }
     api::HeldRelease { release, reason, message, identity }
-    api::ReleaseStatus { observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout }
+    api::ReleaseStatus {
+        observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
+        announced
+    }
+    api::CheckReference { revision, stage, namespace, name }
+    api::CheckRecord { check, result, author, time, message, link }
     api::ChartStatus { component, range, component_version, version, digest, last_lookup_time, withdrawn_versions }
     api::WithdrawnVersion { chart, version, resumed }
     api::RolloutStatus {

@@ -64,7 +64,7 @@ pub enum IndexKey {
     Owner(ObjectName),
     /// RenderArtifacts with this chart path, or Components with this address: namespace of the object, and path or address.
     Repository(Box<(Arc<str>, Arc<str>)>),
-    /// RenderArtifacts with this tag: the hash of the object's namespace, the chart path and the tag.
+    /// RenderArtifacts with this tag: the hash of the chart path and the tag.
     Tag(u64),
     /// ReleaseBindings that this Profile created.
     Profile(ObjectName),
@@ -121,9 +121,9 @@ impl IndexKey {
     }
 
     /// [`Self::Tag`]. The host is not part of it, because one registry can have two hostnames.
-    pub fn tag(namespace: &str, repository: &str, tag: &str) -> Self {
+    pub fn tag(repository: &str, tag: &str) -> Self {
         let mut hasher = DefaultHasher::new();
-        (namespace, repository, tag).hash(&mut hasher);
+        (repository, tag).hash(&mut hasher);
         Self::Tag(hasher.finish())
     }
 

@@ -14,6 +14,17 @@ use crate::table::CachedObject;
 /// The actors to wake.
 pub type Affected = BTreeSet<ActorKey>;
 
+/// The result of listing a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Listing {
+    /// Its objects are known.
+    Done,
+    /// The controller lacks the permission.
+    Forbidden,
+    /// Its CRD is not installed.
+    Undefined,
+}
+
 /// A kind whose changes wake actors.
 pub trait Triggers: HasTable {
     /// Adds the actors that the change from `old` to `new` affects. `cache` holds the new state.
@@ -30,8 +41,9 @@ pub trait Triggers: HasTable {
     /// Whether the controller also works without the CRD of this kind, or without the permission to list it.
     const IS_OPTIONAL: bool = false;
 
-    /// Notes whether the controller lacks the permission to list this kind in a namespace, or in all.
-    fn set_forbidden(_cache: &mut Cache, _namespace: Option<&Arc<str>>, _is_forbidden: bool) {}
+    /// Notes whether this kind can be listed in a namespace, or in all.
+    fn set_listing(_cache: &mut Cache, _namespace: Option<&Arc<str>>, _listing: Listing, _to: &mut Affected) {
+    }
 
     /// Notes when the watch has shown this version.
     fn arrives(&mut self, _at: Timestamp) {}

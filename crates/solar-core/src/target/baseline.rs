@@ -6,10 +6,10 @@ use std::time::Duration;
 use solar_api::{RolloutPhase, WithdrawnVersion};
 
 use super::installation::Record;
-use super::newest_bootstrap;
 use super::releases::{BoundRelease, repository};
 use super::unaccepted::Names;
 use super::view::View;
+use super::{newest_bootstrap, rivals};
 use crate::delivery::Baseline;
 use crate::discovery::{self, Range};
 use crate::object::ObjectName;
@@ -27,9 +27,10 @@ fn entry<'a>(view: &View<'_>, record: &'a Record, release: &CachedRelease) -> Op
     let running = || record.entries().iter().filter(|it| !it.is_dropped && !it.is_unbound);
     let is_defended = |entry: &InstalledRelease| {
         let bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
-        let mut rivals = bindings.filter_map(|binding| view.cache.releases.get(&binding.release));
-        rivals
-            .any(|it| it.priority >= release.priority && repository(view, &it.meta.name) == *entry.repository)
+        let mut others = bindings.filter_map(|binding| view.cache.releases.get(&binding.release));
+        others.any(|it| {
+            !rivals::outranks(view, release, it) && repository(view, &it.meta.name) == *entry.repository
+        })
     };
     running().find(|it| *it.repository == path).or_else(|| {
         let names = Names::of(view, release);
@@ -130,7 +131,9 @@ pub(super) fn objection(view: &View<'_>, bound: &BoundRelease, last: &InstalledR
     let is_leaving = is_undone || blame::is_withdrawn(own, name, running);
     let key = IndexKey::withdrawn(&release.meta.name.namespace, &last.name, name, version);
     let is_newest = |task: &Arc<CachedRenderTask>| {
-        newest_bootstrap(view.cache, &task.owner).is_some_and(|it| it.meta.uid == task.meta.uid)
+        // The task of another team could say anything.
+        [&view.name().namespace, &release.meta.name.namespace].contains(&&task.meta.name.namespace)
+            && newest_bootstrap(view.cache, &task.owner).is_some_and(|it| it.meta.uid == task.meta.uid)
     };
     let is_recorded = blame::is_withdrawn(&withdrawn_in(last, &release.meta.name), name, version)
         || view.cache.render_tasks.by(&key).any(is_newest);

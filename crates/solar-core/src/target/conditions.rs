@@ -51,7 +51,12 @@ pub(super) fn releases_rendered(
         .or_else(|| {
             listed(
                 reason::HELD_BACK,
-                names.into_iter().chain(messages(&[Cause::HeldBack, Cause::Contradicts])),
+                names.into_iter().chain(messages(&[
+                    Cause::HeldBack,
+                    Cause::Contradicts,
+                    Cause::OutsideLimits,
+                    Cause::CheckFailed,
+                ])),
             )
         })
         .or_else(|| unmatched(release_charts))
@@ -62,7 +67,7 @@ pub(super) fn releases_rendered(
             )
         })
         .or_else(|| pending(releases, release_charts))
-        .or_else(|| listed(reason::PENDING, messages(&[Cause::Waits])));
+        .or_else(|| listed(reason::PENDING, messages(&[Cause::Waits, Cause::Unchecked])));
     let condition = match fault {
         Some((reason, message)) => Wanted::no(reason::TYPE, reason, message),
         None => Wanted::yes(reason::TYPE, reason::ALL_RENDERED, "Every accepted release has its chart"),

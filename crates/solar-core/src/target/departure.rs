@@ -11,14 +11,15 @@ use super::limit::{self, Verdict};
 use super::outcome::{Bound, Outcome, Stages};
 use super::plan::Missing;
 use super::releases::{BoundRelease, repository};
-use super::removal;
 use super::unaccepted::Standing;
 use super::view::{Timers, View};
+use super::{removal, rivals};
 use crate::condition::{self, Status};
 use crate::object::ObjectName;
 use crate::profile::{self, CachedProfile};
+use crate::reference_grant::limits;
 use crate::render_task::InstalledRelease;
-use crate::{resolver, retry};
+use crate::retry;
 
 /// A removal waits at most this many removal delays for later ones, with which it would share a chart.
 const MAX_DELAYS: u32 = 5;
@@ -247,7 +248,12 @@ pub(super) fn plan<'a>(
     let mut all: Vec<_> = present.map(|entry| Departure::of(view, stages, entry)).collect();
     for it in &mut all {
         // A bound Release with this unique name serves the dependents.
-        let dependent = dependents.get(&*it.entry.name).filter(|_| !taken.contains(&*it.entry.name));
+        let dependents = dependents.get(&*it.entry.name).filter(|_| !taken.contains(&*it.entry.name));
+        // A Release with limits keeps no workload of another namespace.
+        let dependent = dependents.into_iter().flatten().rfind(|dependent| {
+            dependent.namespace == it.release.namespace
+                || !limits::is_limited(view.cache, &dependent.namespace, &view.name().namespace)
+        });
         let is_delivered =
             |winner: &&ObjectName| bound.iter().any(|it| it.release == *winner && !it.is_held());
         it.obstacle = if let Some(dependent) = dependent {
@@ -279,15 +285,15 @@ pub(super) fn plan<'a>(
     Departures { all, needs_unwatched }
 }
 
-/// Returns a Release for each unique name on which the `bound` Releases depend, by their specs or by the entries they keep.
-fn dependents<'a>(bound: &[Bound<'a>]) -> BTreeMap<String, &'a ObjectName> {
-    let mut dependents = BTreeMap::new();
+/// Returns the dependents of each unique name on which the `bound` Releases depend, by their specs or by the entries they keep.
+fn dependents<'a>(bound: &[Bound<'a>]) -> BTreeMap<String, Vec<&'a ObjectName>> {
+    let mut dependents: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for it in bound {
         let wanted = it.accepted.iter().flat_map(|it| &it.release.content.settings().depends_on);
         let kept =
             it.last.filter(|_| it.is_held() || it.accepted.is_none()).map(|last| last.entry().depends_on);
         let names = wanted.map(|dependency| dependency.name.clone()).chain(kept.into_iter().flatten());
-        dependents.extend(names.map(|name| (name, it.release)));
+        names.for_each(|name| dependents.entry(name).or_default().push(it.release));
     }
     dependents
 }
@@ -418,7 +424,7 @@ pub(super) fn exclude_rivals(view: &View<'_>, bound: &mut [Bound<'_>], departure
     for it in bound.iter_mut().filter(|it| it.last.is_none() && !it.is_held()) {
         let Some(new) = it.accepted else { continue };
         let rival = staying.iter().find(|(_, release, cause)| match release {
-            Some(release) => resolver::conflict(&new.release, release).is_some(),
+            Some(release) => rivals::exclude_each_other(view, &new.release, release),
             // Its labels are gone with it. A binding that was there before may have been filtered because of them.
             None => *cause == Some(Cause::Delay) && is_old(view, new.binding.created),
         });

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use solar_api as api;
 
 use crate::condition::{MAX_NOTE, fit_text};
+use crate::delivery::State;
 use crate::object::ObjectName;
 
 /// The number of held Releases whose messages the status has room for.
@@ -29,6 +30,12 @@ pub(super) enum Cause {
     HeldBack,
     /// It contradicts other Releases, or the Target.
     Contradicts,
+    /// No ReferenceGrant has limits that allow it.
+    OutsideLimits,
+    /// A check of its ReferenceGrant has no result.
+    Unchecked,
+    /// Such a check has failed.
+    CheckFailed,
     /// Its registry has no RegistryBinding, or contradicting ones.
     NoPullSettings,
     /// Its values or settings yield no chart.
@@ -68,12 +75,16 @@ pub enum HoldReason {
     Faulty,
     /// Something else is wrong.
     Blocked,
+    /// A check of its ReferenceGrant has failed.
+    CheckFailed,
     /// More Targets would uninstall it than `maxUninstalls` allows.
     TooManyUninstalls,
     /// This Target object has never seen it bound.
     UnbindingNotSeen,
     /// A binding that cannot be followed may be meant for it.
     MaybeBound,
+    /// A check of its ReferenceGrant has no result.
+    AwaitingCheck,
     /// It waits for another Release.
     Waiting,
     /// It is unbound, and the removal delay is not over.
@@ -86,27 +97,34 @@ pub enum HoldReason {
 
 impl HoldReason {
     /// All reasons, the most urgent first.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 11] = [
         Self::Faulty,
         Self::Blocked,
+        Self::CheckFailed,
         Self::TooManyUninstalls,
         Self::UnbindingNotSeen,
         Self::MaybeBound,
+        Self::AwaitingCheck,
         Self::Waiting,
         Self::RemovalDelay,
         Self::NotAccepted,
         Self::Leaving,
     ];
 
+    /// The reasons that a RolloutCheck ends.
+    pub const OF_CHECKS: [Self; 2] = [Self::CheckFailed, Self::AwaitingCheck];
+
     /// Returns the word in the status.
     pub fn as_str(self) -> &'static str {
-        use api::conditions::removing;
+        use api::conditions::{deliverable, removing};
         match self {
             Self::Faulty => "Faulty",
             Self::Blocked => "Blocked",
             Self::TooManyUninstalls => removing::TOO_MANY_UNINSTALLS,
             Self::UnbindingNotSeen => removing::UNBINDING_NOT_SEEN,
             Self::MaybeBound => removing::MAYBE_BOUND,
+            Self::CheckFailed => deliverable::CHECK_FAILED,
+            Self::AwaitingCheck => deliverable::AWAITING_CHECK,
             Self::Waiting => "Waiting",
             Self::RemovalDelay => "RemovalDelay",
             Self::NotAccepted => "NotAccepted",
@@ -132,6 +150,7 @@ impl Cause {
             Self::NoLongerAccepted
             | Self::Missing
             | Self::Contradicts
+            | Self::OutsideLimits
             | Self::NoPullSettings
             | Self::NotPushed
             | Self::NoValue
@@ -139,6 +158,8 @@ impl Cause {
             Self::Waits | Self::Succeeds | Self::Needed | Self::NoDependency | Self::Replaced => {
                 HoldReason::Waiting
             }
+            Self::Unchecked => HoldReason::AwaitingCheck,
+            Self::CheckFailed => HoldReason::CheckFailed,
             Self::NotAccepted => HoldReason::NotAccepted,
             Self::MaybeBound | Self::StillBound => HoldReason::MaybeBound,
             Self::UnbindingNotSeen => HoldReason::UnbindingNotSeen,
@@ -171,6 +192,16 @@ pub(super) fn to_status(holds: &[Held]) -> Vec<api::HeldRelease> {
         identity: held.identity.as_deref().map(str::to_owned),
     };
     holds.into_iter().enumerate().map(item).collect()
+}
+
+/// Returns the state of the delivery that an item in the status stands for.
+pub(super) fn state_of(held: &api::HeldRelease) -> State {
+    let message = message_of(held).into();
+    match HoldReason::of(held) {
+        HoldReason::Faulty => State::Blocked(message),
+        HoldReason::Blocked | HoldReason::CheckFailed => State::Stopped(message),
+        _ => State::Waiting(message),
+    }
 }
 
 /// Returns the message of an item in the status, or else its reason.

@@ -115,18 +115,16 @@ impl<'a> Comparison<'a> {
     pub(super) fn deliveries(&self, status: &api::TargetStatus) -> Vec<Delivery> {
         let (view, conditions) = (&self.view, &status.conditions);
         let standstill = self.standstill(status);
-        let held: BTreeMap<&str, _> = status.held.iter().map(|it| (&*it.release, it)).collect();
+        // The most urgent item counts. A past removal does not hold a Release that is accepted again.
+        let is_past = |held: &&api::HeldRelease| {
+            HoldReason::of(held) == HoldReason::Leaving
+                && self.releases.accepted.iter().any(|it| it.release.meta.name.to_string() == held.release)
+        };
+        let held: BTreeMap<&str, _> =
+            status.held.iter().rev().filter(|it| !is_past(it)).map(|it| (&*it.release, it)).collect();
         let standstill_of = |release: &ObjectName| {
             let own = (!held.is_empty() && !view.target.suspended).then(|| held.get(&*release.to_string()));
-            let own = own.flatten().map(|held| {
-                let message = held::message_of(held).into();
-                match HoldReason::of(held) {
-                    HoldReason::Faulty => State::Blocked(message),
-                    HoldReason::Blocked => State::Stopped(message),
-                    _ => State::Waiting(message),
-                }
-            });
-            own.or_else(|| standstill.clone())
+            own.flatten().map(|it| held::state_of(it)).or_else(|| standstill.clone())
         };
         let mut open = [TYPE, ready::TYPE].into_iter().filter_map(|it| condition::find(conditions, it));
         let since = open.find(|it| it.status != Status::True.as_str()).map(|it| it.last_transition_time.0);
@@ -146,7 +144,14 @@ impl<'a> Comparison<'a> {
             let (name, content) = (&bound.release.meta.name, bound.release.content.id(&bound.version));
             let standstill = standstill_of(name);
             let facts = self.facts(bound, standstill.as_ref());
-            let delivery = delivery(name, Some(content.into()), State::of(facts));
+            let state = match (State::of(facts), facts.chart.and_then(|it| self.withheld(bound, it))) {
+                (State::Failed(why), Some(withheld)) => State::Failed(format!("{withheld}{why}").into()),
+                (State::Obstructed(why), Some(withheld)) => {
+                    State::Obstructed(format!("{withheld}{why}").into())
+                }
+                (state, _) => state,
+            };
+            let delivery = delivery(name, Some(content.into()), state);
             deliveries.insert(name, Delivery { seen: Seen::of(facts), ..delivery });
         }
         let answers: BTreeMap<_, _> =
@@ -155,7 +160,9 @@ impl<'a> Comparison<'a> {
             let state = match &it.standing {
                 Standing::Awaited => State::Rendering,
                 Standing::NotReached(why) => State::Waiting(why.as_str().into()),
-                Standing::Held(Cause::Missing, why) => State::Stopped(why.as_str().into()),
+                Standing::Held(Cause::Missing | Cause::OutsideLimits, why) => {
+                    State::Stopped(why.as_str().into())
+                }
                 // A typo that makes Targets refuse the Release must not empty their stages.
                 _ if self.planned.contains(&*it.repository) => {
                     standstill_of(&it.release).unwrap_or(State::Rendering)
@@ -169,6 +176,15 @@ impl<'a> Comparison<'a> {
             deliveries.entry(&binding.release).or_insert_with(|| delivery(&binding.release, None, refused()));
         }
         deliveries.into_values().collect()
+    }
+
+    /// Returns a sentence to precede the problem of `chart`, if the cause may be a pull Secret that `bound` does not get.
+    fn withheld(&self, bound: &BoundRelease, chart: &Chart) -> Option<String> {
+        let mut addresses =
+            bound.version.repositories.keys().filter(|_| chart.state == ChartState::FetchFailed);
+        addresses
+            .find_map(|it| self.releases.secrets_for(bound).withheld_for(it))
+            .map(|why| format!("{why}. "))
     }
 
     /// Returns when to look again without an event: whether reports can be read, or an unhealthy release has failed.
@@ -208,7 +224,12 @@ impl<'a> Comparison<'a> {
         for chart in evidence.report.releases.iter().filter(|chart| chart.state.is_problem()) {
             match accepted.get(&*chart.name).map(|bound| &bound.release.meta.name) {
                 Some(name) if evidence.of_chart(chart, self.pushed.get(name).copied()).is_problem() => {
-                    current.push(chart.describe_problem(&format!("Release {name}")));
+                    let withheld = accepted.get(&*chart.name).and_then(|bound| self.withheld(bound, chart));
+                    current.push(format!(
+                        "{}{}",
+                        withheld.unwrap_or_default(),
+                        chart.describe_problem(&format!("Release {name}"))
+                    ));
                 }
                 Some(name) => {
                     earlier.push(chart.describe_problem(&format!("An earlier chart of Release {name}")));

@@ -13,7 +13,7 @@ use crate::share::Share;
 use crate::table::IndexKey;
 
 /// The reasons for which a Target counts as about to lose a workload.
-const LEAVING: [HoldReason; 3] =
+pub(super) const LEAVING: [HoldReason; 3] =
     [HoldReason::RemovalDelay, HoldReason::Leaving, HoldReason::TooManyUninstalls];
 
 /// Whether one more Target may uninstall a workload.
@@ -56,7 +56,8 @@ pub(super) fn verdict(view: &View<'_>, release: &ObjectName, entry: &InstalledRe
     };
     let cache = view.cache;
     let is_leaving = |target: &ObjectName| {
-        cache.targets.get(target).and_then(|it| it.hold_of(release)).is_some_and(|it| LEAVING.contains(&it))
+        let mut holds = cache.targets.get(target).into_iter().flat_map(|it| &it.holds);
+        holds.any(|(name, reason)| name == release && LEAVING.contains(reason))
     };
     let keys = LEAVING.map(|reason| IndexKey::holds(reason, release));
     let (recorded, now) = (entry.release(), view.now.as_second());

@@ -66,6 +66,7 @@ mod registry;
 mod release_charts;
 mod releases;
 mod removal;
+mod rivals;
 mod signing;
 mod state;
 mod status;
@@ -91,7 +92,7 @@ pub use held::{HoldReason, message_of};
 pub use history::{EarlierCharts, HistoryLookUp};
 pub use installation::{Installation, Known};
 pub(crate) use owned::newest_bootstrap;
-pub use partial::partial_deliveries;
+pub use partial::{partial_deliveries, refusal};
 pub use plan::{
     AssignedVersion, BindAnswer, BindRequest, Missing, NewBootstrapTask, NewReleaseTask, Question,
     RefusedTask, TargetMemory, TargetOptions, TargetPlan, TargetStep,

@@ -177,9 +177,6 @@ fn holds(
     // After a rebuild or a restore, no task shows the other Targets the records of the last chart.
     let inherited = stages.record.removed().iter().filter(|_| !stages.record.is_own).filter_map(|it| {
         let release = it.release().filter(|_| it.counts_at(view.now.as_second()))?;
-        if bound.iter().any(|other| *other.release == release) {
-            return None;
-        }
         let message = format!("Release {release} was removed within the last hour");
         timers.wake_after(retry::LONGEST);
         Some(Held { release, cause: Cause::Leaving, message, identity: Some(it.identity().into()) })
@@ -194,7 +191,8 @@ fn holds(
     let of_departures = departures.iter().filter_map(|it| it.held(view));
     let mut holds: Vec<Held> = of_bound.chain(displaced).chain(of_departures).chain(unpushed).collect();
     for held in inherited {
-        if !holds.iter().any(|other| other.release == held.release) {
+        // The removal also counts if the Release is bound again, and held for another reason.
+        if !holds.iter().any(|it| it.release == held.release && limit::LEAVING.contains(&it.cause.reason())) {
             holds.push(held);
         }
     }

@@ -18,7 +18,7 @@ use super::view::{Timers, View};
 use super::workloads::Workloads;
 use crate::object::ObjectName;
 use crate::render_task::InstalledRelease;
-use crate::rollout;
+use crate::{rollout, rollout_check};
 
 /// What the next chart does with a bound Release.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,6 +86,26 @@ impl Bound<'_> {
             .is_some_and(|(state, id)| id != state.stable && rollout::was_stable(state, id));
         other.is_some_and(|other| rollout::is_on_its_way(other, dependency.revision()))
             && !(has_revision || goes_back || self.is_undone(view) || self.is_unchanged(view))
+    }
+
+    /// Returns the hold for a new entry that lacks a check of its ReferenceGrant. The Target decides that by itself, because
+    /// a team may write the status and the annotations of its Release.
+    fn unchecked(&self, view: &View<'_>) -> Option<Outcome> {
+        let bound = self
+            .accepted
+            .filter(|_| matches!(self.outcome, Outcome::Deliver(_)) && !view.memory.is_preview)?;
+        let grant = bound.grant.as_ref()?;
+        let revision = bound.release.content.id(&bound.version);
+        let last = self.last.filter(|last| !last.is_dropped && last.release() == *self.release);
+        let has_it = last.is_some_and(|last| {
+            let has_revision = last.revision.as_ref().is_some_and(|it| rollout::id_in(&it.name) == revision);
+            has_revision || self.is_unchanged(view)
+        });
+        let needed =
+            rollout_check::of_target(&bound.release, &revision, grant, view.target).filter(|_| !has_it);
+        let open = rollout_check::first_open(view.cache, self.release, needed)?;
+        let cause = if open.has_failed() { Cause::CheckFailed } else { Cause::Unchecked };
+        Some(Outcome::Hold(cause, format!("Revision {revision} of Release {} {open}", self.release)))
     }
 
     /// Returns whether its new entry would give the workload nothing new.
@@ -200,7 +220,8 @@ pub(super) fn each<'a>(
         let probation = baseline::probation(view, record, bound).filter(|_| is_new);
         let outcome = probation.inspect(|left| timers.wake_after(*left)).map_or(outcome, |_| Outcome::Await);
         let (name, accepted) = (Some(bound.unique_name()), Some(bound));
-        all.push(Bound { release, name, last, accepted, unaccepted: None, chart, values, outcome });
+        let bound = Bound { release, name, last, accepted, unaccepted: None, chart, values, outcome };
+        all.push(Bound { outcome: bound.unchecked(view).unwrap_or_else(|| bound.outcome.clone()), ..bound });
     }
     let first = all.len();
     for it in &releases.unaccepted {

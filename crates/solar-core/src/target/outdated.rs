@@ -66,8 +66,10 @@ pub(super) fn plan(
     let mut stale = Outdated::default();
     for entry in next.carried.iter().filter_map(|name| next.entries.get(name)) {
         let (_, repository) = host::split_repository(&entry.repository);
-        let key = IndexKey::tag(&view.name().namespace, &layout::chart_path(&repository), &entry.tag);
-        for artifact in view.cache.render_artifacts.by(&key) {
+        let key = IndexKey::tag(&layout::chart_path(&repository), &entry.tag);
+        for artifact in
+            view.cache.render_artifacts.by(&key).filter(|it| it.meta.name.namespace == view.name().namespace)
+        {
             wanted.artifacts.insert(artifact.meta.name.clone());
             // Its task knows its pull secrets, and pushes a lost chart again. A Release with `Keep` that is being deleted
             // waits for the task, until the entry says `Keep`, too.

@@ -1,42 +1,91 @@
 //! The deliveries of a Target for a reader who does not see all that the controller sees.
 //!
-//! Without the Registry, a grant or a RegistryBinding, the decision cannot find the Target's charts. The statuses then say
-//! what is pushed. Whether that is installed is decided as always.
+//! Such a reader cannot repeat the controller's decision, because a hidden object would count as missing. The statuses say
+//! what the controller has decided, and the bootstrap task what it has pushed. Whether that is installed is decided as always.
+
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use solar_api::conditions::bootstrap_ready;
+use solar_api::conditions::{accepted, bootstrap_ready, ready, target_resolved};
 
 use super::cached::CachedTarget;
-use super::decide::deliveries;
+use super::held::{self, HoldReason};
 use super::installed::push_time;
 use crate::cache::Cache;
-use crate::condition;
-use crate::delivery::{Delivery, Evidence, Facts, Pushed, Seen, State};
+use crate::condition::{self, Status};
+use crate::delivery::{Baseline, Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
 use crate::hash::PayloadHash;
 use crate::layout;
 use crate::release::CachedRelease;
+use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::CachedRenderTask;
 use crate::rollout::id_in;
-use crate::table::IndexKey;
-use crate::target_report::last_observation;
+use crate::table::{CachedObject as _, IndexKey};
+use crate::target_report::{last_observation, standing};
 
-/// Like [`deliveries`], for a cache that may lack objects. The last bootstrap chart counts as current if the status says
-/// so, except for the Releases that it holds.
+/// Returns a delivery for each visible binding of `target`. If the reader may not see which content the Target has, the
+/// delivery has none, and is `Rendered`.
 pub fn partial_deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) -> Vec<Delivery> {
-    let (mut found, status) = (deliveries(cache, target, now), target.status.get());
+    let (name, status) = (&target.meta.name, target.status.get());
+    let report = cache.reports.get(name);
+    let contact = report
+        .map_or(Contact::None, |it| standing(it, target, now).map_or_else(Contact::Lost, |_| Contact::Live));
     let is_ready = status.observed_generation >= target.meta.generation
         && condition::is_true(&status.conditions, bootstrap_ready::TYPE);
-    let mut tasks = cache.render_tasks.by(&IndexKey::Owner(target.meta.name.clone()));
-    let Some(bootstrap) = tasks.find(|it| is_ready && Some(it.coordinates.chart_url()) == status.chart_url)
-    else {
-        return found;
-    };
-    for delivery in found.iter_mut().filter(|it| !it.is_pushed && target.hold_of(&it.release).is_none()) {
-        if let Some(pushed) = as_pushed(cache, target, bootstrap, delivery, now) {
-            *delivery = pushed;
+    let mut tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone()));
+    let bootstrap = tasks.find(|it| Some(it.coordinates.chart_url()) == status.chart_url);
+    let problem = condition::find(&status.conditions, ready::TYPE).filter(|it| {
+        it.status == Status::False.as_str()
+            && !ready::HARMLESS.contains(&&*it.reason)
+            && status.held.is_empty()
+    });
+
+    let mut found = BTreeMap::new();
+    for binding in cache.release_bindings.by(&IndexKey::Target(name.clone())) {
+        let release = &binding.release;
+        let held = status.held.iter().find(|it| it.release == release.to_string());
+        let held =
+            held.filter(|it| !matches!(HoldReason::of(it), HoldReason::NotAccepted | HoldReason::Leaving));
+        let delivery = Delivery {
+            release: release.clone(),
+            content: None,
+            state: State::Rendering,
+            is_pushed: false,
+            since: None,
+            contact,
+            seen: Seen::default(),
+            report: report.map(|it| it.version),
+            baseline: Baseline::default(),
+        };
+        let delivery = if let Some(state) =
+            held.map(held::state_of).or_else(|| Some(State::Refused(refusal(binding)?.into())))
+        {
+            Delivery { state, ..delivery }
+        } else if let Some(pushed) = bootstrap.and_then(|it| as_pushed(cache, target, it, &delivery, now)) {
+            pushed
+        } else {
+            let state = match problem {
+                _ if target.suspended => State::Suspended,
+                Some(problem) if !is_ready => State::Stopped(problem.message.as_str().into()),
+                _ if is_ready && bootstrap.is_none() => State::Rendered,
+                _ => State::Rendering,
+            };
+            Delivery { state, ..delivery }
+        };
+        // Of two bindings for one Release, the Target refuses one.
+        if found.get(release).is_none_or(|it: &Delivery| matches!(it.state, State::Refused(_))) {
+            found.insert(release, delivery);
         }
     }
-    found
+    found.into_values().collect()
+}
+
+/// Returns why the Target does not accept `binding`, as its status says.
+pub fn refusal(binding: &CachedReleaseBinding) -> Option<String> {
+    let conditions = binding.conditions();
+    let mut verdicts =
+        [target_resolved::TYPE, accepted::TYPE].into_iter().filter_map(|it| condition::find(&conditions, it));
+    verdicts.find(|it| it.status == Status::False.as_str()).map(|it| it.message.clone())
 }
 
 /// Returns the delivery of the content that `bootstrap` has, if that content is known.

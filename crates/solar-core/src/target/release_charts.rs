@@ -85,7 +85,8 @@ impl ReleaseCharts {
 
     /// Returns the charts that were begun since the last bootstrap chart. A Release that is held begins again.
     pub(super) fn begun(&self, view: &View<'_>, holds: &[Held]) -> Begun {
-        let held: BTreeSet<_> = holds.iter().map(|held| &held.release).collect();
+        let held: BTreeSet<_> =
+            holds.iter().filter(|it| it.cause != Cause::Leaving).map(|held| &held.release).collect();
         let mut begun = Begun::default();
         for ReleaseChart { bound, assigned, state, .. } in &self.charts {
             let (release, content) = (&bound.release.meta.name, state.chart.content);
@@ -174,8 +175,8 @@ impl ReleaseChart {
             drops_secret: self.drops_secret,
             component: self.assigned.component.clone(),
             settings: Box::new(
-                self.assigned
-                    .complete(release.content.settings())
+                self.bound
+                    .amended_settings(&self.assigned)
                     .unwrap_or_else(|| release.content.settings().clone()),
             ),
             chart: chart_config(
@@ -196,7 +197,12 @@ fn entry(view: &View<'_>, bound: &BoundRelease, assigned: &Assigned) -> String {
     let rules = taken.map(|it| PayloadHash::of(&(it.rules, it.lists)).to_hex()).unwrap_or_default();
     let revision = bound.revision.as_ref().map_or("", |it| &it.meta.name.name);
     let settings = bound.release.content.settings.as_ref().map(|it| it.hash.to_hex()).unwrap_or_default();
-    format!("{}{rules}{revision}{settings}", assigned.identity)
+    // A check is only about the current content, and a new account counts at once.
+    let limited = bound
+        .grant
+        .as_ref()
+        .map(|it| format!("{}{}", bound.release.content.id(&bound.version), it.meta.generation));
+    format!("{}{rules}{revision}{settings}{}", assigned.identity, limited.unwrap_or_default())
 }
 
 /// Returns the content of Chart.yaml. It may only contain what determines the tag.
@@ -223,9 +229,8 @@ pub(super) fn plan(
     for task in &owned.tasks {
         tasks.entry(task.coordinates.chart_path()).or_default().push(task);
     }
-    let secrets = &releases.secrets;
     for (bound, assigned) in &workloads.assigned {
-        let release = &bound.release.meta.name;
+        let (release, secrets) = (&bound.release.meta.name, releases.secrets_for(bound));
         let repository = layout::release_repository(&view.name().namespace, release);
         let last = tasks.get(&*repository).map(Vec::as_slice).unwrap_or_default();
         if let Some(why) = unknown_pull_settings(bound, secrets, last) {
@@ -273,11 +278,14 @@ fn unknown_pull_settings(
     if let Some(conflict) = addresses().find_map(|address| secrets.conflict_for(address)) {
         return Some((Cause::NoPullSettings, conflict.to_string()));
     }
-    // The missing Registry may be the one for this host, unless the workload has always done without.
-    let needs_secret = |address: &str| {
-        last.is_empty()
-            || last.iter().flat_map(|task| task.pull_secrets.iter()).any(|(it, _)| is_within(address, it))
+    let had_secret = |address: &str| {
+        last.iter().flat_map(|task| task.pull_secrets.iter()).any(|(it, _)| is_within(address, it))
     };
+    if let Some(why) = addresses().filter(|it| had_secret(it)).find_map(|it| secrets.withheld_for(it)) {
+        return Some((Cause::OutsideLimits, why.to_owned()));
+    }
+    // The missing Registry may be the one for this host, unless the workload has always done without.
+    let needs_secret = |address: &str| last.is_empty() || had_secret(address);
     let missing = secrets.missing.first()?;
     let is_unknown = addresses().any(|address| secrets.of(address).is_none() && needs_secret(address));
     is_unknown.then(|| (Cause::Missing, missing.to_string()))
@@ -296,7 +304,7 @@ fn release_chart(
     releases: &Releases,
 ) -> ReleaseChart {
     let secrets: BTreeMap<Box<str>, Option<PullAccess>> = (bound.version.repositories.keys())
-        .map(|address| (address.clone(), releases.secrets.of(address).cloned().flatten()))
+        .map(|address| (address.clone(), releases.secrets_for(bound).of(address).cloned().flatten()))
         .collect();
     let (values, fault) = bound.release.content.values_for(&view.target.labels);
     let content = ReleaseContent {
@@ -306,7 +314,7 @@ fn release_chart(
         entrypoint: &bound.version.entrypoint,
         values,
         target_namespace: &bound.release.content.target_namespace,
-        settings: (assigned.complete(bound.release.content.settings()).map(|it| PayloadHash::of(&it)))
+        settings: (bound.amended_settings(assigned).map(|it| PayloadHash::of(&it)))
             .or_else(|| bound.release.content.settings.as_ref().map(|it| it.hash)),
         pull_secrets: &secrets,
     };

@@ -3,15 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use solar_api::WorkloadSettings;
 use solar_api::conditions::{accepted, releases_resolved as reason};
 use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
 
 use super::acceptance::Acceptance;
-use super::baseline;
+use super::identities::Assigned;
 use super::installation::Record;
 use super::owned::Owned;
 use super::unaccepted::{self, Lack, Standing, Unaccepted};
 use super::view::View;
+use super::{baseline, rivals};
 use crate::component_version::CachedComponentVersion;
 use crate::condition::Wanted;
 use crate::delivery::Baseline;
@@ -19,6 +21,7 @@ use crate::grant;
 use crate::layout;
 use crate::object::ObjectName;
 use crate::pull_secret::{self, PullSecrets};
+use crate::reference_grant::{CachedGrant, limits};
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::resolver::{self, Candidate, FilterReason, Filtered};
@@ -33,9 +36,21 @@ pub(super) struct BoundRelease {
     pub(super) version: Arc<CachedComponentVersion>,
     /// The ReleaseRevision from which both come, if the Release has a rollout.
     pub(super) revision: Option<Arc<CachedRevision>>,
+    /// The ReferenceGrant whose limits it keeps, if it has any.
+    pub(super) grant: Option<Arc<CachedGrant>>,
 }
 
 impl BoundRelease {
+    /// Returns the settings for its chart, or `None` if they are those of the Release.
+    pub(super) fn amended_settings(&self, assigned: &Assigned) -> Option<WorkloadSettings> {
+        let stated = self.release.content.settings();
+        let named = assigned.complete(stated);
+        let Some(account) = self.grant.as_ref().and_then(|grant| grant.account()) else { return named };
+        let mut settings = named.unwrap_or_else(|| stated.clone());
+        settings.helm.service_account_name = Some(account.to_owned());
+        Some(settings)
+    }
+
     /// Returns the unique name, which no two installed releases may share.
     pub(super) fn unique_name(&self) -> &str {
         let given = self.release.unique_name.as_deref().filter(|name| !name.is_empty());
@@ -57,6 +72,8 @@ pub(super) struct Releases {
     pub(super) unaccepted: Vec<Unaccepted>,
     /// Pull secrets by host.
     pub(super) secrets: PullSecrets,
+    /// The same for each namespace with limits.
+    secrets_of_teams: BTreeMap<Arc<str>, PullSecrets>,
     /// The `Accepted` condition for each visible binding.
     pub(super) acceptances: Vec<Acceptance>,
     /// What Releases with stages have to learn from the workloads that they continue.
@@ -64,6 +81,11 @@ pub(super) struct Releases {
 }
 
 impl Releases {
+    /// Returns the pull secrets for the chart of `bound`.
+    pub(super) fn secrets_for(&self, bound: &BoundRelease) -> &PullSecrets {
+        self.secrets_of_teams.get(&bound.release.meta.name.namespace).unwrap_or(&self.secrets)
+    }
+
     pub(super) fn all_filtered(&self) -> bool {
         self.bindings > 0 && self.filtered.len() == self.bindings
     }
@@ -125,12 +147,11 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
     let unaccepted = unaccepted::collect(view, owned, record, &accepted, rest);
     filtered.retain(|filtered| !lacking.iter().any(|(binding, _)| binding.meta.name == filtered.binding));
     let unknown = lacking.iter().filter(|(binding, lack)| !lack.is_awaited(view, &binding.release));
-    let unknown = unknown.map(|(binding, lack)| {
-        Acceptance::new(
-            binding,
-            Wanted::unknown(accepted::TYPE, accepted::MISSING_DEPENDENCIES, lack.sentence()),
-        )
-    });
+    let unknown = unknown.map(|(binding, lack)| Acceptance::new(binding, lack.acceptance()));
+    let limited = accepted.iter().filter(|it| it.grant.is_some());
+    let teams: BTreeSet<_> = limited.map(|it| it.release.meta.name.namespace.clone()).collect();
+    let secrets_of =
+        |team: Arc<str>| (team.clone(), pull_secret::resolve_for(view.cache, view.name(), Some(&team)));
     Releases {
         bindings: visible.len(),
         acceptances: unknown.chain(acceptances_of(view, &bound, &filtered)).collect(),
@@ -139,6 +160,7 @@ pub(super) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releas
         unaccepted,
         baselines,
         secrets: pull_secret::resolve(view.cache, view.name()),
+        secrets_of_teams: teams.into_iter().map(secrets_of).collect(),
     }
 }
 
@@ -203,15 +225,23 @@ fn look_up(
     if !grant::allowed(view.cache, "Release", &name.namespace, "ComponentVersion", &wanted.namespace) {
         return Err(missing("is not granted by a ReferenceGrant in its namespace"));
     }
-    if let Some(version) = revision.as_ref().map(|revision| revision.version.clone()) {
-        return Ok(BoundRelease { binding: binding.clone(), release, version, revision });
+    let version = if let Some(revision) = &revision {
+        revision.version.clone()
+    } else {
+        readable("ComponentVersion", wanted)?;
+        let version = view.cache.component_versions.get(wanted).ok_or_else(|| missing("does not exist"))?;
+        if !version.meta.can_be_depended_on(COMPONENT_VERSION_REF_FINALIZER) {
+            return Err(missing("is being deleted"));
+        }
+        version.clone()
+    };
+    let grant = limits::permit(view.cache, &binding.release, &release.content, &view.name().namespace);
+    let grant = grant.map_err(Lack::Permission)?.cloned();
+    let bound = BoundRelease { binding: binding.clone(), version, release, revision, grant };
+    match bound.grant.as_ref().and_then(|_| rivals::trespass(view, record, &bound)) {
+        Some(why) => Err(Lack::Room(why)),
+        None => Ok(bound),
     }
-    readable("ComponentVersion", wanted)?;
-    let version = view.cache.component_versions.get(wanted).ok_or_else(|| missing("does not exist"))?;
-    if !version.meta.can_be_depended_on(COMPONENT_VERSION_REF_FINALIZER) {
-        return Err(missing("is being deleted"));
-    }
-    Ok(BoundRelease { binding: binding.clone(), version: version.clone(), release, revision })
 }
 
 /// Returns the revision of `release` for this Target, or what is missing.
@@ -271,6 +301,7 @@ fn resolve(
             unique_name: bound.unique_name(),
             is_running,
             created: bound.binding.created,
+            is_limited: bound.grant.is_some(),
         }
     });
     let running = lacking.iter().filter_map(|(binding, _)| {
@@ -281,6 +312,7 @@ fn resolve(
             unique_name: &record.entries().iter().find(|it| *it.repository == path && !it.is_dropped)?.name,
             is_running: true,
             created: binding.created,
+            is_limited: limits::is_limited(view.cache, &binding.release.namespace, &view.name().namespace),
         })
     });
     let resolution = resolver::resolve(candidates.chain(running));

@@ -3,18 +3,22 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use solar_api::conditions::accepted;
+
 use super::held::Cause;
 use super::installation::Record;
 use super::owned::Owned;
 use super::releases::{BoundRelease, repository};
+use super::rivals;
 use super::view::View;
+use crate::condition::Wanted;
 use crate::grant;
 use crate::identity::Identity;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
 use crate::release_binding::CachedReleaseBinding;
 use crate::render_task::InstalledRelease;
-use crate::resolver::{self, FilterReason, Filtered};
+use crate::resolver::{FilterReason, Filtered};
 
 /// What a binding lacks, in one sentence.
 pub(super) enum Lack {
@@ -24,12 +28,27 @@ pub(super) enum Lack {
     Decision(String),
     /// Its batch in a staged first installation.
     Stage(String),
+    /// A grant whose limits allow it.
+    Permission(String),
+    /// It has limits, and a workload of another namespace is in its way.
+    Room(String),
 }
 
 impl Lack {
     pub(super) fn sentence(&self) -> &str {
-        let (Self::Object(sentence) | Self::Decision(sentence) | Self::Stage(sentence)) = self;
-        sentence
+        let (Self::Object(it) | Self::Decision(it) | Self::Stage(it) | Self::Permission(it) | Self::Room(it)) =
+            self;
+        it
+    }
+
+    /// Returns the condition `Accepted` of its binding.
+    pub(super) fn acceptance(&self) -> Wanted {
+        match self {
+            Self::Permission(why) | Self::Room(why) => {
+                Wanted::no(accepted::TYPE, accepted::OUTSIDE_LIMITS, why)
+            }
+            _ => Wanted::unknown(accepted::TYPE, accepted::MISSING_DEPENDENCIES, self.sentence()),
+        }
     }
 
     /// Returns whether the next chart waits for it.
@@ -74,6 +93,8 @@ pub(super) struct Names {
     /// Whether the unique name is more than a guess from the address of a chart.
     pub(super) is_certain: bool,
     helm_release: Option<String>,
+    /// With limits, the only namespace whose workloads it may continue.
+    team: Option<Arc<str>>,
 }
 
 impl Names {
@@ -87,6 +108,7 @@ impl Names {
             unique_name: certain.or_else(|| Some(release.chart.as_ref()?.name())).map(str::to_owned),
             is_certain: certain.is_some(),
             helm_release: release.content.settings().helm.release_name.clone(),
+            team: rivals::is_limited(view, release).then(|| own.clone()),
         }
     }
 
@@ -94,8 +116,9 @@ impl Names {
     pub(super) fn claim(&self, entry: &InstalledRelease) -> bool {
         let has_helm_release =
             |name: &String| Identity::parse(&entry.identity).is_some_and(|it| it.release_name() == *name);
-        self.unique_name.as_deref() == Some(&*entry.name)
-            || self.helm_release.as_ref().is_some_and(has_helm_release)
+        let has_name = self.unique_name.as_deref() == Some(&*entry.name)
+            || self.helm_release.as_ref().is_some_and(has_helm_release);
+        has_name && self.team.as_ref().is_none_or(|team| *team == entry.release().namespace)
     }
 }
 
@@ -131,7 +154,10 @@ pub(super) fn collect(
             && pushed.is_some_and(|entries| !entries.iter().any(|it| *it.repository == path))
     };
     let accepted: BTreeSet<&ObjectName> = accepted.iter().map(|bound| &bound.release.meta.name).collect();
-    let priority = |release: &ObjectName| view.cache.releases.get(release).map(|release| release.priority);
+    let outranks = |one: &ObjectName, other: &ObjectName| {
+        let both = view.cache.releases.get(one).zip(view.cache.releases.get(other));
+        both.is_some_and(|(one, other)| rivals::outranks(view, one, other))
+    };
 
     let mut found: BTreeMap<&ObjectName, (&ObjectName, Standing)> = BTreeMap::new();
     for (binding, lack) in lacking {
@@ -140,6 +166,8 @@ pub(super) fn collect(
             _ if lack.is_awaited(view, &binding.release) => Standing::Awaited,
             Lack::Object(_) | Lack::Decision(_) => Standing::Held(Cause::Missing, sentence),
             Lack::Stage(_) => Standing::NotReached(sentence),
+            Lack::Room(_) if !is_installed(&binding.release) => Standing::Held(Cause::NotAccepted, sentence),
+            Lack::Permission(_) | Lack::Room(_) => Standing::Held(Cause::OutsideLimits, sentence),
         };
         found.entry(&binding.release).or_insert((&binding.meta.name, standing));
     }
@@ -149,7 +177,7 @@ pub(super) fn collect(
         // A rival that is filtered itself must not cost a running workload.
         let takes_part =
             |rival| accepted.contains(rival) || lacking.iter().any(|(it, _)| it.release == *rival);
-        let winner = rival.filter(|rival| priority(rival) > priority(release) || is_only_pending(release));
+        let winner = rival.filter(|rival| outranks(rival, release) || is_only_pending(release));
         let winner = winner.filter(|winner| !is_installed(release) || takes_part(*winner));
         match winner {
             // It is bound twice, and its other binding decides.
@@ -167,7 +195,7 @@ pub(super) fn collect(
         let Some(own) = view.cache.releases.get(release) else { continue };
         let mut others = accepted.iter().filter_map(|it| view.cache.releases.get(it));
         if let Some(winner) =
-            others.find(|it| it.priority > own.priority && resolver::conflict(it, own).is_some())
+            others.find(|it| rivals::exclude_each_other(view, it, own) && rivals::outranks(view, it, own))
         {
             *standing = Standing::GivesWay(winner.meta.name.clone());
         }

@@ -11,7 +11,7 @@ use crate::release::RELEASE;
 use crate::rollout::wake_for_report;
 use crate::table::IndexKey;
 use crate::target::TARGET;
-use crate::triggers::{Affected, Triggers, add};
+use crate::triggers::{Affected, Listing, Triggers, add};
 
 impl Triggers for CachedReport {
     const IS_OPTIONAL: bool = true;
@@ -38,8 +38,8 @@ impl Triggers for CachedReport {
     }
 
     /// A hidden report means a silent cluster. A missing report means a cluster without an agent.
-    fn set_forbidden(cache: &mut Cache, namespace: Option<&Arc<str>>, is_forbidden: bool) {
-        if is_forbidden {
+    fn set_listing(cache: &mut Cache, namespace: Option<&Arc<str>>, listing: Listing, _: &mut Affected) {
+        if listing == Listing::Forbidden {
             cache.forbidden_reports.insert(namespace.cloned());
         } else {
             cache.forbidden_reports.remove(&namespace.cloned());

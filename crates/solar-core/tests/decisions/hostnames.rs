@@ -70,10 +70,31 @@ fn tenants_with_similar_names_get_different_flat_names() {
 }
 
 #[test]
+fn a_grant_for_a_registry_only_reaches_the_charts_of_its_namespace() {
+    let registry = cached("r.example/charts", Nested);
+    for (repository, expected) in [
+        ("charts/bakery/bootstrap-one", true),
+        ("charts/bakery/garage/release-tyre", true),
+        ("earlier/bakery/bootstrap-one", true),
+        ("charts/bakery/by-hand", true),
+        ("charts/by-hand", false),
+        ("charts/bakery-2/by-hand", false),
+        ("charts/edge/bootstrap-one", false),
+        ("charts/edge_bootstrap-one_671ce761", false),
+        ("charts/edge/bakery/release-cake", false),
+        ("charts/bakery/edge/bootstrap-one", false),
+        ("charts/solar.components/garage/chart-tyre", false),
+    ] {
+        assert_eq!(registry.serves("bakery", repository), expected, "{repository}");
+    }
+}
+
+#[test]
 fn a_registry_serves_its_path_and_the_earlier_charts_of_the_namespace() {
     let registry = cached("r.example/team/charts", Nested);
     for (repository, expected) in [
-        ("team/charts/anything", true),
+        ("team/charts/edge/anything", true),
+        ("team/charts/anything", false),
         ("team/charts-2/anything", false),
         ("edge/anything", false),
         ("earlier/edge/bootstrap-one", true),

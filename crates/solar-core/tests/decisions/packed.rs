@@ -112,6 +112,9 @@ rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec
             effective_unique_name: a.clone(),
             chart: a.clone().map(|version| api::ChartStatus { version, ..Default::default() }),
             render_task_ref: b.clone(),
+            open_checks: a.iter().map(|name| api::CheckReference { name: name.clone(), ..Default::default() }).collect(),
+            checks: vec![api::CheckRecord { result: api::CheckResult::Passed, link: b.clone(), ..Default::default() }, api::CheckRecord::default()],
+            announced: b.iter().cloned().collect(),
         })?;
         comes_back(api::ComponentVersionStatus {
             observed_generation: Some(numbers.0),

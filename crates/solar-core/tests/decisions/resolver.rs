@@ -48,6 +48,7 @@ fn names(bound: &[Bound]) -> (Vec<String>, Vec<String>) {
             unique_name: &b.unique_name,
             is_running: b.is_running,
             created: b.created,
+            is_limited: false,
         })
         .collect();
     let forwards = resolve(candidates.iter().copied());

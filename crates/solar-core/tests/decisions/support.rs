@@ -126,7 +126,7 @@ pub fn grant(namespace: &str, name: &str, from: &[(&str, &str)], to: &[&str]) ->
         namespace: (*namespace).into(),
     });
     let to = to.iter().map(|kind| api::GrantTo { group: group(), kind: (*kind).into() });
-    let spec = api::ReferenceGrantSpec { from: from.collect(), to: to.collect() };
+    let spec = api::ReferenceGrantSpec { from: from.collect(), to: to.collect(), limits: None };
     api::ReferenceGrant { metadata: meta(namespace, name), spec }
 }
 

@@ -323,6 +323,8 @@ fn each_protected_kind_has_a_finalizer_and_knows_all_fields_that_refer_to_it() {
         let fields = references().into_iter().filter(|field| field.from != "RenderTask");
         // A revision is deleted with its Release, and protects its ComponentVersion through the cache alone.
         let fields = fields.filter(|field| field.from != "ReleaseRevision");
+        // A check is a statement about a Release, and does not need it.
+        let fields = fields.filter(|field| field.from != "RolloutCheck");
         let fields = fields.filter(|field| field.to == format!("{kind:?}"));
         let fields = fields.map(|it| (it.from, format!("spec.{}.name", it.field), it.cross_namespace));
         let referrers = kind.referrers().iter();

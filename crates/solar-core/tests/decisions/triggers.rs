@@ -560,8 +560,10 @@ fn each_pair_of_kinds_in_a_grant_affects_the_matching_references() {
         ),
         ("edge", "RegistryBinding", "team", "Registry", &[]),
     ];
-    // A revision uses the grant of its Release.
-    for field in references().iter().filter(|field| field.cross_namespace && field.from != "ReleaseRevision")
+    // A revision uses the grant of its Release, and a check needs none.
+    let without_grant = ["ReleaseRevision", "RolloutCheck"];
+    for field in
+        references().iter().filter(|field| field.cross_namespace && !without_grant.contains(&&*field.from))
     {
         let mut pairs = rows.iter().filter(|(.., wanted)| !wanted.is_empty()).map(|row| (row.1, row.3));
         assert!(pairs.any(|pair| pair == (&field.from, &field.to)), "{field:?} has no row");

@@ -78,10 +78,12 @@ subjects:
 {{- include "solar-controller.securityContext" (list $defaults (.Values.securityContext | default dict)) -}}
 {{- end }}
 
-{{/* A text whose links lead to metrics.runbookBaseURL. Call it with a list of the root context and the text. */}}
+{{/* A text whose links lead to metrics.runbookBaseURL and metrics.pageURL. Call it with a list of the root context and the text. */}}
 {{- define "solar-controller.withRunbooks" -}}
 {{- $default := "http://127.0.0.1:8082/debug/docs" -}}
-{{- index . 1 | replace $default ((index . 0).Values.metrics.runbookBaseURL | default $default | trimSuffix "/") -}}
+{{- $page := "http://127.0.0.1:8084" -}}
+{{- $metrics := (index . 0).Values.metrics -}}
+{{- index . 1 | replace $page ($metrics.pageURL | default $page | trimSuffix "/") | replace $default ($metrics.runbookBaseURL | default $default | trimSuffix "/") -}}
 {{- end }}
 
 {{/* The fields of a container that choose our image. */}}

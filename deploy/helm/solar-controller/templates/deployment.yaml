@@ -72,6 +72,9 @@ spec:
             {{- if .Values.discovery.enabled }}
             - --discovery
             {{- end }}
+            {{- if .Values.metrics.perRelease }}
+            - --metrics-per-release
+            {{- end }}
             {{- if .Values.metrics.secure.enabled }}
             - --metrics-secure
             - --metrics-cert-file=/etc/solar-controller/metrics-tls/tls.crt

@@ -31,7 +31,7 @@ pub struct Judge {
     /// The rest is about the cart. These are the contents of its revisions so far.
     contents: BTreeSet<Content>,
     withdrawn: BTreeSet<Content>,
-    /// The versions that only ran with withdrawn revisions when one of these was withdrawn.
+    /// The versions of withdrawn revisions that are bad, or that no other revision ran at the time.
     withdrawn_versions: BTreeSet<String>,
     /// The bad versions that were withdrawn with their first revision, and that no person has asked for since.
     banned: BTreeSet<String>,
@@ -139,6 +139,10 @@ impl Judge {
             if news.is_prompt && old.as_ref() != Some(&new) {
                 self.check(site.name, chart, old.as_ref(), &new)?;
             }
+            // A first installation needs no approval, and is the stable revision from then on.
+            if old.is_none() && chart == CART && site.name == PRODUCTION {
+                self.for_production.insert(new.clone());
+            }
             if let Some((version, _)) = old.filter(|(version, _)| chart == CART && *version != new.0) {
                 self.fresh_bans.remove(&version);
             }
@@ -192,7 +196,8 @@ impl Judge {
                 let following = sites.iter().filter(|site| site.link == Link::Follows);
                 let mut running =
                     following.filter_map(|site| self.running.get(&(site.name, CART.to_owned())));
-                if !running.any(|it| it.0 == version && !self.withdrawn.contains(it)) {
+                let is_in_use = running.any(|it| it.0 == version && !self.withdrawn.contains(it));
+                if !is_in_use || self.is_bad(CART, &version) {
                     self.withdrawn_versions.insert(version.clone());
                 }
                 let is_first = self.contents.iter().filter(|it| it.0 == version).count() == 1;

@@ -53,6 +53,87 @@ spec:
                 maxItems: 256
                 minItems: 1
                 type: array
+              limits:
+                description: >-
+                  Confines the Releases that this grant lets onto Targets. They never displace a
+                  workload of another namespace.
+                nullable: true
+                properties:
+                  checks:
+                    description: >-
+                      The checks that a revision must pass before Targets get it. Only RolloutChecks
+                      in this namespace count.
+                    items:
+                      description: A check that the owner of Targets requires.
+                      properties:
+                        name:
+                          description: Name of the check.
+                          maxLength: 63
+                          minLength: 1
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        targetSelector:
+                          description: Selects the Targets that need it; all by default.
+                          nullable: true
+                          properties:
+                            matchExpressions:
+                              description: Requirements that must all be met.
+                              items:
+                                properties:
+                                  key:
+                                    description: The label key.
+                                    type: string
+                                  operator:
+                                    description: In, NotIn, Exists or DoesNotExist.
+                                    type: string
+                                  values:
+                                    description: The values for In and NotIn; empty for Exists and DoesNotExist.
+                                    items:
+                                      type: string
+                                    type: array
+                                required:
+                                - key
+                                - operator
+                                type: object
+                              type: array
+                            matchLabels:
+                              additionalProperties:
+                                type: string
+                              description: Labels that an object must have, with their values.
+                              type: object
+                          type: object
+                          x-kubernetes-map-type: atomic
+                      required:
+                      - name
+                      type: object
+                    maxItems: 16
+                    type: array
+                  namespaces:
+                    description: >-
+                      The namespaces for `targetNamespace` and `helm.storageNamespace`. A `*` at the
+                      end stands for any text.
+                    items:
+                      maxLength: 63
+                      type: string
+                    maxItems: 64
+                    minItems: 1
+                    nullable: true
+                    type: array
+                  serviceAccountName:
+                    description: >-
+                      The ServiceAccount in the namespace of Flux that installs the workloads,
+                      whatever a Release says.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                  valuesFromPrefix:
+                    description: How the names of the Secrets and ConfigMaps in `valuesFrom` must begin.
+                    maxLength: 253
+                    minLength: 1
+                    nullable: true
+                    type: string
+                type: object
               to:
                 description: Kinds in this namespace that they may point to.
                 items:

@@ -478,8 +478,8 @@ spec:
                       properties:
                         by:
                           description: >-
-                            Who gave it, as the client states it. The proof is in the audit log of the API
-                            server.
+                            Who gave it, as the client claims. Anyone who may edit the Release can write
+                            any name.
                           nullable: true
                           type: string
                         revision:
@@ -523,8 +523,8 @@ spec:
                       properties:
                         by:
                           description: >-
-                            Who gave it, as the client states it. The proof is in the audit log of the API
-                            server.
+                            Who gave it, as the client claims. Anyone who may edit the Release can write
+                            any name.
                           nullable: true
                           type: string
                         revision:
@@ -569,6 +569,17 @@ spec:
                           nullable: true
                           pattern: ^(100|[1-9]?[0-9])%$
                           x-kubernetes-int-or-string: true
+                        checks:
+                          description: >-
+                            The names of the checks that must have a passed RolloutCheck before the stage
+                            starts.
+                          items:
+                            maxLength: 63
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                            type: string
+                          maxItems: 16
+                          type: array
                         deadline:
                           description: >-
                             A Target that is not done this long after the start of its batch counts as
@@ -822,6 +833,13 @@ spec:
             description: The resolved references of the Release.
             nullable: true
             properties:
+              announced:
+                description: >-
+                  Hashes of the approvals and skips of the current revision that have had their
+                  events.
+                items:
+                  type: string
+                type: array
               chart:
                 description: The version that `spec.chart` stands for.
                 nullable: true
@@ -880,6 +898,60 @@ spec:
                 - range
                 - version
                 type: object
+              checks:
+                description: The last 32 RolloutChecks, the oldest first.
+                items:
+                  description: A RolloutCheck, as the status of its Release repeats it.
+                  properties:
+                    author:
+                      description: Who has created it.
+                      type: string
+                    check:
+                      description: What it is about.
+                      properties:
+                        name:
+                          description: Name of the check.
+                          type: string
+                        namespace:
+                          description: "The namespace whose RolloutChecks count: that of the Release, or that of a ReferenceGrant."
+                          type: string
+                        revision:
+                          description: The revision.
+                          type: string
+                        stage:
+                          description: The stage.
+                          type: string
+                      required:
+                      - name
+                      - namespace
+                      - revision
+                      - stage
+                      type: object
+                    link:
+                      description: The address of a page with details.
+                      nullable: true
+                      type: string
+                    message:
+                      description: The start of its message.
+                      nullable: true
+                      type: string
+                    result:
+                      description: "`Passed` or `Failed`."
+                      enum:
+                      - Passed
+                      - Failed
+                      type: string
+                    time:
+                      description: When it was created.
+                      format: date-time
+                      nullable: true
+                      type: string
+                  required:
+                  - author
+                  - check
+                  - result
+                  type: object
+                type: array
               conditions:
                 default: []
                 description: |-
@@ -928,6 +1000,30 @@ spec:
                 format: int64
                 nullable: true
                 type: integer
+              openChecks:
+                description: The checks that have not passed, although a stage or a Target needs them.
+                items:
+                  description: A check of one revision, for one stage.
+                  properties:
+                    name:
+                      description: Name of the check.
+                      type: string
+                    namespace:
+                      description: "The namespace whose RolloutChecks count: that of the Release, or that of a ReferenceGrant."
+                      type: string
+                    revision:
+                      description: The revision.
+                      type: string
+                    stage:
+                      description: The stage.
+                      type: string
+                  required:
+                  - name
+                  - namespace
+                  - revision
+                  - stage
+                  type: object
+                type: array
               renderTaskRef:
                 description: Never set; kept for compatibility.
                 nullable: true

@@ -1,0 +1,250 @@
+//! `spec.limits` of a ReferenceGrant: what the Releases of a team may do on the Targets of another namespace.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use solar_api::{GrantLimits, WorkloadSettings};
+
+use super::CachedGrant;
+use crate::cache::Cache;
+use crate::delivery::Content;
+use crate::identity::FLUX_NAMESPACE;
+use crate::object::{ObjectName, is_domain_name};
+use crate::resolver::is_dns_label;
+use crate::selector;
+use crate::table::IndexKey;
+
+/// The kind whose grant lets a Release onto a Target.
+const BINDING: &str = "ReleaseBinding";
+
+/// Returns the grants that let `kind` in `team` refer to the Targets in `fleet`, if all of them have limits.
+pub fn confining<'a>(
+    cache: &'a Cache,
+    kind: &str,
+    team: &str,
+    fleet: &Arc<str>,
+) -> Vec<&'a Arc<CachedGrant>> {
+    let grants = cache.grants.by(&IndexKey::Namespace(fleet.clone()));
+    let grants = grants.filter(|it| *team != **fleet && it.allows(kind, team, "Target"));
+    grants.map(|it| it.limits.as_ref().map(|_| it)).collect::<Option<_>>().unwrap_or_default()
+}
+
+/// Returns whether the Releases of `team` have limits on the Targets in `fleet`.
+pub fn is_limited(cache: &Cache, team: &str, fleet: &Arc<str>) -> bool {
+    !confining(cache, BINDING, team, fleet).is_empty()
+}
+
+/// Returns the grant whose limits `release` keeps with `content` on the Targets in `fleet`, or `None` if it has no limits.
+/// Of several, that is the one with the fewest checks.
+///
+/// # Errors
+/// Names the field that the first grant does not allow.
+pub fn permit<'a>(
+    cache: &'a Cache,
+    release: &ObjectName,
+    content: &Content,
+    fleet: &Arc<str>,
+) -> Result<Option<&'a Arc<CachedGrant>>, String> {
+    let mut grants = confining(cache, BINDING, &release.namespace, fleet);
+    grants.sort_by_key(|it| (it.limits.as_ref().map(|limits| limits.checks.len()), &it.meta.name));
+    let mut first = None;
+    for grant in grants {
+        let (Some(limits), name) = (&grant.limits, &grant.meta.name) else { continue };
+        let why = match (mistake(limits), excess(limits, &content.target_namespace, content.settings())) {
+            (Some(why), _) => format!("ReferenceGrant {name} allows no Release, because {why}"),
+            (_, Some(why)) => {
+                format!("Release {release} is outside the limits of ReferenceGrant {name}: {why}")
+            }
+            (None, None) => return Ok(Some(grant)),
+        };
+        first.get_or_insert(why);
+    }
+    first.map_or(Ok(None), Err)
+}
+
+/// Returns what is wrong with `limits`, as far as the schema cannot tell.
+fn mistake(limits: &GrantLimits) -> Option<String> {
+    let is_pattern =
+        |it: &String| is_dns_label(&it.strip_suffix('*').map_or(it.clone(), |start| format!("{start}x")));
+    if let Some(at) = limits.namespaces.iter().flatten().position(|it| !is_pattern(it)) {
+        return Some(format!(
+            "spec.limits.namespaces[{at}] is no name of a namespace, and no start of one with a *"
+        ));
+    }
+    if limits.service_account_name.as_deref().is_some_and(|name| !is_domain_name(name)) {
+        return Some("spec.limits.serviceAccountName is not a valid Kubernetes name".to_owned());
+    }
+    if limits.values_from_prefix.as_ref().is_some_and(|prefix| !is_domain_name(&format!("{prefix}x"))) {
+        return Some(
+            "spec.limits.valuesFromPrefix is not the start of a Kubernetes name: write it without a *"
+                .to_owned(),
+        );
+    }
+    limits.checks.iter().enumerate().find_map(|(at, check)| {
+        let error = selector::validate(check.target_selector.as_ref()?).err()?;
+        Some(format!("spec.limits.checks[{at}].targetSelector.{error}"))
+    })
+}
+
+/// Returns the first field of a Release that `limits` do not allow, and what to do.
+fn excess(limits: &GrantLimits, target_namespace: &str, settings: &WorkloadSettings) -> Option<String> {
+    if let Some(patterns) = &limits.namespaces {
+        let matches = |name: &str, pattern: &str| {
+            pattern.strip_suffix('*').map_or(name == pattern, |start| name.starts_with(start))
+        };
+        let own = if target_namespace.is_empty() { FLUX_NAMESPACE } else { target_namespace };
+        let named = [
+            ("targetNamespace", Some(own)),
+            ("helm.storageNamespace", settings.helm.storage_namespace.as_deref()),
+        ];
+        for (field, name) in named {
+            if let Some(name) = name.filter(|name| !patterns.iter().any(|pattern| matches(name, pattern))) {
+                return Some(format!("spec.{field} must match {}, and not be {name}", patterns.join(" or ")));
+            }
+        }
+    }
+    if let Some(prefix) = &limits.values_from_prefix
+        && let Some(at) = settings.values_from.iter().position(|it| !it.name.starts_with(prefix))
+    {
+        return Some(format!("spec.valuesFrom[{at}].name must begin with {prefix}"));
+    }
+    (limits.service_account_name.is_some() && !settings.helm.namespace_labels.is_empty()).then(|| {
+        "spec.helm.namespaceLabels would be set with the rights of Flux: ask the owner of the cluster to set them".to_owned()
+    })
+}
+
+impl CachedGrant {
+    /// Returns the account that installs the workloads.
+    pub fn account(&self) -> Option<&str> {
+        self.limits.as_ref()?.service_account_name.as_deref()
+    }
+
+    /// Returns the checks that a Target with these labels needs, each with the namespace in which it counts.
+    pub fn checks_for(&self, labels: &BTreeMap<String, String>) -> impl Iterator<Item = ObjectName> {
+        let checks = self.limits.iter().flat_map(|limits| &limits.checks);
+        let needed = checks.filter(|check| {
+            check.target_selector.as_ref().is_none_or(|it| selector::matches(it, labels) != Ok(false))
+        });
+        needed.map(|check| self.meta.name.sibling(&*check.name))
+    }
+}
+
+/// Returns a sentence for each grant whose limits protect less than they seem to.
+pub fn warnings(cache: &Cache) -> Vec<String> {
+    cache.grants.iter().filter_map(|grant| warning(cache, grant)).collect()
+}
+
+fn warning(cache: &Cache, grant: &CachedGrant) -> Option<String> {
+    let (limits, name) = (grant.limits.as_ref()?, &grant.meta.name);
+    if let Some(why) = mistake(limits) {
+        return Some(format!("ReferenceGrant {name} allows no Release, because {why}"));
+    }
+    let teams = grant.from.iter().map(|from| &*from.namespace);
+    let teams: BTreeSet<_> = teams.filter(|team| grant.allows(BINDING, team, "Target")).collect();
+    if teams.is_empty() {
+        return Some(format!(
+            "the limits of ReferenceGrant {name} confine no Release: it must grant {BINDING} to Target"
+        ));
+    }
+    for other in
+        cache.grants.by(&IndexKey::Namespace(name.namespace.clone())).filter(|it| it.limits.is_none())
+    {
+        let is_free =
+            |team: &&&str| [BINDING, "RegistryBinding"].iter().any(|kind| other.allows(kind, team, "Target"));
+        if let Some(team) = teams.iter().find(is_free) {
+            return Some(format!(
+                "the limits of ReferenceGrant {name} do not confine namespace {team}, because ReferenceGrant {} has none",
+                other.meta.name
+            ));
+        }
+    }
+    let (field, effect) = match (&limits.service_account_name, &limits.values_from_prefix) {
+        (None, _) => ("serviceAccountName", "its charts may change anything on the clusters"),
+        (_, None) => ("valuesFromPrefix", "its Releases may read all Secrets in the namespace of Flux"),
+        _ => return None,
+    };
+    Some(format!("ReferenceGrant {name} has limits without {field}, so {effect}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+    use solar_api as api;
+
+    use super::*;
+
+    /// Returns a cache with a grant for each of `limits`, named by its position.
+    fn grants(limits: &[Value]) -> Cache {
+        let mut cache = Cache::default();
+        for (at, limits) in limits.iter().enumerate() {
+            let from = json!([{ "group": api::GROUP, "kind": BINDING, "namespace": "bakery" }]);
+            let spec =
+                json!({ "from": from, "to": [{ "group": api::GROUP, "kind": "Target" }], "limits": limits });
+            let grant = json!({ "metadata": { "namespace": "fleet", "name": at.to_string() }, "spec": spec });
+            cache.insert(CachedGrant::from(&serde_json::from_value::<api::ReferenceGrant>(grant).unwrap()));
+        }
+        cache
+    }
+
+    #[test]
+    fn one_grant_must_allow_the_whole_release() {
+        let own = || json!({ "namespaces": ["bakery", "bakery-*"], "valuesFromPrefix": "bakery-" });
+        let other = || json!({ "namespaces": ["garage"], "valuesFromPrefix": "garage-" });
+        let within = |name: &str| json!({ "targetNamespace": name });
+        let reading = |name: &str| json!({ "targetNamespace": "bakery", "valuesFrom": [{ "kind": "Secret", "name": name }] });
+        let helm = |helm: Value| json!({ "targetNamespace": "bakery", "helm": helm });
+        let labels = || helm(json!({ "namespaceLabels": { "a": "b" } }));
+        let wrong = json!({ "matchExpressions": [{ "key": "ring", "operator": "Is" }] });
+        for (limits, spec, expected) in [
+            (vec![own()], within("bakery"), "fleet/0"),
+            (vec![own()], within("bakery-test"), "fleet/0"),
+            (vec![own()], within("bakery2"), "spec.targetNamespace must match bakery or bakery-*"),
+            (vec![own()], json!({}), "not be flux-system"),
+            (vec![own()], helm(json!({ "storageNamespace": "garage" })), "spec.helm.storageNamespace"),
+            (vec![own()], reading("bakery-db"), "fleet/0"),
+            (vec![own()], reading("garage-db"), "spec.valuesFrom[0].name"),
+            (vec![own()], labels(), "fleet/0"),
+            (vec![json!({ "serviceAccountName": "bakery" })], labels(), "spec.helm.namespaceLabels"),
+            (vec![own(), other()], within("garage"), "fleet/1"),
+            (vec![own(), other()], reading("garage-db"), "spec.valuesFrom[0].name"),
+            (vec![own(), Value::Null], within("garage"), "no limits"),
+            (vec![json!({ "checks": [{ "name": "a" }] }), json!({})], json!({}), "fleet/1"),
+            (vec![json!({ "namespaces": ["*"] })], json!({}), "fleet/0"),
+            (vec![json!({ "namespaces": ["*-a"] })], json!({}), "spec.limits.namespaces[0]"),
+            (vec![json!({ "serviceAccountName": "A b" })], json!({}), "spec.limits.serviceAccountName"),
+            (vec![json!({ "valuesFromPrefix": "a-*" })], json!({}), "spec.limits.valuesFromPrefix"),
+            (
+                vec![json!({ "checks": [{ "name": "a", "targetSelector": wrong }] })],
+                json!({}),
+                "checks[0].targetSelector",
+            ),
+        ] {
+            let (cache, release) = (grants(&limits), ObjectName::new("bakery", "cake"));
+            let content = Content::of(&serde_json::from_value(spec.clone()).unwrap(), &release.namespace);
+            match permit(&cache, &release, &content, &"fleet".into()) {
+                Ok(grant) => {
+                    assert_eq!(grant.map_or("no limits".to_owned(), |it| it.meta.name.to_string()), expected);
+                }
+                Err(why) => {
+                    assert!(why.contains(expected) && !expected.starts_with("fleet"), "{spec}: {why}");
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn limits_that_protect_less_than_they_seem_to_cause_a_warning() {
+        let whole = || json!({ "serviceAccountName": "bakery", "valuesFromPrefix": "bakery-" });
+        for (limits, expected) in [
+            (vec![Value::Null], ""),
+            (vec![whole()], ""),
+            (vec![whole(), Value::Null], "ReferenceGrant fleet/1 has none"),
+            (vec![json!({ "valuesFromPrefix": "bakery-" })], "without serviceAccountName"),
+            (vec![json!({ "serviceAccountName": "bakery" })], "without valuesFromPrefix"),
+            (vec![json!({ "namespaces": ["A"] })], "allows no Release"),
+        ] {
+            let said = warnings(&grants(&limits)).concat();
+            assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{limits:?}: {said}");
+        }
+    }
+}

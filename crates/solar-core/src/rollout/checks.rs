@@ -1,0 +1,44 @@
+//! How RolloutChecks gate the stages.
+
+use std::collections::BTreeSet;
+
+use solar_api::RolloutPhase;
+use solar_api::conditions::rolled_out::AWAITING_CHECK;
+
+use super::advance::{Flow, Run};
+use super::members::Members;
+use super::stages::Stages;
+use crate::cache::Cache;
+use crate::object::ObjectName;
+use crate::rollout_check::{Open, reference};
+
+/// Returns for each stage the checks that `revision` has not passed: its own, and those that grants add for its `members`.
+pub(crate) fn open_checks(
+    cache: &Cache,
+    release: &ObjectName,
+    revision: &str,
+    stages: &Stages,
+    members: &[Members],
+) -> Vec<Vec<Open>> {
+    let of_stage = |(at, members): (usize, &Members)| {
+        let own = stages.list[at].checks.iter().map(|name| release.sibling(&**name));
+        let needed: BTreeSet<_> = own.chain(members.checks.keys().cloned()).collect();
+        let needed = needed.iter().map(|name| reference(name, revision, stages.name_in_checks(at)));
+        needed.filter_map(|check| Open::of(cache, release, check)).collect()
+    };
+    members.iter().enumerate().map(of_stage).collect()
+}
+
+impl<'a> Run<'a> {
+    /// Returns the open checks of all stages. A revision that goes to all Targets at once passes no stages.
+    pub(super) fn open_checks(&self) -> impl Iterator<Item = &'a Open> + use<'a> {
+        let is_staged = self.state.phase == RolloutPhase::Staged;
+        self.checks.iter().flatten().filter(move |_| is_staged)
+    }
+
+    /// Waits until all checks of the stage at `at` have passed.
+    pub(super) fn await_checks(&self, at: usize) -> Flow {
+        let open = self.checks.get(at).and_then(|open| open.first());
+        open.map_or(Ok(()), |open| self.waits(AWAITING_CHECK, &open.to_string()))
+    }
+}

@@ -1,0 +1,166 @@
+//! Which checks a revision needs, and which of them have not passed.
+
+use std::fmt;
+
+use solar_api::{CheckRecord, CheckReference, CheckResult, RolloutCheckSpec};
+
+use crate::cache::Cache;
+use crate::object::ObjectName;
+use crate::reference_grant::CachedGrant;
+use crate::release::CachedRelease;
+use crate::table::IndexKey;
+use crate::target::CachedTarget;
+
+/// A check that is needed, and has not passed. As text, it is the predicate of a sentence about the revision.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Open {
+    /// Which check.
+    pub check: CheckReference,
+    release: ObjectName,
+    standing: Standing,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+enum Standing {
+    NoResult,
+    /// The controller cannot read RolloutChecks.
+    Unknown,
+    Failed(CheckRecord),
+}
+
+impl Open {
+    /// Returns `None` if the latest result of `check` is `Passed`.
+    pub fn of(cache: &Cache, release: &ObjectName, check: CheckReference) -> Option<Self> {
+        let results =
+            cache.checks.by(&IndexKey::Release(release.clone())).filter(|it| it.record.check == check);
+        let is_unlisted =
+            cache.unlisted_checks.iter().any(|it| it.as_deref().is_none_or(|it| it == check.namespace));
+        let standing = match results.max_by_key(|it| it.order()) {
+            Some(latest) if latest.record.result == CheckResult::Passed => return None,
+            Some(latest) => Standing::Failed(latest.record.clone()),
+            None if is_unlisted => Standing::Unknown,
+            None => Standing::NoResult,
+        };
+        Some(Self { check, release: release.clone(), standing })
+    }
+
+    /// Returns whether its latest result is `Failed`.
+    pub fn has_failed(&self) -> bool {
+        matches!(self.standing, Standing::Failed(_))
+    }
+}
+
+impl fmt::Display for Open {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (CheckReference { revision, stage, namespace, name }, release) = (&self.check, &self.release);
+        let owner = if **namespace == *release.namespace {
+            String::new()
+        } else {
+            format!(" of namespace {namespace}")
+        };
+        let what = format!("the check {name}{owner} for stage {stage}");
+        match &self.standing {
+            Standing::NoResult => {
+                write!(
+                    f,
+                    "waits for {what}: run `rollout check {release} {name} --revision {revision} --pass`"
+                )
+            }
+            Standing::Unknown => write!(
+                f,
+                "waits for {what}, but the controller cannot list RolloutChecks: apply the CRDs and the role of this version"
+            ),
+            Standing::Failed(CheckRecord { message: Some(message), .. }) => {
+                write!(f, "has failed {what}: {message}")
+            }
+            Standing::Failed(_) => write!(f, "has failed {what}"),
+        }
+    }
+}
+
+/// Returns the reference for the check `name`, whose namespace is the one in which it counts.
+pub fn reference(name: &ObjectName, revision: &str, stage: &str) -> CheckReference {
+    CheckReference {
+        revision: revision.to_owned(),
+        stage: stage.to_owned(),
+        namespace: name.namespace.to_string(),
+        name: name.name.to_string(),
+    }
+}
+
+/// Returns the checks that `grant` requires before `target` gets `revision` of `release`.
+pub fn of_target<'a>(
+    release: &'a CachedRelease,
+    revision: &'a str,
+    grant: &'a CachedGrant,
+    target: &'a CachedTarget,
+) -> impl Iterator<Item = CheckReference> + 'a {
+    let stages = release.rollout.as_ref().and_then(|rollout| rollout.stages.as_ref().ok());
+    let stage =
+        stages.map_or(RolloutCheckSpec::ALL, |stages| stages.name_in_checks(stages.of(&target.labels)));
+    grant.checks_for(&target.labels).map(move |name| reference(&name, revision, stage))
+}
+
+/// Returns the first of the `needed` checks that has failed, or else the first without a result.
+pub fn first_open(
+    cache: &Cache,
+    release: &ObjectName,
+    needed: impl Iterator<Item = CheckReference>,
+) -> Option<Open> {
+    needed.filter_map(|check| Open::of(cache, release, check)).min_by_key(|it| !it.has_failed())
+}
+
+#[cfg(test)]
+mod tests {
+    use jiff::Timestamp;
+    use serde_json::json;
+
+    use super::*;
+    use crate::rollout_check::CachedCheck;
+
+    /// Returns a check from `NAMESPACE RELEASE REVISION STAGE NAME RESULT SECOND`.
+    fn check(words: &str, written: usize) -> CachedCheck {
+        let [namespace, release, revision, stage, name, result, second] =
+            words.split(' ').collect::<Vec<_>>()[..]
+        else {
+            panic!("{words}")
+        };
+        let metadata = json!({
+            "namespace": namespace, "name": format!("c{}", 20 - written), "resourceVersion": (written + 9).to_string(),
+            "creationTimestamp": Timestamp::from_second(second.parse().unwrap()).unwrap(),
+        });
+        let spec = json!({
+            "releaseRef": { "namespace": "bakery", "name": release }, "revision": revision, "stage": stage, "name": name,
+            "result": result, "author": "ann", "message": "too slow",
+        });
+        let check =
+            serde_json::from_value::<solar_api::RolloutCheck>(json!({ "metadata": metadata, "spec": spec }));
+        CachedCheck::from(&check.unwrap())
+    }
+
+    #[test]
+    fn only_the_latest_result_for_this_release_revision_stage_and_namespace_counts() {
+        let (waits, failed) = ("waits for the check qa of namespace fleet", "for stage prod: too slow");
+        for (results, expected) in [
+            (&[][..], waits),
+            (&["fleet cake r1 prod qa Passed 0"], ""),
+            (&["bakery cake r1 prod qa Passed 0"], waits),
+            (&["fleet pie r1 prod qa Passed 0"], waits),
+            (&["fleet cake r2 prod qa Passed 0"], waits),
+            (&["fleet cake r1 canary qa Passed 0"], waits),
+            (&["fleet cake r1 prod load Passed 0"], waits),
+            (&["fleet cake r1 prod qa Passed 0", "fleet cake r1 prod qa Failed 0"], failed),
+            (&["fleet cake r1 prod qa Failed 0", "fleet cake r1 prod qa Passed 0"], ""),
+            (&["fleet cake r1 prod qa Failed 1", "fleet cake r1 prod qa Passed 0"], failed),
+        ] {
+            let mut cache = Cache::default();
+            for (written, words) in results.iter().enumerate() {
+                cache.insert(check(words, written));
+            }
+            let needed = reference(&ObjectName::new("fleet", "qa"), "r1", "prod");
+            let said = Open::of(&cache, &ObjectName::new("bakery", "cake"), needed).map(|it| it.to_string());
+            let said = said.unwrap_or_default();
+            assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{results:?}: {said}");
+        }
+    }
+}

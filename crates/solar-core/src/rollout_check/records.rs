@@ -1,0 +1,115 @@
+//! What the status of a Release says about its checks, and which of them are deleted.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use solar_api::{CheckRecord, CheckReference};
+
+use super::{CachedCheck, Open, of_target};
+use crate::cache::Cache;
+use crate::object::{Meta, ObjectName};
+use crate::reference_grant::limits;
+use crate::release::CachedRelease;
+use crate::rollout;
+use crate::table::IndexKey;
+use crate::target::{CachedTarget, HoldReason};
+
+/// The most results in a status.
+const MAX_RECORDS: usize = 32;
+/// The most held Targets that are asked for their checks. Most need the same ones.
+const MAX_TARGETS: usize = 100;
+/// The seconds for which a check may precede its revision.
+const GRACE: i64 = 120;
+
+/// Returns the checks that name `release`, the oldest first.
+fn in_order<'a>(cache: &'a Cache, release: &ObjectName) -> Vec<&'a Arc<CachedCheck>> {
+    let mut all: Vec<_> = cache.checks.by(&IndexKey::Release(release.clone())).collect();
+    all.sort_by_key(|it| it.order());
+    all
+}
+
+/// Returns the last results for `release`. Any team can write a check that names it, so only its own namespace counts, and
+/// those of its Targets. After a start, only the `stored` records may show which these are.
+pub fn records(cache: &Cache, release: &ObjectName, stored: &[CheckRecord]) -> Vec<CheckRecord> {
+    let mut all = in_order(cache, release);
+    all.retain(|check| {
+        let namespace = &check.meta.name.namespace;
+        let binds = || {
+            cache
+                .release_bindings
+                .by(&IndexKey::Release(release.clone()))
+                .any(|it| it.target.namespace == *namespace)
+        };
+        *namespace == release.namespace
+            || stored.iter().any(|it| *it.check.namespace == **namespace)
+            || binds()
+    });
+    all[all.len().saturating_sub(MAX_RECORDS)..].iter().map(|it| it.record.clone()).collect()
+}
+
+/// Returns the checks for which Targets hold `release`.
+pub fn open_on_targets(cache: &Cache, release: &CachedRelease, now: Timestamp) -> BTreeSet<CheckReference> {
+    let name = &release.meta.name;
+    let needed = |target: &Arc<CachedTarget>| {
+        let (content, revision) = if let Some(rollout) = &release.rollout {
+            let has =
+                rollout::installed(cache, name, &target.meta.name).and_then(|it| it.revision.as_deref());
+            let picked = rollout::find(cache, &rollout.pick(cache, name, target, has, now)?)?;
+            (&picked.content, rollout::id_in(&picked.meta.name.name).to_owned())
+        } else {
+            (&release.content, content_id(cache, release)?)
+        };
+        let grant = limits::permit(cache, name, content, &target.meta.name.namespace).ok()??;
+        Some(of_target(release, &revision, grant, target).collect::<Vec<_>>())
+    };
+    let held = HoldReason::OF_CHECKS.map(|reason| IndexKey::holds(reason, name));
+    let held = held.iter().flat_map(|key| cache.targets.by(key).take(MAX_TARGETS));
+    let needed: BTreeSet<_> = held.filter_map(needed).flatten().collect();
+    needed.into_iter().filter_map(|check| Some(Open::of(cache, name, check)?.check)).collect()
+}
+
+fn content_id(cache: &Cache, release: &CachedRelease) -> Option<String> {
+    Some(release.content.id(cache.component_versions.get(release.version()?)?))
+}
+
+/// The checks whose revisions are gone.
+#[derive(Debug, Default, PartialEq)]
+pub struct Cleanup {
+    /// The oldest come first, so that no earlier result counts again.
+    pub unused: Vec<Meta>,
+    /// When a new check has waited long enough for its revision.
+    pub due_in: Option<Duration>,
+}
+
+/// Returns the checks of the Release `name` that can be deleted. `deleted` are the revisions that are about to go.
+pub fn cleanup(
+    cache: &Cache,
+    name: &ObjectName,
+    release: Option<&CachedRelease>,
+    deleted: &[&ObjectName],
+    now: Timestamp,
+) -> Cleanup {
+    let (all, mut cleanup) = (in_order(cache, name), Cleanup::default());
+    if all.is_empty() {
+        return cleanup;
+    }
+    let current = release.map(|it| content_id(cache, it));
+    for check in all {
+        let id = &check.record.check.revision;
+        let revision = rollout::name(name, id);
+        // Without a version, any revision may be the current one.
+        let is_kept = current.as_ref().is_some_and(|current| {
+            current.as_ref().is_none_or(|it| it == id) || cache.revisions.get(&revision).is_some()
+        });
+        let left =
+            Duration::from_secs((check.created() + GRACE - now.as_second()).try_into().unwrap_or_default());
+        if deleted.contains(&&revision) || !is_kept && left.is_zero() {
+            cleanup.unused.push(check.meta.clone());
+        } else if !is_kept {
+            cleanup.due_in.get_or_insert(left);
+        }
+    }
+    cleanup
+}

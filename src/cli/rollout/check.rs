@@ -1,0 +1,208 @@
+//! `rollout check`: records the result of a test or a review as a RolloutCheck. The page does the same.
+
+use std::collections::BTreeSet;
+
+use clap::{ArgGroup, Args};
+use jiff::Timestamp;
+use kube::Client;
+use kube::api::{Api, PostParams};
+use solar_api::{CheckReference, CheckResult, Release, ReleaseStatus, RolloutCheck, RolloutCheckSpec};
+use solar_core::fit::fit;
+use solar_core::object::ObjectName;
+use solar_explain::escape;
+use solar_fleet::Authors;
+
+use super::{ReleaseArgs, order};
+use crate::adapters::kubernetes::Problem;
+use crate::cli::{connect, warn};
+
+/// Flags of `rollout check`.
+#[derive(Debug, Args)]
+#[command(group(ArgGroup::new("result").required(true).args(["pass", "fail"])))]
+pub struct CheckArgs {
+    /// Which Release.
+    #[command(flatten)]
+    pub release: ReleaseArgs,
+    /// Name of the check
+    #[arg(value_name = "NAME")]
+    pub name: String,
+    /// The revision that was tested or reviewed
+    #[arg(long, value_name = "REVISION")]
+    pub revision: String,
+    /// The revision has passed
+    #[arg(long)]
+    pub pass: bool,
+    /// The revision has failed, which stalls its rollout
+    #[arg(long)]
+    pub fail: bool,
+    /// The stage that needs the check, if several do
+    #[arg(long, value_name = "NAME")]
+    pub stage: Option<String>,
+    /// The namespace in which the check counts, if several ask for it. With --stage, the Release need not be readable
+    #[arg(long, value_parser = connect::namespace_name, value_name = "NAME")]
+    pub check_namespace: Option<String>,
+    /// What was found, in at most 1024 characters
+    #[arg(short, long, value_name = "TEXT")]
+    pub message: Option<String>,
+    /// The address of a page with details
+    #[arg(long, value_name = "URL")]
+    pub link: Option<String>,
+}
+
+/// Returns the checks that `status` knows: the open ones, and those with a result.
+pub(in crate::cli) fn known(status: &ReleaseStatus) -> BTreeSet<&CheckReference> {
+    status.open_checks.iter().chain(status.checks.iter().map(|it| &it.check)).collect()
+}
+
+/// Returns the one among the `known` checks that is `wanted`. An empty stage or namespace stands for any.
+fn choose(known: &BTreeSet<&CheckReference>, wanted: &CheckReference) -> Result<CheckReference, String> {
+    let fits = |wanted: &String, found: &String| wanted.is_empty() || wanted == found;
+    let describe = |it: &&CheckReference| {
+        format!(
+            "{} --revision {} --stage {} --check-namespace {}",
+            it.name, it.revision, it.stage, it.namespace
+        )
+    };
+    let matching = known.iter().copied().filter(|it| {
+        (&it.name, &it.revision) == (&wanted.name, &wanted.revision)
+            && fits(&wanted.stage, &it.stage)
+            && fits(&wanted.namespace, &it.namespace)
+    });
+    match &matching.collect::<Vec<_>>()[..] {
+        [only] => Ok((*only).clone()),
+        [] if known.is_empty() => Err("it asks for no check now".to_owned()),
+        [] => Err(format!("it only asks for: {}", known.iter().map(describe).collect::<Vec<_>>().join("; "))),
+        several => {
+            Err(format!("choose one of: {}", several.iter().map(describe).collect::<Vec<_>>().join("; ")))
+        }
+    }
+}
+
+pub(super) async fn run(args: &CheckArgs, client: &Client, now: Timestamp) -> Result<String, String> {
+    let release = args.release.name(client.default_namespace())?;
+    let mut check = CheckReference {
+        revision: args.revision.clone(),
+        stage: args.stage.clone().unwrap_or_default(),
+        namespace: args.check_namespace.clone().unwrap_or_default(),
+        name: args.name.clone(),
+    };
+    let is_complete = !check.stage.is_empty() && !check.namespace.is_empty();
+    match Api::<Release>::namespaced(client.clone(), &release.namespace)
+        .get(&release.name)
+        .await
+        .map_err(Problem::from)
+    {
+        Ok(_) | Err(Problem::Forbidden(_)) if is_complete => {}
+        Ok(found) => {
+            let chosen = choose(&known(&found.status.unwrap_or_default()), &check);
+            check = chosen.map_err(|why| format!("nothing was recorded for Release {release}: {why}"))?;
+        }
+        Err(Problem::NotFound) => return Err(format!("Release {release} does not exist")),
+        Err(problem @ Problem::Forbidden(_)) => {
+            return Err(format!(
+                "cannot read Release {release}, so give --stage and --check-namespace: {problem}"
+            ));
+        }
+        Err(problem) => return Err(format!("cannot read Release {release}: {problem}")),
+    }
+    let result = if args.pass { CheckResult::Passed } else { CheckResult::Failed };
+    let spec = RolloutCheckSpec {
+        message: args.message.clone(),
+        link: args.link.clone(),
+        ..spec(&release, &check, result)
+    };
+    record(client, &check.namespace, spec, now).await.map_err(|problem| refusal(&check, &problem))?;
+    if let Some(warning) = Authors::read(client).await.warning() {
+        warn(&format!("warning: {warning}"));
+    }
+    Ok(escape::line(&effect(&check, result)))
+}
+
+/// Returns the spec for a result of `check`, without its author.
+pub(in crate::cli) fn spec(
+    release: &ObjectName,
+    check: &CheckReference,
+    result: CheckResult,
+) -> RolloutCheckSpec {
+    let CheckReference { revision, stage, name, .. } = check.clone();
+    RolloutCheckSpec {
+        release_ref: release.reference(),
+        revision,
+        stage,
+        name,
+        result,
+        ..RolloutCheckSpec::default()
+    }
+}
+
+/// Returns what is true once the result is recorded.
+pub(in crate::cli) fn effect(check: &CheckReference, result: CheckResult) -> String {
+    let verb = if result == CheckResult::Passed { "passed" } else { "failed" };
+    format!("Revision {} has {verb} the check {} for stage {}.", check.revision, check.name, check.stage)
+}
+
+/// Creates a RolloutCheck with the user of `client` as its author.
+pub(in crate::cli) async fn record(
+    client: &Client,
+    namespace: &str,
+    spec: RolloutCheckSpec,
+    now: Timestamp,
+) -> Result<(), Problem> {
+    let author = order::user(client).await.unwrap_or_else(|| "unknown".to_owned());
+    // A restore creates objects in the order of their names, so the latest result stays the latest.
+    let start = format!(
+        "{}-{}-{}-",
+        fit(&spec.release_ref.name, 16).replace('.', "-"),
+        spec.revision,
+        now.as_millisecond()
+    );
+    let mut check = RolloutCheck::new("", RolloutCheckSpec { author, ..spec });
+    (check.metadata.name, check.metadata.generate_name) = (None, Some(start));
+    let params = PostParams { field_manager: Some("solar-rollout".to_owned()), ..PostParams::default() };
+    match Api::namespaced(client.clone(), namespace).create(&params, &check).await {
+        // Without the CRD, the response has no reason.
+        Err(kube::Error::Api(status)) if status.code == 404 => Err(Problem::NotFound),
+        created => created.map(drop).map_err(Problem::from),
+    }
+}
+
+/// Says why a result was not recorded.
+pub(in crate::cli) fn refusal(check: &CheckReference, problem: &Problem) -> String {
+    let why = match problem {
+        Problem::NotFound => {
+            "that namespace or the CRD of RolloutChecks does not exist: apply the CRDs of this version"
+                .to_owned()
+        }
+        problem => problem.to_string(),
+    };
+    format!("cannot record the check {} in namespace {}: {why}", check.name, check.namespace)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn check(words: &str) -> CheckReference {
+        let mut words = words.split(' ').map(str::to_owned);
+        let mut next = || words.next().unwrap_or_default();
+        CheckReference { name: next(), revision: next(), stage: next(), namespace: next() }
+    }
+
+    #[test]
+    fn a_result_is_only_recorded_for_one_certain_check() {
+        let known = ["qa r1 prod fleet", "load r1 eu shop", "load r1 us shop"].map(check);
+        for (wanted, expected) in [
+            ("qa r1", Ok("qa r1 prod fleet")),
+            ("qa r2", Err("only asks for: load --revision r1")),
+            ("qa r1 eu", Err("only asks for")),
+            ("aq r1", Err("only asks for")),
+            ("load r1", Err("choose one of")),
+            ("load r1 us", Ok("load r1 us shop")),
+        ] {
+            match (choose(&known.iter().collect(), &check(wanted)), expected) {
+                (Err(said), Err(part)) => assert!(said.contains(part), "{said}"),
+                (found, expected) => assert_eq!(found.ok(), expected.ok().map(check), "{wanted}"),
+            }
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! RolloutChecks gate stages, and with a grant also Targets.
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use solar_api::names::ROLLOUT_ANNOTATION;
+
+use super::{A_WHILE, command, edit, has, install, platform, release};
+use crate::scene::{kill_and_start, object, pass};
+use crate::support::{Simulation, on_paused_time, options};
+
+fn for_production() -> Value {
+    json!({ "checks": [{ "name": "manager", "targetSelector": { "matchLabels": { "ring": "prod" } } }] })
+}
+
+/// Returns `spec.rollout` with the stage `canary`, and the stage `rest` with `checks`.
+fn stages(checks: &[&str]) -> Value {
+    let canary = json!({ "name": "canary", "targetSelector": { "matchLabels": { "ring": "canary" } } });
+    json!({ "rollout": { "gate": "Rendered", "stages": [canary, { "name": "rest", "checks": checks }] } })
+}
+
+fn status(sim: &Simulation) -> Value {
+    sim.server.get_object("Release", "bakery", "cake").unwrap()["status"].take()
+}
+
+fn reason(sim: &Simulation, type_: &str) -> String {
+    sim.condition("Release", "bakery", "cake", type_).unwrap_or_default().1
+}
+
+fn open_revision(sim: &Simulation) -> String {
+    status(sim)["openChecks"][0]["revision"]
+        .as_str()
+        .unwrap_or_else(|| panic!("{}", sim.describe()))
+        .to_owned()
+}
+
+async fn record(sim: &Simulation, name: &str, revision: &str, result: &str) {
+    command(sim, &format!("check bakery/cake {name} --revision {revision} --{result} -m Slow"))
+        .await
+        .unwrap();
+}
+
+async fn change(sim: &Simulation, n: u64) {
+    edit(sim, "bakery", "cake", json!({ "values": { "n": n } })).await;
+}
+
+fn events(sim: &Simulation, reason: &str) -> usize {
+    sim.server.objects("Event").filter(|it| it["reason"] == reason).count()
+}
+
+#[test]
+fn a_stage_waits_for_all_its_checks_and_the_latest_result_counts() {
+    on_paused_time(|| async {
+        let sim = platform(Value::Null);
+        install(&sim, [release("bakery", "cake", stages(&["smoke", "review"]))]).await;
+        change(&sim, 2).await;
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "RolledOut")), ([2, 1], "AwaitingCheck"));
+        let revision = open_revision(&sim);
+        let typo = command(&sim, &format!("check bakery/cake smok --revision {revision} --pass")).await;
+        assert!(typo.unwrap_err().contains("it only asks for: review"));
+
+        record(&sim, "smoke", &revision, "pass").await;
+        record(&sim, "smoke", &revision, "fail").await;
+        record(&sim, "review", &revision, "pass").await;
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "RolledOut")), ([2, 1], "CheckFailed"));
+        assert_eq!(reason(&sim, "Stalled"), "CheckFailed");
+        record(&sim, "smoke", &revision, "pass").await;
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "RolledOut")), ([2, 2], "Complete"));
+
+        let history = command(&sim, "history bakery/cake").await.unwrap();
+        assert!(
+            history.matches("(claimed)").count() == 4
+                && history.contains("policy solar-rollout-checks is missing"),
+            "{history}"
+        );
+        assert!(events(&sim, "CheckPassed") >= 2 && events(&sim, "CheckFailed") == 1);
+    });
+}
+
+#[test]
+fn a_failed_check_withdraws_its_revision_after_undo_after() {
+    on_paused_time(|| async {
+        let sim = platform(Value::Null);
+        let mut spec = stages(&["smoke"]);
+        spec["rollout"]["undoAfter"] = "5m".into();
+        install(&sim, [release("bakery", "cake", spec)]).await;
+        change(&sim, 2).await;
+        record(&sim, "smoke", &open_revision(&sim), "fail").await;
+        pass(Duration::from_mins(4)).await;
+        assert_eq!(has(&sim, "cake"), [2, 1]);
+        pass(Duration::from_mins(2)).await;
+        let (_, reason, message) = sim.condition("Release", "bakery", "cake", "RolledOut").unwrap();
+        assert!(
+            reason == "Withdrawn" && message.contains("the check smoke for stage rest: Slow"),
+            "{message}"
+        );
+        assert_eq!(has(&sim, "cake"), [1, 1]);
+    });
+}
+
+#[test]
+fn the_author_of_a_release_cannot_get_past_the_check_of_a_grant() {
+    on_paused_time(|| async {
+        let sim = platform(for_production());
+        install(&sim, [release("bakery", "cake", stages(&[]))]).await;
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "Deliverable")), ([1, 0], "AwaitingCheck"));
+        record(&sim, "manager", &open_revision(&sim), "pass").await;
+        change(&sim, 2).await;
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "RolledOut")), ([2, 1], "AwaitingCheck"));
+
+        let revision = open_revision(&sim);
+        let own = format!(
+            "check bakery/cake manager --revision {revision} --pass --stage rest --check-namespace bakery"
+        );
+        command(&sim, &own).await.unwrap();
+        command(&sim, "skip bakery/cake fleet/prod").await.ok();
+        assert_eq!(has(&sim, "cake"), [2, 1], "a check in the team's namespace, and a skip");
+
+        let state = json!({ "phase": "Complete", "revision": revision, "stable": revision });
+        let mut forged = sim.server.get_object("Release", "bakery", "cake").unwrap();
+        forged["metadata"]["annotations"][ROLLOUT_ANNOTATION] = state.to_string().into();
+        forged["status"]["rollout"] = state;
+        forged["metadata"].as_object_mut().unwrap().remove("resourceVersion");
+        install(&sim, [forged]).await;
+        assert_eq!(has(&sim, "cake"), [2, 1], "a state that says the revision is stable");
+
+        edit(&sim, "bakery", "cake", json!({ "rollout": null })).await;
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "Ready")), ([2, 1], "AwaitingCheck"));
+        assert_eq!(
+            status(&sim)["openChecks"],
+            json!([{ "revision": revision, "stage": "all", "namespace": "fleet", "name": "manager" }])
+        );
+        command(&sim, &format!("check bakery/cake manager --revision {revision} --pass --stage all"))
+            .await
+            .unwrap();
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "Ready")), ([2, 2], "Ready"));
+    });
+}
+
+#[test]
+fn a_new_check_leaves_running_workloads_alone_and_gates_a_target_that_joins() {
+    for spec in [Value::Null, stages(&[])] {
+        on_paused_time(|| async {
+            let sim = platform(json!({}));
+            install(&sim, [release("bakery", "cake", spec)]).await;
+            sim.patch(
+                "referencegrants",
+                "fleet",
+                "bakery",
+                json!({ "spec": { "limits": for_production() } }),
+            )
+            .await;
+            pass(A_WHILE).await;
+            assert_eq!((has(&sim, "cake"), &*reason(&sim, "Ready")), ([1, 1], "Ready"));
+
+            let mut target =
+                object("Target", "fleet", "new", json!({ "renderRegistryRef": { "name": "charts" } }));
+            target["metadata"]["labels"] = json!({ "ring": "prod" });
+            install(&sim, [target]).await;
+            let has_joined = || super::workloads(&sim, "new").contains_key("cake");
+            let revision = open_revision(&sim);
+            record(&sim, "manager", &revision, "fail").await;
+            assert_eq!(
+                (has_joined(), has(&sim, "cake"), &*reason(&sim, "Stalled")),
+                (false, [1, 1], "CheckFailed")
+            );
+            record(&sim, "manager", &revision, "pass").await;
+            assert!(has_joined(), "{}", sim.describe());
+        });
+    }
+}
+
+#[test]
+fn checks_are_deleted_with_their_revision_or_their_release() {
+    on_paused_time(|| async {
+        let sim = platform(for_production());
+        install(&sim, [release("bakery", "cake", stages(&[]))]).await;
+        for n in 2..10 {
+            record(&sim, "manager", &open_revision(&sim), "pass").await;
+            change(&sim, n).await;
+        }
+        let revisions = sim.server.objects("ReleaseRevision").count();
+        assert_eq!((revisions, sim.server.objects("RolloutCheck").count()), (5, 4));
+        sim.delete("/apis/solar.opendefense.cloud/v1alpha1/namespaces/bakery/releases/cake").await;
+        pass(Duration::from_mins(5)).await;
+        assert_eq!(sim.server.objects("RolloutCheck").count(), 0);
+    });
+}
+
+#[test]
+fn without_the_crd_only_a_stage_with_checks_waits_and_says_why() {
+    on_paused_time(|| async {
+        let mut sim = platform(Value::Null);
+        sim.delete(
+            "/apis/apiextensions.k8s.io/v1/customresourcedefinitions/rolloutchecks.solar.opendefense.cloud",
+        )
+        .await;
+        kill_and_start(&mut sim, "controller", "second", options());
+        install(
+            &sim,
+            [release("bakery", "cake", stages(&["smoke"])), release("garage", "tyre", stages(&[]))],
+        )
+        .await;
+        edit(&sim, "garage", "tyre", json!({ "values": { "n": 2 } })).await;
+        change(&sim, 2).await;
+        assert_eq!([has(&sim, "cake"), has(&sim, "tyre")], [[2, 1], [2, 2]]);
+        let (.., message) = sim.condition("Release", "bakery", "cake", "RolledOut").unwrap();
+        assert!(message.contains("cannot list RolloutChecks: apply the CRDs"), "{message}");
+        let refused =
+            command(&sim, &format!("check bakery/cake smoke --revision {} --pass", open_revision(&sim)))
+                .await;
+        assert!(refused.unwrap_err().contains("apply the CRDs"));
+    });
+}
+
+#[test]
+fn each_approval_skip_and_undo_has_one_event_even_after_a_restart() {
+    on_paused_time(|| async {
+        let mut sim = platform(Value::Null);
+        let mut spec = stages(&["smoke"]);
+        spec["rollout"]["stages"][0]["approval"] = "Manual".into();
+        install(&sim, [release("bakery", "cake", spec)]).await;
+        change(&sim, 2).await;
+        command(&sim, "approve bakery/cake").await.unwrap();
+        command(&sim, "skip bakery/cake fleet/prod").await.unwrap();
+        kill_and_start(&mut sim, "controller", "second", options());
+        pass(A_WHILE).await;
+        command(&sim, "undo bakery/cake").await.unwrap();
+        assert_eq!(["StageApproved", "TargetSkipped", "RolloutUndone"].map(|it| events(&sim, it)), [1; 3]);
+    });
+}
