@@ -97,6 +97,10 @@ spec:
                 maxLength: 10
                 pattern: ^r[0-9a-f]{9}$
                 type: string
+              scope:
+                description: "For a check of a ReferenceGrant: its `scope` in `status.openChecks` of the Release. `Passed` only counts with it."
+                maxLength: 64
+                type: string
               stage:
                 description: The stage that needs the check; `all` for a Release without stages.
                 maxLength: 63

@@ -514,6 +514,8 @@ fn the_account_of_the_page_can_only_read() {
         assert!(strings(&rule["apiGroups"]).iter().all(|group| group.contains('.')), "{rule}");
     }
     let mut kinds: Vec<String> = solar_api::crds().into_iter().map(|it| it.spec.names.plural).collect();
+    // The status of a Release repeats its checks.
+    kinds.retain(|kind| kind != "rolloutchecks");
     kinds.sort();
     assert_eq!(strings(&rules[0]["resources"]), kinds);
 }

@@ -246,7 +246,8 @@ fn the_value_mirror_switches_a_running_cluster_to_another_registry_without_an_up
 #[test]
 fn a_team_with_limits_only_has_the_rights_of_its_account_and_only_reads_its_own_secrets() {
     const TEAM: &str = "limits-team";
-    let Some(story) = Story::new("limits") else { return };
+    let Some(mut story) = Story::new("limits") else { return };
+    story.controller = story.controller.args([format!("--watch-namespace={TEAM}")]);
     let (apps, group) = (story.apps(), solar_api::GROUP);
     for namespace in [TEAM, &apps] {
         story.kubectl(&["create", "namespace", namespace]);
@@ -283,11 +284,10 @@ fn a_team_with_limits_only_has_the_rights_of_its_account_and_only_reads_its_own_
     story.controller.start();
     story.next_chart("edge");
     let _agent = story.connect_with_agent("edge");
-    story.until("Flux is refused as the team's account", || {
-        story.get("Target", "edge")["status"]["conditions"]
-            .to_string()
-            .contains("system:serviceaccount:limits:team")
-    });
+    story.until_installed_is("Target", "edge", "Failed");
+    // The report leaves out Flux's words, because the Release has values from a Secret.
+    let refusal = story.kubectl(&["get", "helmrelease", INNER, "-o", "jsonpath={.status.conditions}"]);
+    assert!(refusal.contains("system:serviceaccount:limits:team"), "{refusal}");
 
     let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces";
     let binding = json!({

@@ -85,9 +85,12 @@ fn each_published_revision_gets_a_chart_that_stays_while_a_release_uses_it() {
         install_target(&sim, "one", "charts");
         sim.until("the Target is ready", Simulation::all_ready).await;
         pass(Duration::from_mins(1)).await;
-        let requests = sim.server.request_count();
+        sim.server.reset_requests();
         pass(Duration::from_mins(2)).await;
-        assert_eq!(sim.server.request_count(), requests, "an idle controller sends no request");
+        let mut requests = sim.server.requests();
+        // Watches are renewed, and each check of a version's descriptor reads the Registry's Secret.
+        requests.retain(|it| it.verb != kube_embedded::Verb::Watch && *it.resource != *"secrets");
+        assert!(requests.is_empty(), "an idle controller sends no other request: {requests:?}");
 
         sim.delete(&format!("{REVISIONS}/a")).await;
         let api = "/apis/solar.opendefense.cloud/v1alpha1/namespaces/fleet";

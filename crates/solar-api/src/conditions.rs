@@ -220,9 +220,9 @@ pub mod deliverable {
     /// The Release is bound, but no Target accepts it.
     pub const NOT_ACCEPTED: &str = "NotAccepted";
     /// A Target holds the Release until a check of its ReferenceGrant has passed.
-    pub const AWAITING_CHECK: &str = super::rolled_out::AWAITING_CHECK;
+    pub const AWAITING_CHECK: &str = "AwaitingCheck";
     /// A Target holds the Release, because such a check has failed.
-    pub const CHECK_FAILED: &str = super::rolled_out::CHECK_FAILED;
+    pub const CHECK_FAILED: &str = "CheckFailed";
 }
 
 /// `Installed` of a Target with a report, and of the Releases of such Targets.

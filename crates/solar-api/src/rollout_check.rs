@@ -45,6 +45,10 @@ pub struct RolloutCheckSpec {
     /// Name of the check.
     #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
     pub name: String,
+    /// For a check of a ReferenceGrant: its `scope` in `status.openChecks` of the Release. `Passed` only counts with it.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    #[schemars(length(max = 64))]
+    pub scope: String,
     /// `Passed` or `Failed`. The latest result counts.
     pub result: CheckResult,
     /// What was found.
@@ -91,6 +95,18 @@ pub struct CheckReference {
     pub namespace: String,
     /// Name of the check.
     pub name: String,
+    /// For a check of a ReferenceGrant: a hash of the revision's whole content, and of the selectors that decide which Targets
+    /// the stage has.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub scope: String,
+}
+
+impl CheckReference {
+    /// Returns whether both are the same check, perhaps with different scopes.
+    pub fn is_like(&self, other: &Self) -> bool {
+        let Self { revision, stage, namespace, name, scope: _ } = self;
+        [revision, stage, namespace, name] == [&other.revision, &other.stage, &other.namespace, &other.name]
+    }
 }
 
 /// A RolloutCheck, as the status of its Release repeats it.

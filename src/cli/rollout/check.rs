@@ -38,7 +38,7 @@ pub struct CheckArgs {
     /// The stage that needs the check, if several do
     #[arg(long, value_name = "NAME")]
     pub stage: Option<String>,
-    /// The namespace in which the check counts, if several ask for it. With --stage, the Release need not be readable
+    /// The namespace in which the check counts, if several ask for it
     #[arg(long, value_parser = connect::namespace_name, value_name = "NAME")]
     pub check_namespace: Option<String>,
     /// What was found, in at most 1024 characters
@@ -49,9 +49,15 @@ pub struct CheckArgs {
     pub link: Option<String>,
 }
 
-/// Returns the checks that `status` knows: the open ones, and those with a result.
+/// Returns the checks that `status` knows: the open ones, and those with a result. Each has its latest scope.
 pub(in crate::cli) fn known(status: &ReleaseStatus) -> BTreeSet<&CheckReference> {
-    status.open_checks.iter().chain(status.checks.iter().map(|it| &it.check)).collect()
+    let mut known = BTreeSet::<&CheckReference>::new();
+    for check in status.open_checks.iter().chain(status.checks.iter().rev().map(|it| &it.check)) {
+        if !known.iter().any(|it| it.is_like(check)) {
+            known.insert(check);
+        }
+    }
+    known
 }
 
 /// Returns the one among the `known` checks that is `wanted`. An empty stage or namespace stands for any.
@@ -80,31 +86,23 @@ fn choose(known: &BTreeSet<&CheckReference>, wanted: &CheckReference) -> Result<
 
 pub(super) async fn run(args: &CheckArgs, client: &Client, now: Timestamp) -> Result<String, String> {
     let release = args.release.name(client.default_namespace())?;
-    let mut check = CheckReference {
+    let wanted = CheckReference {
         revision: args.revision.clone(),
         stage: args.stage.clone().unwrap_or_default(),
         namespace: args.check_namespace.clone().unwrap_or_default(),
         name: args.name.clone(),
+        scope: String::new(),
     };
-    let is_complete = !check.stage.is_empty() && !check.namespace.is_empty();
-    match Api::<Release>::namespaced(client.clone(), &release.namespace)
-        .get(&release.name)
-        .await
-        .map_err(Problem::from)
-    {
-        Ok(_) | Err(Problem::Forbidden(_)) if is_complete => {}
-        Ok(found) => {
-            let chosen = choose(&known(&found.status.unwrap_or_default()), &check);
-            check = chosen.map_err(|why| format!("nothing was recorded for Release {release}: {why}"))?;
-        }
+    let found = Api::<Release>::namespaced(client.clone(), &release.namespace).get(&release.name).await;
+    let status = match found.map_err(Problem::from) {
+        Ok(found) => found.status.unwrap_or_default(),
         Err(Problem::NotFound) => return Err(format!("Release {release} does not exist")),
-        Err(problem @ Problem::Forbidden(_)) => {
-            return Err(format!(
-                "cannot read Release {release}, so give --stage and --check-namespace: {problem}"
-            ));
-        }
         Err(problem) => return Err(format!("cannot read Release {release}: {problem}")),
-    }
+    };
+    // A pass is meant for the check that is open. A failure may also take an earlier pass back.
+    let open = choose(&status.open_checks.iter().filter(|_| args.pass).collect(), &wanted);
+    let check = open.or_else(|_| choose(&known(&status), &wanted));
+    let check = check.map_err(|why| format!("nothing was recorded for Release {release}: {why}"))?;
     let result = if args.pass { CheckResult::Passed } else { CheckResult::Failed };
     let spec = RolloutCheckSpec {
         message: args.message.clone(),
@@ -124,12 +122,13 @@ pub(in crate::cli) fn spec(
     check: &CheckReference,
     result: CheckResult,
 ) -> RolloutCheckSpec {
-    let CheckReference { revision, stage, name, .. } = check.clone();
+    let CheckReference { revision, stage, name, scope, .. } = check.clone();
     RolloutCheckSpec {
         release_ref: release.reference(),
         revision,
         stage,
         name,
+        scope,
         result,
         ..RolloutCheckSpec::default()
     }
@@ -185,7 +184,7 @@ mod tests {
     fn check(words: &str) -> CheckReference {
         let mut words = words.split(' ').map(str::to_owned);
         let mut next = || words.next().unwrap_or_default();
-        CheckReference { name: next(), revision: next(), stage: next(), namespace: next() }
+        CheckReference { name: next(), revision: next(), stage: next(), namespace: next(), scope: next() }
     }
 
     #[test]

@@ -3,8 +3,10 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::StageStatus;
-use solar_api::conditions::{STALLED, rolled_out};
+use solar_api::conditions::{STALLED, deliverable, rolled_out};
+use solar_core::condition;
 use solar_explain::escape;
 use tokio::time::Instant;
 
@@ -47,12 +49,17 @@ pub(super) async fn follow(
         if is_outdated {
             subject.release.status = None;
         }
-        let conditions = subject.release.status.as_ref().map_or(&[][..], |status| &status.conditions);
-        // A first installation has no stages, and its Targets wait for the checks by themselves.
-        let has_failed_check = conditions.iter().any(|it| it.reason == rolled_out::CHECK_FAILED);
+        let hold = hold(&subject).map(|it| &*it.reason);
         let code = match subject.condition() {
-            Some(condition) if condition.status == "True" => Some(COMPLETE),
-            Some(condition) if STALLED.contains(&&*condition.reason) || has_failed_check => Some(HAS_STALLED),
+            Some(condition) if condition.status == "True" && hold.is_none() => Some(COMPLETE),
+            Some(condition) if condition.status == "True" && hold == Some(deliverable::HELD) => {
+                Some(HAS_STALLED)
+            }
+            Some(condition)
+                if STALLED.contains(&&*condition.reason) || hold == Some(deliverable::CHECK_FAILED) =>
+            {
+                Some(HAS_STALLED)
+            }
             _ => is_over.then_some(UNFINISHED),
         };
         let text = text(&subject, terminal, terminal.is_screen || code.is_some()) + &remark;
@@ -81,11 +88,23 @@ pub(super) async fn follow(
     }
 }
 
+/// Returns why Targets keep the revision from their clusters by themselves. That also happens outside the stages, as in a first
+/// installation, or on a Target that joins.
+fn hold<'a>(subject: &'a Subject<'_>) -> Option<&'a Condition> {
+    let found = condition::find(&subject.release.status.as_ref()?.conditions, deliverable::TYPE)?;
+    [deliverable::HELD, deliverable::AWAITING_CHECK, deliverable::CHECK_FAILED]
+        .contains(&&*found.reason)
+        .then_some(found)
+}
+
 fn text(subject: &Subject<'_>, terminal: Terminal, has_bars: bool) -> String {
     let Some(condition) = subject.condition() else {
         return UNSEEN.to_owned();
     };
     let mut line = escape::line(&format!("{}: {}", condition.reason, condition.message));
+    if let Some(hold) = hold(subject) {
+        let _ = write!(line, "\n{}", escape::line(&format!("{}: {}", hold.reason, hold.message)));
+    }
     if let Some(count) = subject.state().ok().and_then(|state| state.without_health) {
         let _ = write!(
             line,

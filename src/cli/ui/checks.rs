@@ -55,8 +55,9 @@ fn label(check: &CheckReference, result: CheckResult) -> String {
 }
 
 fn button(release: &ObjectName, check: &CheckReference, result: CheckResult) -> Markup {
-    let CheckReference { revision, stage, namespace, name } = check;
-    let pairs = [("revision", revision), ("stage", stage), ("in", namespace), ("check", name)];
+    let CheckReference { revision, stage, namespace, name, scope } = check;
+    let pairs =
+        [("revision", revision), ("stage", stage), ("in", namespace), ("check", name), ("scope", scope)];
     let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish();
     let verb = if result == CheckResult::Passed { "pass" } else { "fail" };
     let href = format!("{}/{verb}?{query}", parts::href("releases", release));
@@ -120,9 +121,9 @@ pub(super) async fn handle(
     now: Timestamp,
 ) -> Outcome {
     let filter = Filter::of(&head.uri);
-    let [revision, stage, namespace, check] =
-        ["revision", "stage", "in", "check"].map(|key| filter.get(key).unwrap_or_default().to_owned());
-    let check = CheckReference { revision, stage, namespace, name: check };
+    let [revision, stage, namespace, check, scope] = ["revision", "stage", "in", "check", "scope"]
+        .map(|key| filter.get(key).unwrap_or_default().to_owned());
+    let check = CheckReference { revision, stage, namespace, name: check, scope };
     if !check::known(&status(&reader.source, name)).contains(&check) {
         return action::refused(
             name,

@@ -185,7 +185,7 @@ pub(super) fn page(
             thead { tr { th { "Installed version" } th { "State" } th { "Count" } th { "Targets" } } }
             tbody { @for ((phase, word, version), targets) in versions.iter().take(VERSIONS) {
                 tr {
-                    th scope="row" { (text(version.unwrap_or("not reported"))) } td { (badge(*phase, word)) } td { (grouped(targets.len())) }
+                    th scope="row" { (text(version.unwrap_or(if unseen.iter().any(|(it, _)| targets.contains(it)) { "not shown" } else { "not reported" }))) } td { (badge(*phase, word)) } td { (grouped(targets.len())) }
                     td {
                         (parts::some_targets(targets.iter().copied(), targets.len(), TARGETS))
                         @if let Some(message) = targets.iter().take(ROWS).find_map(|it| cells[it].message.as_ref()) { small { (text(message)) } }

@@ -24,7 +24,9 @@ fn manual() -> Vec<Value> {
     let blocks = page.split("```yaml\n").skip(1).map(|rest| rest.split("```").next().unwrap());
     let documents =
         blocks.flat_map(serde_yaml_ng::Deserializer::from_str).map(|it| Value::deserialize(it).unwrap());
-    documents.filter(|it| it["kind"].is_string() && it["kind"] != "Release").collect()
+    documents
+        .filter(|it| it["kind"].is_string() && it["kind"] != "Release" && it["kind"] != "Registry")
+        .collect()
 }
 
 /// Returns the Targets `bakery-0` and `bakery-1` in `fleet`, of which the second is for production, and the bakery's Release.
@@ -117,15 +119,22 @@ fn only_the_release_manager_passes_the_check_and_only_in_her_name(scene: &Scene,
     wait_until("the policy refuses another name", is_refused).unwrap();
 
     assert!(!scene.check("ann", "release-manager", revision), "the team may not write in fleet");
-    assert!(!scene.check("rita", "security", revision), "she only has the verb for one name");
-    scene
-        .kubectl("create rolebinding -n fleet pipeline --clusterrole=solar-checker --group=team-of-pipeline");
-    wait_until("the shipped role records a check", || scene.check("pipeline", "security", revision)).unwrap();
-    assert_eq!(scene.run("pipeline", "rollout pause bakery/bakery-app").0, Some(1));
+    let mut other = forged.clone();
+    (other["spec"]["name"], other["spec"]["author"]) = ("security".into(), "rita@example.com".into());
+    scene.write("forged.json", &other);
+    assert!(text(&scene.try_kubectl(&line).stderr).contains("pass"), "she only has the verb for one name");
     assert_eq!(scene.open_revision(""), revision);
 
     let line = format!("rollout check bakery/bakery-app release-manager --revision {revision} --pass");
     assert_eq!(scene.run("rita", &line).0, Some(0));
+    for namespace in ["fleet", "bakery"] {
+        scene.kubectl(&format!(
+            "create rolebinding -n {namespace} pipeline --clusterrole=solar-checker --group=team-of-pipeline"
+        ));
+    }
+    wait_until("the shipped role records a check", || scene.check("pipeline", "release-manager", revision))
+        .unwrap();
+    assert_eq!(scene.run("pipeline", "rollout pause bakery/bakery-app").0, Some(1));
     let history = || scene.run("ann", "rollout history bakery/bakery-app").1;
     wait_until("the history names her", || history().contains("rita@example.com")).unwrap();
     assert!(!history().contains("claim"), "{}", history());
@@ -156,7 +165,9 @@ fn a_team_plans_and_sees_its_state_with_one_namespace(scene: &Scene) {
 
 fn the_page_asks_the_release_manager(scene: &Scene, browser: &mut Browser, revision: &str) {
     let (_ui, address) = scene.ui("ui", "--authenticate");
-    let pass = format!("{RELEASE}/pass?revision={revision}&stage=rest&in=fleet&check=release-manager");
+    let scope = scene.release("bakery")["status"]["openChecks"][0]["scope"].as_str().unwrap().to_owned();
+    let pass =
+        format!("{RELEASE}/pass?revision={revision}&stage=rest&in=fleet&check=release-manager&scope={scope}");
     browser.authorize(Some(&scene.token("ann")));
     browser.open(&format!("http://{address}/"));
     browser.shows(&["You may not see the Targets", "WaitsForPerson"]);

@@ -112,7 +112,12 @@ fn the_author_of_a_release_cannot_get_past_the_check_of_a_grant() {
         let own = format!(
             "check bakery/cake manager --revision {revision} --pass --stage rest --check-namespace bakery"
         );
-        command(&sim, &own).await.unwrap();
+        assert!(command(&sim, &own).await.unwrap_err().contains("nothing was recorded"));
+        let mut own = status(&sim)["openChecks"][0].take();
+        own.as_object_mut().unwrap().remove("namespace");
+        (own["releaseRef"], own["result"], own["author"]) =
+            (json!({ "name": "cake" }), "Passed".into(), "ann".into());
+        install(&sim, [object("RolloutCheck", "bakery", "own", own)]).await;
         command(&sim, "skip bakery/cake fleet/prod").await.ok();
         assert_eq!(has(&sim, "cake"), [2, 1], "a check in the team's namespace, and a skip");
 
@@ -126,14 +131,48 @@ fn the_author_of_a_release_cannot_get_past_the_check_of_a_grant() {
 
         edit(&sim, "bakery", "cake", json!({ "rollout": null })).await;
         assert_eq!((has(&sim, "cake"), &*reason(&sim, "Ready")), ([2, 1], "AwaitingCheck"));
+        let open = status(&sim)["openChecks"][0].take();
         assert_eq!(
-            status(&sim)["openChecks"],
-            json!([{ "revision": revision, "stage": "all", "namespace": "fleet", "name": "manager" }])
+            ["revision", "stage", "namespace"].map(|it| open[it].as_str().unwrap()),
+            [&revision, "all", "fleet"]
         );
         command(&sim, &format!("check bakery/cake manager --revision {revision} --pass --stage all"))
             .await
             .unwrap();
         assert_eq!((has(&sim, "cake"), &*reason(&sim, "Ready")), ([2, 2], "Ready"));
+    });
+}
+
+#[test]
+fn a_pass_does_not_count_for_a_stage_that_was_widened_afterwards() {
+    on_paused_time(|| async {
+        let sim = platform(json!({ "checks": [{ "name": "manager" }] }));
+        install(&sim, [release("bakery", "cake", stages(&[]))]).await;
+        let revision = open_revision(&sim);
+        let for_canary = format!("check bakery/cake manager --revision {revision} --pass --stage canary");
+        command(&sim, &for_canary).await.unwrap();
+        assert_eq!(has(&sim, "cake"), [1, 0]);
+        edit(&sim, "bakery", "cake", json!({ "rollout": { "stages": [{ "name": "canary" }] } })).await;
+        assert_eq!((has(&sim, "cake"), &*reason(&sim, "Deliverable")), ([1, 0], "AwaitingCheck"));
+        command(&sim, &for_canary).await.unwrap();
+        assert_eq!(has(&sim, "cake"), [1, 1]);
+    });
+}
+
+#[test]
+fn without_stages_the_pass_of_what_production_runs_is_kept() {
+    on_paused_time(|| async {
+        let sim = platform(for_production());
+        install(&sim, [release("bakery", "cake", Value::Null)]).await;
+        for n in 2..4 {
+            let revision = open_revision(&sim);
+            record(&sim, "manager", &revision, "pass").await;
+            change(&sim, n).await;
+            pass(Duration::from_mins(5)).await;
+            let kept: Vec<_> =
+                sim.server.objects("RolloutCheck").map(|it| it["spec"]["revision"].clone()).collect();
+            assert_eq!(kept, [revision]);
+        }
     });
 }
 

@@ -56,12 +56,14 @@ fn rows(tag: &str) -> Vec<(&'static str, Vec<Value>, &'static str)> {
         let mut task = task("mine", |spec| {
             (spec["repository"], spec["tag"], spec["registryRef"]) =
                 (repository.into(), tag.into(), registry);
-            (spec["ownerKind"], spec["ownerNamespace"], spec["ownerName"]) =
-                ("Target".into(), "fleet".into(), "prod".into());
         });
         task["metadata"]["namespace"] = "bakery".into();
         task
     };
+    let mut of_production = by_hand("bakery/by-hand", "v0.0.99", shared.clone());
+    for (field, text) in [("ownerKind", "Target"), ("ownerNamespace", "fleet"), ("ownerName", "prod")] {
+        of_production["spec"][field] = text.into();
+    }
     let artifact = |registry: Value| {
         let repository = "fleet/bootstrap-prod";
         own(
@@ -84,11 +86,10 @@ fn rows(tag: &str) -> Vec<(&'static str, Vec<Value>, &'static str)> {
     let garage = json!({ "matchLabels": { "team": "garage" } });
     vec![
         (
-            "uniqueName of a new Release",
+            "uniqueName",
             pie(json!({ "uniqueName": "tyre", "priority": 9, "targetNamespace": "shared" })),
             "spec.uniqueName",
         ),
-        ("uniqueName", cake(json!({ "uniqueName": "tyre", "priority": 9 })), "spec.uniqueName"),
         (
             "antiAffinity of a new Release",
             pie(json!({ "antiAffinity": garage, "priority": 9 })),
@@ -153,7 +154,7 @@ fn rows(tag: &str) -> Vec<(&'static str, Vec<Value>, &'static str)> {
             vec![by_hand("fleet/bootstrap-prod", "v0.0.99", shared.clone())],
             "only reaches the charts of namespace bakery",
         ),
-        ("owner of a RenderTask", vec![by_hand("bakery/by-hand", "v0.0.99", shared.clone())], ""),
+        ("owner of a RenderTask", vec![of_production], ""),
         ("repository of a RenderArtifact", vec![artifact(shared)], ""),
         (
             "a RenderArtifact with the team's own credentials",
@@ -235,7 +236,7 @@ fn nothing_that_a_team_writes_touches_the_charts_workloads_or_secrets_of_another
             sim.delete("/apis/solar.opendefense.cloud/v1alpha1/namespaces/garage/releases/tyre").await;
             pass(A_WHILE).await;
             let left = workloads(&sim, "prod").remove("tyre");
-            assert!(left.is_none_or(|it| it.release_chart != "release-tyre"), "{field}: {}", sim.describe());
+            assert!(left.is_none_or(|it| it.values["n"] != 2), "{field}: {}", sim.describe());
         });
     }
 }
@@ -285,5 +286,74 @@ fn new_limits_keep_a_workload_that_exceeds_them_until_the_grant_allows_it() {
         }
         install(&sim, [grant("pulls", "bakery", &["Release"], "Registry", Value::Null)]).await;
         assert_eq!(has(&sim, "cake"), [2, 2]);
+    });
+}
+
+#[test]
+fn a_dependent_that_cannot_leave_keeps_no_workload_of_another_team() {
+    on_paused_time(|| async {
+        let sim = fleet().await;
+        edit(&sim, "bakery", "cake", json!({ "dependsOn": [{ "name": "tyre" }], "maxUninstalls": 0 })).await;
+        edit(&sim, "bakery", "cake", json!({ "targetSelector": null })).await;
+        sim.delete("/apis/solar.opendefense.cloud/v1alpha1/namespaces/garage/releases/tyre").await;
+        pass(A_WHILE * 4).await;
+        assert_eq!([has(&sim, "tyre"), has(&sim, "cake")], [[0, 0], [1, 1]], "{}", sim.describe());
+    });
+}
+
+#[test]
+fn no_grant_lets_a_team_pull_the_rendered_chart_of_another() {
+    on_paused_time(|| async {
+        let sim = fleet().await;
+        sim.patch("registries", "fleet", "charts", json!({ "spec": { "targetPullSecretName": "regcred" } }))
+            .await;
+        let objects = [
+            object(
+                "RegistryBinding",
+                "fleet",
+                "charts",
+                json!({ "registryRef": { "name": "charts" }, "targetSelector": {} }),
+            ),
+            grant("pulls", "bakery", &["Release"], "Registry", Value::Null),
+            version("bakery", "app", &format!("{REGISTRY}/fleet/garage/release-tyre")),
+        ];
+        install(&sim, objects).await;
+        let (_, reason, message) = sim.condition("Release", "bakery", "cake", "Ready").unwrap();
+        assert!(
+            reason == "Held" && message.contains("which was rendered for Targets"),
+            "{reason}: {message}"
+        );
+    });
+}
+
+#[test]
+fn a_release_that_is_refused_does_not_take_the_place_on_a_new_target() {
+    on_paused_time(|| async {
+        let sim = fleet().await;
+        install(&sim, [release("bakery", "aaa", json!({ "uniqueName": "tyre", "values": { "n": 7 } }))])
+            .await;
+        for name in ["a", "b", "c"] {
+            install(
+                &sim,
+                [object("Target", "fleet", name, json!({ "renderRegistryRef": { "name": "charts" } }))],
+            )
+            .await;
+            assert_eq!(workloads(&sim, name)["tyre"].values["n"], 1, "{}", sim.describe());
+        }
+    });
+}
+
+#[test]
+fn the_selector_of_a_team_does_not_keep_a_new_release_of_another_away() {
+    on_paused_time(|| async {
+        let sim = platform(limits());
+        let others =
+            json!({ "matchExpressions": [{ "key": "team", "operator": "NotIn", "values": ["bakery"] }] });
+        install(&sim, [release("bakery", "cake", json!({ "antiAffinity": others }))]).await;
+        sim.server
+            .install(grant("garage", "garage", &["Profile", "ReleaseBinding"], "Target", json!({})))
+            .unwrap();
+        install(&sim, [release("garage", "tyre", Value::Null)]).await;
+        assert_eq!([has(&sim, "tyre"), has(&sim, "cake")], [[1, 1]; 2], "{}", sim.describe());
     });
 }

@@ -191,7 +191,7 @@ fn release_revision() -> Full {
 }
 
 fn check_reference() -> Value {
-    json!({ "revision": "r2", "stage": "canary", "namespace": "edge", "name": "smoke" })
+    json!({ "revision": "r2", "stage": "canary", "namespace": "edge", "name": "smoke", "scope": "0a" })
 }
 
 fn rollout_check() -> Full {
@@ -200,7 +200,7 @@ fn rollout_check() -> Full {
         plural: "rolloutchecks",
         spec: json!({
             "releaseRef": reference("web"), "revision": "r0a1b2c3d4", "stage": "canary", "name": "smoke",
-            "result": "Failed", "message": "why", "link": "https://ci.example/1", "author": "tester",
+            "scope": "0a", "result": "Failed", "message": "why", "link": "https://ci.example/1", "author": "tester",
         }),
         status: Value::Null,
         cells: json!(["web", "r0a1b2c3d4", "canary", "smoke", "Failed"]),

@@ -138,7 +138,7 @@ fn withholding(
     let (name, pull) = (&registry.meta.name, registry.pull.as_ref()?);
     if *name.namespace != *team {
         let mut grants = cache.grants.by(&IndexKey::Namespace(name.namespace.clone()));
-        let may_use = grants.any(|it| it.from.iter().any(|from| it.allows(&from.kind, team, "Registry")));
+        let may_use = grants.any(|it| it.allows("Release", team, "Registry"));
         return (!may_use).then(|| {
             format!("Namespace {team} has limits, and gets no pull Secret of Registry {name}: grant Release to Registry for it")
         });

@@ -78,6 +78,11 @@ impl Content {
     ///
     /// Ids are stored in approvals and in charts, so a field that is not set must not change them.
     pub fn id(&self, version: &CachedComponentVersion) -> String {
+        format!("r{}", &self.hash(version).to_hex()[..9])
+    }
+
+    /// Returns the hash with which the [id](Self::id) begins. An author could find two contents with one id, but not with one hash.
+    pub fn hash(&self, version: &CachedComponentVersion) -> PayloadHash {
         let Self {
             component_version,
             has_chart,
@@ -99,7 +104,7 @@ impl Content {
         ];
         parts.extend(settings.as_ref().map(|it| json!(it.hash.to_hex())));
         parts.extend(has_chart.then(|| json!("chart")));
-        format!("r{}", &PayloadHash::of(&parts).to_hex()[..9])
+        PayloadHash::of(&parts)
     }
 
     /// Returns the content with `version` as an object that shows their differences. The values are left out, because they

@@ -34,6 +34,12 @@ pub fn is_limited(cache: &Cache, team: &str, fleet: &Arc<str>) -> bool {
     !confining(cache, BINDING, team, fleet).is_empty()
 }
 
+/// Returns whether `dependent` may delay the removal of `dependency` from a Target in `fleet`. A Release with limits keeps no
+/// workload of another namespace.
+pub fn may_keep(cache: &Cache, dependent: &ObjectName, dependency: &ObjectName, fleet: &Arc<str>) -> bool {
+    dependent.namespace == dependency.namespace || !is_limited(cache, &dependent.namespace, fleet)
+}
+
 /// Returns the grant whose limits `release` keeps with `content` on the Targets in `fleet`, or `None` if it has no limits.
 /// Of several, that is the one with the fewest checks.
 ///
@@ -99,7 +105,7 @@ fn excess(limits: &GrantLimits, target_namespace: &str, settings: &WorkloadSetti
         ];
         for (field, name) in named {
             if let Some(name) = name.filter(|name| !patterns.iter().any(|pattern| matches(name, pattern))) {
-                return Some(format!("spec.{field} must match {}, and not be {name}", patterns.join(" or ")));
+                return Some(format!("spec.{field} must match {}, but is {name:?}", patterns.join(" or ")));
             }
         }
     }
@@ -107,6 +113,12 @@ fn excess(limits: &GrantLimits, target_namespace: &str, settings: &WorkloadSetti
         && let Some(at) = settings.values_from.iter().position(|it| !it.name.starts_with(prefix))
     {
         return Some(format!("spec.valuesFrom[{at}].name must begin with {prefix}"));
+    }
+    let is_reserved = |name: &str| name == "bootstrap" || name.starts_with("bootstrap-");
+    if settings.helm.release_name.as_deref().is_some_and(is_reserved)
+        && settings.helm.storage_namespace.as_deref().is_none_or(|it| it == FLUX_NAMESPACE)
+    {
+        return Some("spec.helm.releaseName must not begin with bootstrap, as the Helm releases of all other workloads do".to_owned());
     }
     (limits.service_account_name.is_some() && !settings.helm.namespace_labels.is_empty()).then(|| {
         "spec.helm.namespaceLabels would be set with the rights of Flux: ask the owner of the cluster to set them".to_owned()
@@ -158,6 +170,15 @@ fn warning(cache: &Cache, grant: &CachedGrant) -> Option<String> {
             ));
         }
     }
+    for other in teams.iter().flat_map(|team| confining(cache, BINDING, team, &name.namespace)) {
+        let others = other.limits.as_ref().map_or(&[][..], |it| &it.checks);
+        if let Some(check) = limits.checks.iter().find(|it| !others.contains(it)) {
+            return Some(format!(
+                "the check {} of ReferenceGrant {name} does not gate a Release that ReferenceGrant {} allows: add it there",
+                check.name, other.meta.name
+            ));
+        }
+    }
     let (field, effect) = match (&limits.service_account_name, &limits.values_from_prefix) {
         (None, _) => ("serviceAccountName", "its charts may change anything on the clusters"),
         (_, None) => ("valuesFromPrefix", "its Releases may read all Secrets in the namespace of Flux"),
@@ -199,8 +220,14 @@ mod tests {
             (vec![own()], within("bakery"), "fleet/0"),
             (vec![own()], within("bakery-test"), "fleet/0"),
             (vec![own()], within("bakery2"), "spec.targetNamespace must match bakery or bakery-*"),
-            (vec![own()], json!({}), "not be flux-system"),
+            (vec![own()], json!({}), "but is \"flux-system"),
             (vec![own()], helm(json!({ "storageNamespace": "garage" })), "spec.helm.storageNamespace"),
+            (vec![own()], helm(json!({ "releaseName": "bootstrap-db" })), "spec.helm.releaseName"),
+            (
+                vec![own()],
+                helm(json!({ "releaseName": "bootstrap-db", "storageNamespace": "bakery" })),
+                "fleet/0",
+            ),
             (vec![own()], reading("bakery-db"), "fleet/0"),
             (vec![own()], reading("garage-db"), "spec.valuesFrom[0].name"),
             (vec![own()], labels(), "fleet/0"),
@@ -241,6 +268,10 @@ mod tests {
             (vec![whole(), Value::Null], "ReferenceGrant fleet/1 has none"),
             (vec![json!({ "valuesFromPrefix": "bakery-" })], "without serviceAccountName"),
             (vec![json!({ "serviceAccountName": "bakery" })], "without valuesFromPrefix"),
+            (
+                vec![json!({ "checks": [{ "name": "qa" }] }), whole()],
+                "the check qa of ReferenceGrant fleet/0 does not gate",
+            ),
             (vec![json!({ "namespaces": ["A"] })], "allows no Release"),
         ] {
             let said = warnings(&grants(&limits)).concat();

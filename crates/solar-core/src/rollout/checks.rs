@@ -10,7 +10,7 @@ use super::members::Members;
 use super::stages::Stages;
 use crate::cache::Cache;
 use crate::object::ObjectName;
-use crate::rollout_check::{Open, reference};
+use crate::rollout_check::{Open, reference, scope};
 
 /// Returns for each stage the checks that `revision` has not passed: its own, and those that grants add for its `members`.
 pub(crate) fn open_checks(
@@ -20,10 +20,16 @@ pub(crate) fn open_checks(
     stages: &Stages,
     members: &[Members],
 ) -> Vec<Vec<Open>> {
+    let stored = super::find(cache, &super::name(release, revision));
     let of_stage = |(at, members): (usize, &Members)| {
-        let own = stages.list[at].checks.iter().map(|name| release.sibling(&**name));
-        let needed: BTreeSet<_> = own.chain(members.checks.keys().cloned()).collect();
-        let needed = needed.iter().map(|name| reference(name, revision, stages.name_in_checks(at)));
+        let own = stages.list[at].checks.iter().map(|name| (release.sibling(&**name), String::new()));
+        let scope =
+            || stored.map(|it| scope(it.content.hash(&it.version), Some(stages), at)).unwrap_or_default();
+        let needed: BTreeSet<_> =
+            own.chain(members.checks.keys().map(|name| (name.clone(), scope()))).collect();
+        let needed = needed
+            .into_iter()
+            .map(|(name, scope)| reference(&name, revision, stages.name_in_checks(at), scope));
         needed.filter_map(|check| Open::of(cache, release, check)).collect()
     };
     members.iter().enumerate().map(of_stage).collect()

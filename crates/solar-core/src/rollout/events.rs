@@ -68,8 +68,8 @@ fn of_check(CheckRecord { check, result, author, message, .. }: &CheckRecord) ->
     let (reason, verb) = if has_passed { (PASSED_EVENT, "passed") } else { (FAILED_EVENT, "failed") };
     let message = message.as_ref().map(|it| format!(": {it}")).unwrap_or_default();
     let note = format!(
-        "Revision {} has {verb} the check {} for stage {}, whose author is given as {author}{message}",
-        check.revision, check.name, check.stage
+        "Revision {} has {verb} the check {} of namespace {} for stage {}, whose author is given as {author}{message}",
+        check.revision, check.name, check.namespace, check.stage
     );
     event(!has_passed, reason, &note)
 }

@@ -179,6 +179,11 @@ impl Stages {
         self.list.iter().map(|stage| &*stage.name)
     }
 
+    /// Returns the selectors that decide which Targets the stage at `position` has.
+    pub fn selectors_up_to(&self, position: usize) -> Vec<&LabelSelector> {
+        self.list[..=position].iter().map(|stage| &stage.selector).collect()
+    }
+
     /// Returns the name that RolloutChecks use for the stage at `position`.
     pub fn name_in_checks(&self, position: usize) -> &str {
         if self.name(0) == OTHERS { api::RolloutCheckSpec::ALL } else { self.name(position) }

@@ -41,10 +41,25 @@ impl CachedCheck {
 impl From<&api::RolloutCheck> for CachedCheck {
     fn from(check: &api::RolloutCheck) -> Self {
         let meta = Meta::of(&check.metadata);
-        let api::RolloutCheckSpec { release_ref, revision, stage, name, result, message, link, author } =
-            check.spec.clone();
+        let api::RolloutCheckSpec {
+            release_ref,
+            revision,
+            stage,
+            name,
+            scope,
+            result,
+            message,
+            link,
+            author,
+        } = check.spec.clone();
         let record = CheckRecord {
-            check: CheckReference { revision, stage, namespace: meta.name.namespace.to_string(), name },
+            check: CheckReference {
+                revision,
+                stage,
+                namespace: meta.name.namespace.to_string(),
+                name,
+                scope,
+            },
             result,
             author,
             time: check.metadata.creation_timestamp.clone(),

@@ -2,12 +2,17 @@
 
 use std::fmt;
 
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use solar_api::{CheckRecord, CheckReference, CheckResult, RolloutCheckSpec};
 
 use crate::cache::Cache;
+use crate::component_version::CachedComponentVersion;
+use crate::delivery::Content;
+use crate::hash::PayloadHash;
 use crate::object::ObjectName;
 use crate::reference_grant::CachedGrant;
 use crate::release::CachedRelease;
+use crate::rollout::Stages;
 use crate::table::IndexKey;
 use crate::target::CachedTarget;
 
@@ -25,19 +30,23 @@ enum Standing {
     NoResult,
     /// The controller cannot read RolloutChecks.
     Unknown,
-    Failed(CheckRecord),
+    /// With the message of the result.
+    Failed(Option<String>),
 }
 
 impl Open {
     /// Returns `None` if the latest result of `check` is `Passed`.
     pub fn of(cache: &Cache, release: &ObjectName, check: CheckReference) -> Option<Self> {
-        let results =
-            cache.checks.by(&IndexKey::Release(release.clone())).filter(|it| it.record.check == check);
+        // A failure counts in any scope, so that an earlier pass does not return with its scope.
+        let counts = |it: &CheckRecord| {
+            it.check == check || it.check.is_like(&check) && it.result == CheckResult::Failed
+        };
+        let results = cache.checks.by(&IndexKey::Release(release.clone())).filter(|it| counts(&it.record));
         let is_unlisted =
             cache.unlisted_checks.iter().any(|it| it.as_deref().is_none_or(|it| it == check.namespace));
         let standing = match results.max_by_key(|it| it.order()) {
             Some(latest) if latest.record.result == CheckResult::Passed => return None,
-            Some(latest) => Standing::Failed(latest.record.clone()),
+            Some(latest) => Standing::Failed(latest.record.message.clone()),
             None if is_unlisted => Standing::Unknown,
             None => Standing::NoResult,
         };
@@ -52,7 +61,7 @@ impl Open {
 
 impl fmt::Display for Open {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (CheckReference { revision, stage, namespace, name }, release) = (&self.check, &self.release);
+        let (CheckReference { revision, stage, namespace, name, .. }, release) = (&self.check, &self.release);
         let owner = if **namespace == *release.namespace {
             String::new()
         } else {
@@ -63,14 +72,14 @@ impl fmt::Display for Open {
             Standing::NoResult => {
                 write!(
                     f,
-                    "waits for {what}: run `rollout check {release} {name} --revision {revision} --pass`"
+                    "waits for {what}: run `rollout check {release} {name} --revision {revision} --stage {stage} --pass`"
                 )
             }
             Standing::Unknown => write!(
                 f,
                 "waits for {what}, but the controller cannot list RolloutChecks: apply the CRDs and the role of this version"
             ),
-            Standing::Failed(CheckRecord { message: Some(message), .. }) => {
+            Standing::Failed(Some(message)) => {
                 write!(f, "has failed {what}: {message}")
             }
             Standing::Failed(_) => write!(f, "has failed {what}"),
@@ -79,26 +88,38 @@ impl fmt::Display for Open {
 }
 
 /// Returns the reference for the check `name`, whose namespace is the one in which it counts.
-pub fn reference(name: &ObjectName, revision: &str, stage: &str) -> CheckReference {
+pub fn reference(name: &ObjectName, revision: &str, stage: &str, scope: String) -> CheckReference {
     CheckReference {
         revision: revision.to_owned(),
         stage: stage.to_owned(),
         namespace: name.namespace.to_string(),
         name: name.name.to_string(),
+        scope,
     }
 }
 
-/// Returns the checks that `grant` requires before `target` gets `revision` of `release`.
+/// Returns what the check of a grant covers: the `content`, and the selectors of the stages up to its own. The author of a Release
+/// chooses its stages, so a pass must not count for a stage that was widened afterwards.
+pub fn scope(content: PayloadHash, stages: Option<&Stages>, at: usize) -> String {
+    let everything = LabelSelector::default();
+    let selectors = stages.map_or_else(|| vec![&everything], |it| it.selectors_up_to(at));
+    PayloadHash::of(&(content.to_hex(), selectors)).to_hex()[..32].to_owned()
+}
+
+/// Returns the checks that `grant` requires before `target` gets `content` with `version`.
 pub fn of_target<'a>(
     release: &'a CachedRelease,
-    revision: &'a str,
+    (content, version): (&'a Content, &'a CachedComponentVersion),
     grant: &'a CachedGrant,
     target: &'a CachedTarget,
 ) -> impl Iterator<Item = CheckReference> + 'a {
     let stages = release.rollout.as_ref().and_then(|rollout| rollout.stages.as_ref().ok());
-    let stage =
-        stages.map_or(RolloutCheckSpec::ALL, |stages| stages.name_in_checks(stages.of(&target.labels)));
-    grant.checks_for(&target.labels).map(move |name| reference(&name, revision, stage))
+    let at = stages.map_or(0, |stages| stages.of(&target.labels));
+    let stage = stages.map_or(RolloutCheckSpec::ALL, |stages| stages.name_in_checks(at));
+    let checks = grant.checks_for(&target.labels);
+    checks.map(move |name| {
+        reference(&name, &content.id(version), stage, scope(content.hash(version), stages, at))
+    })
 }
 
 /// Returns the first of the `needed` checks that has failed, or else the first without a result.
@@ -118,20 +139,21 @@ mod tests {
     use super::*;
     use crate::rollout_check::CachedCheck;
 
-    /// Returns a check from `NAMESPACE RELEASE REVISION STAGE NAME RESULT SECOND`.
+    /// Returns a check from `NAMESPACE RELEASE REVISION STAGE[@SCOPE] NAME RESULT SECOND`.
     fn check(words: &str, written: usize) -> CachedCheck {
         let [namespace, release, revision, stage, name, result, second] =
             words.split(' ').collect::<Vec<_>>()[..]
         else {
             panic!("{words}")
         };
+        let (stage, scope) = stage.split_once('@').unwrap_or((stage, ""));
         let metadata = json!({
             "namespace": namespace, "name": format!("c{}", 20 - written), "resourceVersion": (written + 9).to_string(),
             "creationTimestamp": Timestamp::from_second(second.parse().unwrap()).unwrap(),
         });
         let spec = json!({
             "releaseRef": { "namespace": "bakery", "name": release }, "revision": revision, "stage": stage, "name": name,
-            "result": result, "author": "ann", "message": "too slow",
+            "scope": scope, "result": result, "author": "ann", "message": "too slow",
         });
         let check =
             serde_json::from_value::<solar_api::RolloutCheck>(json!({ "metadata": metadata, "spec": spec }));
@@ -149,6 +171,8 @@ mod tests {
             (&["fleet cake r2 prod qa Passed 0"], waits),
             (&["fleet cake r1 canary qa Passed 0"], waits),
             (&["fleet cake r1 prod load Passed 0"], waits),
+            (&["fleet cake r1 prod@other qa Passed 0"], waits),
+            (&["fleet cake r1 prod qa Passed 0", "fleet cake r1 prod@other qa Failed 0"], failed),
             (&["fleet cake r1 prod qa Passed 0", "fleet cake r1 prod qa Failed 0"], failed),
             (&["fleet cake r1 prod qa Failed 0", "fleet cake r1 prod qa Passed 0"], ""),
             (&["fleet cake r1 prod qa Failed 1", "fleet cake r1 prod qa Passed 0"], failed),
@@ -157,7 +181,7 @@ mod tests {
             for (written, words) in results.iter().enumerate() {
                 cache.insert(check(words, written));
             }
-            let needed = reference(&ObjectName::new("fleet", "qa"), "r1", "prod");
+            let needed = reference(&ObjectName::new("fleet", "qa"), "r1", "prod", String::new());
             let said = Open::of(&cache, &ObjectName::new("bakery", "cake"), needed).map(|it| it.to_string());
             let said = said.unwrap_or_default();
             assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{results:?}: {said}");

@@ -11,5 +11,5 @@ mod gate;
 mod records;
 
 pub use cached::CachedCheck;
-pub use gate::{Open, first_open, of_target, reference};
+pub use gate::{Open, first_open, of_target, reference, scope};
 pub use records::{Cleanup, cleanup, open_on_targets, records};

@@ -1,11 +1,11 @@
 //! What the status of a Release says about its checks, and which of them are deleted.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use solar_api::{CheckRecord, CheckReference};
+use solar_api::{CheckRecord, CheckReference, CheckResult};
 
 use super::{CachedCheck, Open, of_target};
 use crate::cache::Cache;
@@ -16,7 +16,7 @@ use crate::rollout;
 use crate::table::IndexKey;
 use crate::target::{CachedTarget, HoldReason};
 
-/// The most results in a status.
+/// The most results in a status from the Release's namespace, and from all others. So a team cannot push out those of a grant.
 const MAX_RECORDS: usize = 32;
 /// The most held Targets that are asked for their checks. Most need the same ones.
 const MAX_TARGETS: usize = 100;
@@ -46,23 +46,31 @@ pub fn records(cache: &Cache, release: &ObjectName, stored: &[CheckRecord]) -> V
             || stored.iter().any(|it| *it.check.namespace == **namespace)
             || binds()
     });
-    all[all.len().saturating_sub(MAX_RECORDS)..].iter().map(|it| it.record.clone()).collect()
+    let mut counts = [0, 0];
+    let last = all.iter().rev().filter(|it| {
+        let count = &mut counts[usize::from(it.meta.name.namespace == release.namespace)];
+        *count += 1;
+        *count <= MAX_RECORDS
+    });
+    let mut records: Vec<_> = last.map(|it| it.record.clone()).collect();
+    records.reverse();
+    records
 }
 
 /// Returns the checks for which Targets hold `release`.
 pub fn open_on_targets(cache: &Cache, release: &CachedRelease, now: Timestamp) -> BTreeSet<CheckReference> {
     let name = &release.meta.name;
     let needed = |target: &Arc<CachedTarget>| {
-        let (content, revision) = if let Some(rollout) = &release.rollout {
+        let (content, version) = if let Some(rollout) = &release.rollout {
             let has =
                 rollout::installed(cache, name, &target.meta.name).and_then(|it| it.revision.as_deref());
             let picked = rollout::find(cache, &rollout.pick(cache, name, target, has, now)?)?;
-            (&picked.content, rollout::id_in(&picked.meta.name.name).to_owned())
+            (&picked.content, &*picked.version)
         } else {
-            (&release.content, content_id(cache, release)?)
+            (&release.content, &**cache.component_versions.get(release.version()?)?)
         };
         let grant = limits::permit(cache, name, content, &target.meta.name.namespace).ok()??;
-        Some(of_target(release, &revision, grant, target).collect::<Vec<_>>())
+        Some(of_target(release, (content, version), grant, target).collect::<Vec<_>>())
     };
     let held = HoldReason::OF_CHECKS.map(|reason| IndexKey::holds(reason, name));
     let held = held.iter().flat_map(|key| cache.targets.by(key).take(MAX_TARGETS));
@@ -96,13 +104,21 @@ pub fn cleanup(
         return cleanup;
     }
     let current = release.map(|it| content_id(cache, it));
-    for check in all {
+    // Without stages there are no revisions, but production still runs the last content that has passed.
+    let has_no_stages = release.is_some_and(|it| it.rollout.is_none());
+    let passes = all
+        .iter()
+        .filter(|it| has_no_stages && it.record.result == CheckResult::Passed)
+        .map(|it| &it.record.check);
+    let last_passed: BTreeMap<_, _> = passes.map(|it| ((&it.namespace, &it.name), &it.revision)).collect();
+    for check in &all {
         let id = &check.record.check.revision;
         let revision = rollout::name(name, id);
         // Without a version, any revision may be the current one.
         let is_kept = current.as_ref().is_some_and(|current| {
             current.as_ref().is_none_or(|it| it == id) || cache.revisions.get(&revision).is_some()
         });
+        let is_kept = is_kept || last_passed.values().any(|it| *it == id);
         let left =
             Duration::from_secs((check.created() + GRACE - now.as_second()).try_into().unwrap_or_default());
         if deleted.contains(&&revision) || !is_kept && left.is_zero() {

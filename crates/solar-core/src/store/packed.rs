@@ -309,7 +309,7 @@ pack_fields! {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
         announced
     }
-    api::CheckReference { revision, stage, namespace, name }
+    api::CheckReference { revision, stage, namespace, name, scope }
     api::CheckRecord { check, result, author, time, message, link }
     api::ChartStatus { component, range, component_version, version, digest, last_lookup_time, withdrawn_versions }
     api::WithdrawnVersion { chart, version, resumed }

@@ -249,11 +249,10 @@ pub(super) fn plan<'a>(
     for it in &mut all {
         // A bound Release with this unique name serves the dependents.
         let dependents = dependents.get(&*it.entry.name).filter(|_| !taken.contains(&*it.entry.name));
-        // A Release with limits keeps no workload of another namespace.
-        let dependent = dependents.into_iter().flatten().rfind(|dependent| {
-            dependent.namespace == it.release.namespace
-                || !limits::is_limited(view.cache, &dependent.namespace, &view.name().namespace)
-        });
+        let may_keep = |dependent: &&&ObjectName| {
+            limits::may_keep(view.cache, dependent, &it.release, &view.name().namespace)
+        };
+        let dependent = dependents.into_iter().flatten().rfind(may_keep);
         let is_delivered =
             |winner: &&ObjectName| bound.iter().any(|it| it.release == *winner && !it.is_held());
         it.obstacle = if let Some(dependent) = dependent {
@@ -281,7 +280,7 @@ pub(super) fn plan<'a>(
     for it in &mut all {
         it.decide(view, &mut needs_unwatched, timers);
     }
-    keep_dependencies(&mut all, &taken);
+    keep_dependencies(view, &mut all, &taken);
     Departures { all, needs_unwatched }
 }
 
@@ -299,13 +298,21 @@ fn dependents<'a>(bound: &[Bound<'a>]) -> BTreeMap<String, Vec<&'a ObjectName>> 
 }
 
 /// Holds each workload on which an unbound one depends that stays.
-fn keep_dependencies(all: &mut [Departure<'_>], taken: &BTreeSet<&str>) {
+fn keep_dependencies(view: &View<'_>, all: &mut [Departure<'_>], taken: &BTreeSet<&str>) {
     let mut staying: Vec<usize> = (0..all.len()).filter(|at| all[*at].hold.is_some()).collect();
     while let Some(dependent) = staying.pop() {
         for name in all[dependent].entry.entry().depends_on.iter().filter(|name| !taken.contains(&***name)) {
             let Some(at) = all.iter().position(|it| *it.entry.name == **name && it.hold.is_none()) else {
                 continue;
             };
+            if !limits::may_keep(
+                view.cache,
+                &all[dependent].release,
+                &all[at].release,
+                &view.name().namespace,
+            ) {
+                continue;
+            }
             all[at].hold =
                 Some((Cause::Needed, format!("Release {} still depends on it", all[dependent].release)));
             staying.push(at);
@@ -437,13 +444,18 @@ pub(super) fn exclude_rivals(view: &View<'_>, bound: &mut [Bound<'_>], departure
 }
 
 /// Holds each workload that gives way to a Release which has turned out to be held.
-pub(super) fn await_winners(stages: Stages<'_>, bound: &[Bound<'_>], departures: &mut Departures<'_>) {
+pub(super) fn await_winners(
+    view: &View<'_>,
+    stages: Stages<'_>,
+    bound: &[Bound<'_>],
+    departures: &mut Departures<'_>,
+) {
     for it in departures.all.iter_mut().filter(|it| it.hold.is_none()) {
         let is_held = |winner: &&ObjectName| bound.iter().any(|it| it.release == *winner && it.is_held());
         // Its removal stays announced, or two workloads that give way to one Release would wait for each other.
         it.hold = it.winner.filter(is_held).map(|winner| (Cause::GivesWay, held_winner(winner)));
     }
-    keep_dependencies(&mut departures.all, &taken(stages));
+    keep_dependencies(view, &mut departures.all, &taken(stages));
 }
 
 /// Returns the message for a Release that has to give way to `winner`.

@@ -81,7 +81,7 @@ pub(super) fn plan(
     if !departures.all.is_empty() || !stages.releases.unaccepted.is_empty() {
         departure::exclude_rivals(view, &mut bound, &departures);
         outcome::spread(view, stages.releases, &mut bound, &unbound);
-        departure::await_winners(stages, &bound, &mut departures);
+        departure::await_winners(view, stages, &bound, &mut departures);
     }
     let (staying, going): (Vec<_>, Vec<_>) = departures.all.iter().partition(|it| it.hold.is_some());
     let removals = removal::plan(view, stages, &going, &unbound, &mut timers);

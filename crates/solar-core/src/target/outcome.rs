@@ -95,17 +95,17 @@ impl Bound<'_> {
             .accepted
             .filter(|_| matches!(self.outcome, Outcome::Deliver(_)) && !view.memory.is_preview)?;
         let grant = bound.grant.as_ref()?;
-        let revision = bound.release.content.id(&bound.version);
-        let last = self.last.filter(|last| !last.is_dropped && last.release() == *self.release);
-        let has_it = last.is_some_and(|last| {
-            let has_revision = last.revision.as_ref().is_some_and(|it| rollout::id_in(&it.name) == revision);
-            has_revision || self.is_unchanged(view)
-        });
-        let needed =
-            rollout_check::of_target(&bound.release, &revision, grant, view.target).filter(|_| !has_it);
+        if self.last.is_some_and(|last| last.release() == *self.release) && self.is_unchanged(view) {
+            return None;
+        }
+        let content = (&bound.release.content, &*bound.version);
+        let needed = rollout_check::of_target(&bound.release, content, grant, view.target);
         let open = rollout_check::first_open(view.cache, self.release, needed)?;
         let cause = if open.has_failed() { Cause::CheckFailed } else { Cause::Unchecked };
-        Some(Outcome::Hold(cause, format!("Revision {revision} of Release {} {open}", self.release)))
+        Some(Outcome::Hold(
+            cause,
+            format!("Revision {} of Release {} {open}", open.check.revision, self.release),
+        ))
     }
 
     /// Returns whether its new entry would give the workload nothing new.

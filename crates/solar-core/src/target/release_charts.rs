@@ -233,7 +233,9 @@ pub(super) fn plan(
         let (release, secrets) = (&bound.release.meta.name, releases.secrets_for(bound));
         let repository = layout::release_repository(&view.name().namespace, release);
         let last = tasks.get(&*repository).map(Vec::as_slice).unwrap_or_default();
-        if let Some(why) = unknown_pull_settings(bound, secrets, last) {
+        if let Some(why) =
+            reads_rendered_chart(view, bound, secrets).or_else(|| unknown_pull_settings(bound, secrets, last))
+        {
             planned.lacking.insert(release.clone(), why);
             continue;
         }
@@ -266,6 +268,25 @@ pub(super) fn plan(
         }
     }
     planned
+}
+
+/// Refuses a Release with limits that would pull a chart of this controller with a Secret. Those have the values of all teams.
+fn reads_rendered_chart(
+    view: &View<'_>,
+    bound: &BoundRelease,
+    secrets: &PullSecrets,
+) -> Option<(Cause, String)> {
+    let is_rendered = |address: &str| {
+        let namespace = layout::namespace_of(address).filter(|it| layout::is_for_targets_in(it, address));
+        namespace.is_some_and(|it| view.cache.targets.iter().any(|target| *target.meta.name.namespace == it))
+    };
+    let mut addresses = bound.version.repositories.keys().filter(|_| bound.grant.is_some());
+    let address = addresses.find(|it| secrets.of(it).is_some() && is_rendered(it))?;
+    let why = format!(
+        "Release {} has limits, so it may not install {address}, which was rendered for Targets",
+        bound.release.meta.name
+    );
+    Some((Cause::OutsideLimits, why))
 }
 
 /// Returns why it is unknown how the cluster pulls the resources of `bound`. `last` are the tasks of its earlier charts.

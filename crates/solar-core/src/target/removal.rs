@@ -24,6 +24,7 @@ use super::view::{Timers, View};
 use crate::condition::{self, Wanted};
 use crate::identity::Identity;
 use crate::object::ObjectName;
+use crate::reference_grant::limits;
 use crate::render_task::InstalledRelease;
 use crate::target_report::{Observation, last_observation};
 
@@ -96,9 +97,12 @@ pub(super) fn plan(
     let leaving = going.iter().map(|it| it.entry).chain(unbound.iter().copied().filter(|it| it.is_dropped));
     let leaving: Vec<_> = leaving.map(|release| (release, release.held(view.target.userdata))).collect();
     let taken: BTreeSet<&str> = releases.accepted.iter().map(BoundRelease::unique_name).collect();
-    removals.former = former_dependents(&installation.releases, &leaving, &taken);
-    let needed: BTreeSet<&str> =
-        leaving.iter().flat_map(|(_, it)| &it.depends_on).map(String::as_str).collect();
+    let needs: Vec<_> = leaving
+        .iter()
+        .map(|(release, entry)| (*release, kept_by(view, &installation.releases, release, entry)))
+        .collect();
+    removals.former = former_dependents(&installation.releases, &needs, &taken);
+    let needed: BTreeSet<&str> = needs.iter().flat_map(|(_, names)| names).copied().collect();
     for (departure, (release, entry)) in going.iter().zip(&leaving) {
         // A bound Release with this unique name serves the dependents.
         let is_taken = taken.contains(&*release.name);
@@ -126,20 +130,36 @@ pub(super) fn plan(
     removals
 }
 
+/// Returns the dependencies in the `entry` of `release` that must wait for its removal.
+fn kept_by<'a>(
+    view: &View<'_>,
+    installed: &[InstalledRelease],
+    release: &InstalledRelease,
+    entry: &'a BootstrapRelease,
+) -> Vec<&'a str> {
+    let may_keep = |name: &&str| {
+        let dependency = installed.iter().find(|it| *it.name == **name);
+        dependency.is_none_or(|it| {
+            limits::may_keep(view.cache, &release.release(), &it.release(), &view.name().namespace)
+        })
+    };
+    entry.depends_on.iter().map(String::as_str).filter(may_keep).collect()
+}
+
 /// Returns the unbound dependents of each release, whether the charts still contain them or only remember them.
 /// `taken` are the unique names that are bound.
 fn former_dependents(
     installed: &[InstalledRelease],
-    unbound: &[(&InstalledRelease, BootstrapRelease)],
+    unbound: &[(&InstalledRelease, Vec<&str>)],
     taken: &BTreeSet<&str>,
 ) -> BTreeMap<String, Dependents> {
     let remembered = installed.iter().filter(|it| it.had_dependents);
     let mut former: BTreeMap<_, _> =
         remembered.map(|it| (it.name.to_string(), it.entry().former_dependents)).collect();
-    for (release, entry) in unbound {
-        for name in &entry.depends_on {
+    for (release, dependencies) in unbound {
+        for name in dependencies {
             former
-                .entry(name.clone())
+                .entry((*name).to_owned())
                 .or_default()
                 .insert(release.name.to_string(), workload_object(release));
         }

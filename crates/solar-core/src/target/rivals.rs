@@ -1,12 +1,18 @@
 //! How Releases of different teams meet on a Target. A Release with limits never displaces a workload of another namespace.
 
+use super::HoldReason;
 use super::installation::Record;
 use super::releases::{BoundRelease, repository};
+use super::unaccepted::Names;
 use super::view::View;
+use crate::grant::allowed;
 use crate::identity::{Identity, Workload};
+use crate::object::ObjectName;
+use crate::profile::{self, BindingStep};
 use crate::reference_grant::limits;
 use crate::release::CachedRelease;
 use crate::resolver;
+use crate::table::IndexKey;
 
 pub(super) fn is_limited(view: &View<'_>, release: &CachedRelease) -> bool {
     limits::is_limited(view.cache, &release.meta.name.namespace, &view.name().namespace)
@@ -55,8 +61,7 @@ pub(super) fn trespass(view: &View<'_>, record: &Record, bound: &BoundRelease) -
         } else if resolver::excludes(&bound.release, rival?).is_err() {
             Some((other, "spec.antiAffinity"))
         } else {
-            (!runs && resolver::excludes(rival?, &bound.release).is_err())
-                .then_some((other, "metadata.labels"))
+            (!runs && exclude_each_other(view, rival?, &bound.release)).then_some((other, "metadata.labels"))
         }
     });
     let kept = || {
@@ -64,8 +69,38 @@ pub(super) fn trespass(view: &View<'_>, record: &Record, bound: &BoundRelease) -
         let other = records.find_map(|it| it.release().filter(|other| other.namespace != name.namespace))?;
         Some((other, "spec.helm.releaseName"))
     };
-    let (other, field) = running.or_else(kept)?;
+    let (other, field) =
+        running.or_else(kept).or_else(|| if runs { None } else { earlier_claim(view, bound) })?;
     Some(format!(
         "Release {name} has limits, so it cannot take the place of Release {other}, whatever its priority: change its {field}"
     ))
+}
+
+/// Returns a Release of another namespace that has the first claim to the place of `bound`, although it does not run here yet.
+/// On a new Target, the order in which the bindings appear must not decide that.
+fn earlier_claim(view: &View<'_>, bound: &BoundRelease) -> Option<(ObjectName, &'static str)> {
+    let (cache, own) = (view.cache, &*bound.release);
+    let rank = |release: &CachedRelease| {
+        let mut refusing = cache.targets.by(&IndexKey::holds(HoldReason::NotAccepted, &release.meta.name));
+        (is_limited(view, release), refusing.any(|target| target.meta.name != *view.name()))
+    };
+    let steps = profile::decide(cache, view.name(), view.options.watched.as_deref());
+    let coming = steps
+        .iter()
+        .filter_map(|it| if let BindingStep::Create { release, .. } = it { Some(release) } else { None });
+    let bindings = cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
+    let names = bindings.filter(|it| !it.meta.terminating).map(|it| &it.release).chain(coming);
+    let fleet = &view.name().namespace;
+    let foreign = names.filter(|it| {
+        it.namespace != own.meta.name.namespace
+            && allowed(cache, "ReleaseBinding", &it.namespace, "Target", fleet)
+    });
+    foreign.filter_map(|name| cache.releases.get(name)).find_map(|other| {
+        let field = if Names::of(view, other).is(bound.unique_name()) {
+            "spec.uniqueName"
+        } else {
+            resolver::excludes(own, other).err().map(|_| "spec.antiAffinity")?
+        };
+        (rank(other) < rank(own)).then(|| (other.meta.name.clone(), field))
+    })
 }

@@ -112,12 +112,16 @@ impl Names {
         }
     }
 
+    /// Returns whether its unique name is `name`.
+    pub(super) fn is(&self, name: &str) -> bool {
+        self.unique_name.as_deref() == Some(name)
+    }
+
     /// Returns whether one of the names is that of `entry`.
     pub(super) fn claim(&self, entry: &InstalledRelease) -> bool {
         let has_helm_release =
             |name: &String| Identity::parse(&entry.identity).is_some_and(|it| it.release_name() == *name);
-        let has_name = self.unique_name.as_deref() == Some(&*entry.name)
-            || self.helm_release.as_ref().is_some_and(has_helm_release);
+        let has_name = self.is(&entry.name) || self.helm_release.as_ref().is_some_and(has_helm_release);
         has_name && self.team.as_ref().is_none_or(|team| *team == entry.release().namespace)
     }
 }

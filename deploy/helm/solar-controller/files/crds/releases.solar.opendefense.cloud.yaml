@@ -918,6 +918,11 @@ spec:
                         revision:
                           description: The revision.
                           type: string
+                        scope:
+                          description: |-
+                            For a check of a ReferenceGrant: a hash of the revision's whole content, and of the selectors that decide which Targets
+                            the stage has.
+                          type: string
                         stage:
                           description: The stage.
                           type: string
@@ -1013,6 +1018,11 @@ spec:
                       type: string
                     revision:
                       description: The revision.
+                      type: string
+                    scope:
+                      description: |-
+                        For a check of a ReferenceGrant: a hash of the revision's whole content, and of the selectors that decide which Targets
+                        the stage has.
                       type: string
                     stage:
                       description: The stage.
