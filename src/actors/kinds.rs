@@ -187,7 +187,7 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
                 "Target",
             ]),
         ObjectKind::of::<api::Profile, CachedProfile>()
-            .with::<ProfileKind>(&["Profile", "Release", "ReleaseBinding"])
+            .with::<ProfileKind>(&["Profile", "ReferenceGrant", "Release", "ReleaseBinding", "Target"])
             .with::<ProfileBindingsKind>(&[
                 "Profile",
                 "ReferenceGrant",
