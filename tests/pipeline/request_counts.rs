@@ -120,7 +120,7 @@ fn a_new_target_with_three_shared_releases_stays_within_the_budget() {
 }
 
 #[test]
-fn a_signature_costs_six_requests_to_the_registry_and_one_write() {
+fn a_signature_costs_seven_requests_to_the_registry_and_one_write() {
     let cost = |is_signed: bool| {
         on_paused_time(move || async move {
             let sim = Simulation::new();
@@ -145,7 +145,7 @@ fn a_signature_costs_six_requests_to_the_registry_and_one_write() {
         })
     };
     let (registry, api) = cost(false);
-    assert_eq!(cost(true), (registry + 6, api + 1));
+    assert_eq!(cost(true), (registry + 7, api + 1));
 }
 
 /// The numbers of Targets in two fleets that are compared.

@@ -28,6 +28,27 @@ impl RegistryClient {
         self.push_to(endpoint, repository, &Reference::tag(tag), artifact).await
     }
 
+    /// Like [`Self::push`], without a tag. Some registries only accept signatures for a manifest that they have.
+    pub async fn push_untagged(
+        &self,
+        endpoint: &Endpoint,
+        repository: &str,
+        artifact: &Artifact,
+    ) -> Result<Digest, OciError> {
+        self.push_to(endpoint, repository, &Reference::Digest(artifact.digest().clone()), artifact).await
+    }
+
+    /// Gives a tag to an artifact that [`Self::push_untagged`] has uploaded.
+    pub async fn set_tag(
+        &self,
+        endpoint: &Endpoint,
+        repository: &str,
+        tag: &str,
+        artifact: &Artifact,
+    ) -> Result<Digest, OciError> {
+        self.push_manifest(endpoint, repository, &Reference::tag(tag), &manifest_of(artifact), &[]).await
+    }
+
     async fn push_to(
         &self,
         endpoint: &Endpoint,
@@ -35,13 +56,8 @@ impl RegistryClient {
         reference: &Reference,
         artifact: &Artifact,
     ) -> Result<Digest, OciError> {
-        let manifest = Blob {
-            bytes: artifact.manifest().clone(),
-            digest: artifact.digest().clone(),
-            media_type: MANIFEST_MEDIA_TYPE,
-        };
-        self.push_manifest(endpoint, repository, reference, &manifest, &artifact.blobs().collect::<Vec<_>>())
-            .await
+        let blobs: Vec<_> = artifact.blobs().collect();
+        self.push_manifest(endpoint, repository, reference, &manifest_of(artifact), &blobs).await
     }
 
     /// Like [`Self::push`], for any manifest or index with the `blobs` that it refers to.
@@ -144,6 +160,14 @@ impl RegistryClient {
         let location = location(&start, response.headers())
             .ok_or_else(|| call.protocol_error("the response to an upload has no location"))?;
         keep_tls(call, &start, location)
+    }
+}
+
+fn manifest_of(artifact: &Artifact) -> Blob {
+    Blob {
+        bytes: artifact.manifest().clone(),
+        digest: artifact.digest().clone(),
+        media_type: MANIFEST_MEDIA_TYPE,
     }
 }
 

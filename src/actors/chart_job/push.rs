@@ -105,7 +105,7 @@ impl Push {
         };
         let digest = match existing {
             Some(existing) => existing.digest,
-            None => self.upload(endpoint).await?,
+            None => self.upload(endpoint, signatures.is_some()).await?,
         };
         Ok((digest, signatures))
     }
@@ -271,9 +271,16 @@ impl Push {
         Ok(registry.has_blob(endpoint, &self.task.coordinates.repository, &layer).await?)
     }
 
-    async fn upload(&self, endpoint: &Endpoint) -> Result<Digest, JobEnd> {
-        let at = &self.task.coordinates;
-        let push = self.job.app.registry.push(endpoint, &at.repository, &at.tag, &self.chart.artifact);
+    /// Pushes the chart to its tag. If it `is_signed`, only the tag is missing.
+    async fn upload(&self, endpoint: &Endpoint, is_signed: bool) -> Result<Digest, JobEnd> {
+        let (registry, at, chart) = (&self.job.app.registry, &self.task.coordinates, &self.chart.artifact);
+        let push = async {
+            if is_signed {
+                registry.set_tag(endpoint, &at.repository, &at.tag, chart).await
+            } else {
+                registry.push(endpoint, &at.repository, &at.tag, chart).await
+            }
+        };
         let span = tracing::info_span!(target: TRACES_ONLY, "push", chart = self.chart_url());
         self.write(push.instrument(span)).await
     }

@@ -1,4 +1,5 @@
-//! Signs a bootstrap chart, before its tag is pushed.
+//! Signs a bootstrap chart. The chart is pushed by its digest first, because GitLab refuses a signature without its subject,
+//! and gets its tag last.
 //!
 //! The RenderArtifact records the digests of the signatures before the first upload. So its cleanup finds them, wherever
 //! the job or the process ends.
@@ -17,8 +18,8 @@ use crate::actors::signing;
 use crate::messages::render_artifact::ArtifactMessage;
 
 impl Push {
-    /// Pushes the signatures of `chart` unless they are there, and deletes all others. `is_tagged` says whether the tag
-    /// already holds the chart.
+    /// Pushes the signatures of `chart` unless they are there, and deletes all others. Unless the chart `is_tagged`
+    /// already, it is pushed without a tag.
     pub(super) async fn sign(
         &self,
         endpoint: &Endpoint,
@@ -37,6 +38,9 @@ impl Push {
             known.extend(registry.listed_signatures(endpoint, repository, chart.digest()).await?);
         }
         let recorded = self.record(&known).await?;
+        if !is_tagged {
+            self.write(registry.push_untagged(endpoint, repository, chart)).await?;
+        }
         if !is_complete {
             self.write(registry.push_signatures(endpoint, repository, &signatures)).await?;
         }
