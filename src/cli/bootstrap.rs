@@ -33,7 +33,7 @@ pub struct BootstrapArgs {
     /// How often the target cluster looks for a new version, such as 1m
     #[arg(long, default_value = "1m", value_parser = interval, value_name = "DURATION")]
     pub interval: String,
-    /// Pull all charts from this Registry, into which `import` pushes them: NAME in the Target's namespace, or NAMESPACE/NAME
+    /// Pull all charts from this Registry, into which `import` pushes them: NAME in the Target's namespace, or NAMESPACE/NAME; by default the Target's spec.mirrorRef
     #[arg(long, value_name = "REGISTRY")]
     pub mirror: Option<String>,
     /// Also print the agent, which reports what runs on the cluster
@@ -81,7 +81,7 @@ fn pull_secrets<'r>(
 /// Returns the objects that install the charts at `url` as YAML. Secrets are only comments, because applying an empty one
 /// would replace the real one.
 fn manifests(
-    name: &ObjectName,
+    (name, target): (&ObjectName, &Target),
     url: &str,
     registry: &CachedRegistry,
     secrets: &BTreeMap<&str, BTreeSet<String>>,
@@ -100,7 +100,10 @@ fn manifests(
     text.extend(needs);
     let secret = registry.pull.as_ref().map(pull_fields).unwrap_or_default();
     let insecure = if registry.plain_http { "  insecure: true\n" } else { "" };
-    let verify = if registry.signing.is_some() { trust::verify_field() } else { String::new() };
+    let (verify, keys) = match registry.signing {
+        Some(_) => (trust::verify_field(), trust::annotations_field(target)),
+        None => Default::default(),
+    };
     let (url, namespace, interval) = (quoted(url), quoted(namespace), quoted(interval));
     let objects = format!(
         r#"---
@@ -109,7 +112,7 @@ kind: OCIRepository
 metadata:
   name: bootstrap
   namespace: {namespace}
-spec:
+{keys}spec:
   interval: {interval}
   url: {url}
 {insecure}{secret}{verify}  layerSelector:
@@ -274,18 +277,20 @@ pub(super) async fn objects(
     let registry = CachedRegistry::from(&stored);
     let repository = registry.repository(&layout::bootstrap_repository(name));
     let url = format!("oci://{}/{repository}", registry.hostname.host);
-    let (registry, source, bound, values) = match &args.mirror {
-        None => (registry, url.clone(), further_registries(connection, name, target).await, String::new()),
-        Some(reference) => {
-            let site = Mirror::read(connection, name, reference).await?;
-            let (source, values) = (site.url(&registry, &repository), site.values());
-            // The cluster pulls from nowhere else, and verifies the original signatures.
-            (CachedRegistry { signing: registry.signing, ..site.0 }, source, Vec::new(), values)
-        }
-    };
+    let (registry, source, bound, values) =
+        match Mirror::read(connection, name, target, args.mirror.as_deref()).await? {
+            None => {
+                (registry, url.clone(), further_registries(connection, name, target).await, String::new())
+            }
+            Some(site) => {
+                let (source, values) = (site.url(&registry, &repository), site.values());
+                // The cluster pulls from nowhere else, and verifies the original signatures.
+                (CachedRegistry { signing: registry.signing, ..site.0 }, source, Vec::new(), values)
+            }
+        };
     let secrets = pull_secrets(bound.iter().chain([&registry]));
     let needs = bound.iter().chain([&registry]).flat_map(further_objects).collect();
-    let flux = manifests(name, &source, &registry, &secrets, needs, args) + &values;
+    let flux = manifests((name, target), &source, &registry, &secrets, needs, args) + &values;
     let yaml = if args.agent { flux + &agent_manifests(name, args) } else { flux };
     let options = bound.iter().chain([&registry]).flat_map(|it| &it.pull).flat_map(|it| &it.options);
     let further = options.flat_map(|it| [&it.cert_secret_name, &it.proxy_secret_name]).flatten();

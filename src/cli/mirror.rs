@@ -1,8 +1,8 @@
-//! `bootstrap --mirror`: lets a cluster pull all charts from the registry of its site.
+//! `spec.mirrorRef` and `bootstrap --mirror`: lets a cluster pull all charts from the registry of its site.
 
 use oci_registry::image_layout::mirror_path;
 use serde_json::json;
-use solar_api::{PullOptions, Registry};
+use solar_api::{PullOptions, Registry, Target};
 use solar_core::host;
 use solar_core::object::ObjectName;
 use solar_core::registry::CachedRegistry;
@@ -14,16 +14,27 @@ use super::connect::{Connection, reference};
 pub(super) struct Mirror(pub CachedRegistry);
 
 impl Mirror {
-    /// Reads the Registry `[NAMESPACE/]NAME`. The default namespace is that of `target`.
-    pub async fn read(connection: &Connection, target: &ObjectName, text: &str) -> Result<Self, String> {
-        let (namespace, name) = reference("registry", text, None)?;
-        let name = ObjectName::new(namespace.unwrap_or(&target.namespace), name);
+    /// Reads the Registry in `flag`, which is `[NAMESPACE/]NAME`, or else that in `spec.mirrorRef`.
+    pub async fn read(
+        connection: &Connection,
+        target_name: &ObjectName,
+        target: &Target,
+        flag: Option<&str>,
+    ) -> Result<Option<Self>, String> {
+        let name = match (flag, &target.spec.mirror_ref) {
+            (Some(text), _) => {
+                let (namespace, name) = reference("registry", text, None)?;
+                ObjectName::new(namespace.unwrap_or(&target_name.namespace), name)
+            }
+            (None, Some(mirror)) => ObjectName::referred(mirror, &target_name.namespace),
+            (None, None) => return Ok(None),
+        };
         let registry = CachedRegistry::from(&bootstrap::get::<Registry>(connection, &name).await?);
         registry
             .hostname
             .validate()
             .map_err(|error| format!("Registry {name} cannot be a mirror: {error}"))?;
-        Ok(Self(registry))
+        Ok(Some(Self(registry)))
     }
 
     fn base(&self) -> String {

@@ -5,8 +5,10 @@ use base64::engine::general_purpose::STANDARD;
 use kube::Client;
 use serde_json::{Map, Value, json};
 use solar_api::conditions::ready;
+use solar_api::names::TRUSTED_KEYS_ANNOTATION;
 use solar_api::{Registry, Target};
 use solar_core::condition;
+use solar_core::target_report::trust;
 
 use super::crds::outdated_crd;
 
@@ -16,6 +18,14 @@ pub(super) const SECRET: &str = "bootstrap-trust";
 /// Returns the field `verify` of the OCIRepository, as YAML.
 pub(super) fn verify_field() -> String {
     format!("  verify:\n    provider: notation\n    secretRef:\n      name: {SECRET}\n")
+}
+
+/// Returns the field `annotations` of the OCIRepository, as YAML. It lets reports name the trusted keys without access to
+/// Secrets.
+pub(super) fn annotations_field(target: &Target) -> String {
+    let keys: Vec<_> =
+        target.status.iter().flat_map(|status| trust::fingerprints(&status.certificates)).collect();
+    format!("  annotations:\n    {TRUSTED_KEYS_ANNOTATION}: \"{}\"\n", keys.join(" "))
 }
 
 /// Checks that a Registry without `signingSecretRef` does not merely seem so, because an outdated CRD hides the field.

@@ -1,9 +1,12 @@
 //! `export` and `import`, between two embedded registries.
 
+mod images;
+mod updates;
+
 use std::collections::BTreeMap;
 use std::fs;
 use std::io::Cursor;
-use std::process::Output;
+use std::process::{Command, Output};
 
 use oci_embedded::{Access, Behaviour, RegistryOperation, RegistryStore};
 use oci_registry::image_layout::{self, Inventory, LayoutFile, hex};
@@ -78,20 +81,36 @@ impl Scene {
         self.fleet.publish(&self.origin.endpoint, version, &resources, &json!({ "message": message }))
     }
 
+    /// Returns the program, with Helm and the scene's folder on its PATH. That folder also has Docker's default configuration.
+    fn command(&self, arguments: &[&str]) -> Command {
+        let (mut command, folder) = (program(), self.folder.path());
+        let helm = test_bed::optional_tool("helm").and_then(|helm| Some(helm.parent()?.to_owned()));
+        let path = std::env::join_paths(helm.into_iter().chain([folder.to_owned()])).unwrap();
+        command
+            .args(arguments)
+            .current_dir(folder)
+            .env("PATH", path)
+            .env("DOCKER_CONFIG", folder)
+            .env("TMPDIR", folder);
+        command
+    }
+
     fn run(&self, arguments: &[&str]) -> Output {
-        let ran = program().args(arguments).current_dir(self.folder.path()).output().unwrap();
+        let ran = self.command(arguments).output().unwrap();
         assert!(!(text(&ran.stdout) + &text(&ran.stderr)).contains(PASSWORD));
         ran
     }
 
     fn export(&self, file: &str, more: &[&str]) -> Output {
-        let flags = ["--kubeconfig", "kubeconfig", "--registry-config", "config.json", "-o", file];
+        let flags = ["--kubeconfig", "kubeconfig", "-o", file];
         self.run(&[&["export", "fleet/edge-1"], &flags[..], more].concat())
     }
 
-    fn import(&self, file: &str) -> Output {
+    /// Imports the files, which may be followed by flags.
+    fn import(&self, files: &str) -> Output {
         let to = format!("{}/solar", self.site.endpoint.host);
-        self.run(&["import", file, "--to", &to, "--plain-http", "--registry-config", "config.json"])
+        let flags = ["--to", &to, "--plain-http", "--registry-config", "config.json"];
+        self.run(&["import"].into_iter().chain(files.split(' ')).chain(flags).collect::<Vec<_>>())
     }
 
     fn read(&self, file: &str) -> Vec<u8> {
@@ -134,8 +153,15 @@ fn fails(ran: &Output, says: &[&str]) {
     assert!(says.iter().all(|part| said.contains(part)), "{says:?}: {said}");
 }
 
+#[track_caller]
+fn warns(ran: &Output, says: &[&str]) {
+    let said = text(&ran.stderr);
+    assert!(ran.status.success() && says.iter().all(|part| said.contains(part)), "{says:?}: {said}");
+}
+
 #[test]
 fn a_file_carries_charts_signatures_and_images_and_the_bootstrap_tag_comes_last() {
+    let Some(_) = test_bed::tool("helm") else { return };
     let scene = Scene::new();
     let (origin, host) = (&scene.origin.endpoint, &scene.origin.endpoint.host);
     for (byte, repository) in [(3, "flag"), (4, "listed"), (5, BOOTSTRAP)] {
@@ -180,7 +206,9 @@ fn a_file_carries_charts_signatures_and_images_and_the_bootstrap_tag_comes_last(
         original(BOOTSTRAP, "v0.0.1"),
         (pinned, large().digest().clone()),
     ]);
-    assert_eq!(scene.site.store.all_tags(), expected);
+    let mut tags = scene.site.store.all_tags();
+    tags.retain(|(repository, _), _| repository != "solar/imports");
+    assert_eq!(tags, expected);
     let log = scene.site.store.log();
     let last = log.iter().rfind(|it| it.operation == RegistryOperation::PutManifest).unwrap();
     assert_eq!((&last.repository, &*last.reference), (&scene.mirrored(BOOTSTRAP), "v0.0.1"));
@@ -230,8 +258,11 @@ fn an_export_that_would_be_incomplete_names_the_cause_and_leaves_no_file() {
     let (origin, host) = (&scene.origin.endpoint, &scene.origin.endpoint.host);
     scene.refuses_export(&["--image", &format!("me:{PASSWORD}@{host}/a")], &["--image: "]);
     scene.refuses_export(&["--since", "config.json"], &["config.json is not an intact file"]);
-    scene.write("helper.json", json!({ "auths": { host: {} }, "credsStore": "desktop" }).to_string());
-    scene.refuses_export(&["--registry-config", "helper.json"], &["401", "a credential helper"]);
+    scene.write("helper.json", json!({ "auths": { host: {} }, "credsStore": "absent" }).to_string());
+    scene.refuses_export(
+        &["--registry-config", "helper.json"],
+        &["401", "docker-credential-absent cannot be run"],
+    );
 
     scene.origin.store.remove_tag("annotated", "1");
     let annotated = format!("{host}/annotated:1");
@@ -240,9 +271,6 @@ fn an_export_that_would_be_incomplete_names_the_cause_and_leaves_no_file() {
 
     scene.fleet.push(origin, "plain", "1", &chart(&[("Chart.yaml", "name: app\nversion: 1.0.0")]));
     scene.fleet.publish(origin, 2, &json!({ "chart": scene.resource("plain", "1") }), &json!({}));
-    let said = text(&scene.export("may.tar", &[]).stderr);
-    assert!(said.starts_with("warning: Release fleet/web lists no images"), "{said}");
-
     scene.origin.store.set_faults(|request| match (request.operation, &*request.reference) {
         (RegistryOperation::GetBlob, digest) if digest == Digest::of(b"{}").as_str() => {
             oci_embedded::Fault::status(404, "BLOB_UNKNOWN")
@@ -254,7 +282,9 @@ fn an_export_that_would_be_incomplete_names_the_cause_and_leaves_no_file() {
     scene.fleet.set_status(origin, 2, "True", &json!({ "first.crt": "PEM" }));
     scene.refuses_export(&[], &["the signatures", "wait until"]);
     scene.fleet.set_status(origin, 2, "False", &json!({}));
-    scene.refuses_export(&[], &["Target fleet/edge-1 is not Ready: as the test says"]);
+    let unready = "warning: Target fleet/edge-1 is not Ready: as the test says";
+    scene.refuses_export(&["--strict"], &[unready, "leaving out --strict"]);
+    warns(&scene.export("last.tar", &[]), &[unready, "its last chart"]);
 }
 
 #[test]
@@ -392,7 +422,7 @@ fn the_signed_charts_of_a_controller_arrive_where_bootstrap_points_flux() {
     scene.site.store.enable_referrers();
     let _dev = Dev::start(&scene.folder.path().join("dev"), &["--no-examples"]);
     let kubectl = |arguments: &[&str]| {
-        let mut command = std::process::Command::new(&kubectl);
+        let mut command = Command::new(&kubectl);
         command
             .args(["--kubeconfig", "dev/kubeconfig", "--cache-dir", "cache", "-n", "fleet"])
             .args(arguments);
@@ -430,7 +460,11 @@ fn the_signed_charts_of_a_controller_arrive_where_bootstrap_points_flux() {
         object("ComponentVersion", "app", version),
         object("Release", "web", json!({ "componentVersionRef": named("app") })),
         object("ReleaseBinding", "web", json!({ "targetRef": named("edge-1"), "releaseRef": named("web") })),
-        object("Target", "edge-1", json!({ "renderRegistryRef": named("charts") })),
+        object(
+            "Target",
+            "edge-1",
+            json!({ "renderRegistryRef": named("charts"), "mirrorRef": named("site") }),
+        ),
     ];
     scene.write("objects.json", objects.map(|object| object.to_string()).concat());
     kubectl(&["create", "--validate=false", "-f", "objects.json"]);
@@ -447,6 +481,7 @@ fn the_signed_charts_of_a_controller_arrive_where_bootstrap_points_flux() {
     fails(&bootstrap("other"), &["Registry fleet/other does not exist"]);
     let yaml = succeeds(&bootstrap("site"));
     assert!(!yaml.contains("charts-pull"), "{yaml}");
+    assert_eq!(succeeds(&scene.run(&["bootstrap", "fleet/edge-1", "--kubeconfig", "dev/kubeconfig"])), yaml);
     assert_eq!(scene.site.store.connections(), 0);
     succeeds(&scene.import("may.tar"));
 
@@ -465,4 +500,25 @@ fn the_signed_charts_of_a_controller_arrive_where_bootstrap_points_flux() {
     assert!(
         scene.site.store.resolve(&repository, &Reference::tag(format!("sha256-{}", hex(&chart)))).is_some()
     );
+
+    // What the cluster reports about these objects satisfies `status`, and a cluster without `verify` does not.
+    let sources = |source: &Value| BTreeMap::from([("bootstrap".to_owned(), source.into())]);
+    let of_kind = |kind: &str| objects.iter().find(|object| object["kind"] == kind).unwrap().clone();
+    let releases = BTreeMap::from([("bootstrap".to_owned(), (&of_kind("HelmRelease")).into())]);
+    let status = |source: &Value| {
+        let mut spec = json!(solar_report::report(solar_report::Flux {
+            releases: &releases,
+            sources: &sources(source)
+        }));
+        spec["observedAt"] = "2020-01-01T00:00:00Z".into();
+        scene.write("report.json", object("TargetReport", "edge-1", spec).to_string());
+        kubectl(&["apply", "--validate=false", "-f", "report.json"]);
+        succeeds(&scene.run(&["status", "--kubeconfig", "dev/kubeconfig"]))
+    };
+    let mut source = of_kind("OCIRepository");
+    assert!(!status(&source).contains("On fleet/edge-1"));
+    source["metadata"]["annotations"][solar_api::names::TRUSTED_KEYS_ANNOTATION] = "0000000000000000".into();
+    assert!(status(&source).contains("On fleet/edge-1, the trusted keys are not"));
+    source["spec"]["verify"].take();
+    assert!(status(&source).contains("On fleet/edge-1, signatures are not verified"));
 }

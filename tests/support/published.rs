@@ -70,15 +70,25 @@ impl Published {
     /// Gives the Target a bootstrap `version` with the Release `web`, and returns the digest of that chart. The resource
     /// `chart` is the entrypoint.
     pub fn publish(&self, registry: &Endpoint, version: u32, resources: &Value, values: &Value) -> Digest {
+        self.publish_with(registry, version, resources, json!({ "values": values }))
+    }
+
+    /// Like [`Self::publish`], with further fields of the release in its RenderTask.
+    pub fn publish_with(
+        &self,
+        registry: &Endpoint,
+        version: u32,
+        resources: &Value,
+        mut release: Value,
+    ) -> Digest {
         let (host, tag) = (&registry.host, format!("v0.0.{version}"));
-        let input = json!({
+        release["input"] = json!({
             "component": { "name": "app" },
             "entrypoint": { "resourceName": "chart", "type": "helm" },
             "resources": resources,
         });
         let repository = "fleet/fleet/release-web";
-        let digest =
-            self.task(registry, "release", repository, &tag, json!({ "input": input, "values": values }));
+        let digest = self.task(registry, "release", repository, &tag, release);
         let repository = format!("{host}/{repository}");
         let release =
             json!({ "repository": repository, "tag": tag, "digest": digest.as_str(), "insecure": true });

@@ -38,6 +38,7 @@ pub mod image_layout;
 mod proxy;
 mod push;
 mod redact;
+mod referrers;
 mod response;
 mod retry;
 mod retry_after;
@@ -65,7 +66,7 @@ pub use oci_names::{Credentials, Digest, InvalidName, Reference, check_repositor
 pub use proxy::{InvalidProxy, ProxyRules};
 pub use same_registry::SameRegistryError;
 pub use session::Timeouts;
-pub use signatures::{Signatures, StoredSignatures, signatures_tag};
+pub use signatures::{Signatures, StoredSignatures, signatures_tag, signers};
 pub use tags::Catalog;
 pub use transfer::TransferError;
 pub use transport::{ByteStream, Transport, TransportError, is_conclusive};

@@ -50,6 +50,14 @@ pub fn signatures_tag(subject: &Digest) -> String {
     subject.as_str().replace(':', "-")
 }
 
+/// Returns the thumbprints of the certificates that the index at a [`signatures_tag`] names.
+pub fn signers(index: &[u8]) -> Vec<String> {
+    let index: Value = serde_json::from_slice(index).unwrap_or_default();
+    let entries = index["manifests"].as_array().into_iter().flatten();
+    let lists = entries.filter_map(|entry| entry["annotations"][THUMBPRINTS].as_str());
+    lists.flat_map(|list| serde_json::from_str::<Vec<String>>(list).unwrap_or_default()).collect()
+}
+
 fn descriptor(blob: &Blob) -> Value {
     json!({ "digest": blob.digest.as_str(), "mediaType": blob.media_type, "size": blob.bytes.len() })
 }
@@ -94,7 +102,7 @@ impl Signatures {
 }
 
 impl RegistryClient {
-    /// Uploads the signatures, and then their index, which replaces an earlier one. The subject need not exist yet.
+    /// Uploads the signatures, and then their index, which replaces an earlier one. Some registries require that the subject exists.
     pub async fn push_signatures(
         &self,
         endpoint: &Endpoint,

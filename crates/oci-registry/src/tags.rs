@@ -91,7 +91,7 @@ fn name_page(body: &[u8]) -> Option<Vec<String>> {
 /// Returns the next page: the one in `Link`, or the one after the last tag if this page is full.
 ///
 /// Only the query of a link counts. Artifactory, Nexus and registries behind proxies name a wrong path or host.
-fn next_page(base: &Url, headers: &HeaderMap, page: &[String]) -> Option<Url> {
+pub(super) fn next_page(base: &Url, headers: &HeaderMap, page: &[String]) -> Option<Url> {
     let links = headers.get_all(header::LINK).iter().filter_map(|value| value.to_str().ok());
     let mut links =
         links.flat_map(|value| value.split('<')).filter_map(|link| link.split_once('>')).peekable();

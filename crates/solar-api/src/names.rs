@@ -49,6 +49,12 @@ pub const REPLACED_AT_ANNOTATION: &str = "solar.opendefense.cloud/replaced-at";
 pub const ROLLOUT_ANNOTATION: &str = "solar.opendefense.cloud/rollout";
 /// On a Release: the last request of `rollout undo` or `rollout resume`, as JSON.
 pub const ROLLOUT_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/rollout-request";
+/// On a Release: further images that `export` takes, separated by commas or white space.
+pub const IMAGES_ANNOTATION: &str = "solar.opendefense.cloud/images";
+/// On a Release: the images that `export` leaves out. A name without a tag or a digest stands for all versions.
+pub const SKIP_IMAGES_ANNOTATION: &str = "solar.opendefense.cloud/skip-images";
+/// On the OCIRepository `bootstrap` of a cluster: the fingerprints of the certificates that were applied with it.
+pub const TRUSTED_KEYS_ANNOTATION: &str = "solar.opendefense.cloud/trusted-keys";
 /// On a Registry: the last webhooks that replicas on standby have received. The controller sets it.
 pub const WEBHOOK_HINTS_ANNOTATION: &str = "solar.opendefense.cloud/webhook-hints";
 /// Followed by a hash, on the object of work that runs alone: the number of its attempts, and a time. The controller removes it afterwards.

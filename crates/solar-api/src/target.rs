@@ -57,6 +57,10 @@ use crate::shared::{JsonObject, ObjectReference, StatusCause};
 pub struct TargetSpec {
     /// The Registry to which charts are pushed. Another namespace needs a ReferenceGrant there.
     pub render_registry_ref: ObjectReference,
+    /// The Registry at the cluster's site, into which `import` pushes. `bootstrap` and `connect` point Flux there. The
+    /// controller never contacts it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mirror_ref: Option<ObjectReference>,
     /// Free-form data about the cluster. A workload gets the parts that its Release names in `spec.valuesFromTarget`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::any_object")]

@@ -50,6 +50,13 @@ pub struct TargetReportSpec {
     #[serde(default, rename = "bootstrapURL", skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = ReportedChart::MAX_MESSAGE))]
     pub bootstrap_url: Option<String>,
+    /// Whether the cluster verifies the signatures of its bootstrap charts. Older agents do not say.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub verifies: Option<bool>,
+    /// The fingerprints of the certificates that it trusts, as `bootstrap` has noted them on its OCIRepository.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = TargetReportSpec::MAX_KEYS), inner(length(max = 64)))]
+    pub trusted_keys: Vec<String>,
     /// Version of the installed bootstrap chart; 0 if there is none. Digests decide what is current.
     #[serde(default)]
     pub bootstrap_version: i64,
@@ -68,6 +75,8 @@ pub struct TargetReportSpec {
 impl TargetReportSpec {
     /// The most releases in a report.
     pub const MAX_RELEASES: usize = 2_000;
+    /// The most trusted keys in a report.
+    pub const MAX_KEYS: usize = 8;
     /// The most releases that should have a message.
     pub const MAX_MESSAGES: usize = 50;
 }

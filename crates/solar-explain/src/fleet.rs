@@ -237,6 +237,9 @@ pub struct Summary {
     /// What is wrong with the limits of ReferenceGrants, one sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub grants: Vec<String>,
+    /// Which clusters do not verify signatures as they should, one sentence for each cause.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unverified: Vec<String>,
     /// The Releases with Targets that are not shown.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub elsewhere: Vec<crate::releases::Elsewhere>,

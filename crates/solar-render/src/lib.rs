@@ -51,8 +51,8 @@ pub use chart::RenderedChart;
 pub use error::RenderError;
 pub use package::{ChartFiles, unpack};
 pub use read::{
-    BootstrapContent, BootstrapRecord, ReleaseContent, accepts_mirror, read_bootstrap, read_record,
-    read_release,
+    BootstrapContent, BootstrapRecord, ReleaseContent, WorkloadContent, accepts_mirror, read_bootstrap,
+    read_record, read_release, read_workload,
 };
 pub use release::render_release;
 pub use resources::{render_package, render_resources};

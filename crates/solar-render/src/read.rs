@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
-use solar_api::{BootstrapRelease, JsonObject, PullOptions, RemovalRecord};
+use solar_api::{BootstrapRelease, JsonObject, PullOptions, RemovalRecord, WorkloadSettings};
 
 use crate::package::{self, CHART_YAML};
 
@@ -33,6 +33,26 @@ pub struct ReleaseContent {
     pub component: String,
     /// The namespace; empty for that of Flux.
     pub target_namespace: String,
+}
+
+/// What a release chart hands to Helm.
+#[derive(Clone, Debug, Default, PartialEq)]
+#[non_exhaustive]
+pub struct WorkloadContent {
+    /// The component in the name of the workload's HelmRelease.
+    pub component: String,
+    /// The namespace; empty for that of Flux.
+    pub target_namespace: String,
+    /// The `oci://` address of the workload's chart, without a tag.
+    pub repository: String,
+    /// Its tag, or `@DIGEST`.
+    pub tag: String,
+    /// Whether its registry uses plain HTTP.
+    pub insecure: bool,
+    /// Files with values, of which later ones win. The values from the Target follow them.
+    pub values: Vec<String>,
+    /// How the workload is installed.
+    pub settings: WorkloadSettings,
 }
 
 #[derive(Deserialize)]
@@ -130,6 +150,42 @@ pub fn read_release(tgz: &[u8]) -> Option<ReleaseContent> {
     }
     let (_, values) = read::<Values>(tgz)?;
     Some(ReleaseContent { component: values.component.name, target_namespace: values.target_namespace })
+}
+
+/// Reads all that a release chart says about its workload. Returns `None` for anything else.
+pub fn read_workload(tgz: &[u8]) -> Option<WorkloadContent> {
+    #[derive(Deserialize)]
+    #[serde(rename_all = "camelCase")]
+    struct Values {
+        component: Named,
+        #[serde(default)]
+        target_namespace: String,
+        chart: Chart,
+        #[serde(rename = "valuesTemplate")]
+        template: Option<String>,
+        #[serde(rename = "valuesJSON")]
+        json: Option<String>,
+        #[serde(rename = "settingsJSON")]
+        settings: Option<String>,
+    }
+    #[derive(Deserialize)]
+    struct Chart {
+        url: String,
+        #[serde(default)]
+        insecure: bool,
+        r#ref: BTreeMap<String, String>,
+    }
+    let (_, Values { component, target_namespace, mut chart, template, json, settings }) = read(tgz)?;
+    let pinned = chart.r#ref.get("digest").map(|digest| format!("@{digest}"));
+    Some(WorkloadContent {
+        component: component.name,
+        target_namespace,
+        repository: chart.url,
+        tag: pinned.or_else(|| chart.r#ref.remove("tag"))?,
+        insecure: chart.insecure,
+        values: template.into_iter().chain(json).collect(),
+        settings: serde_json::from_str(settings.as_deref().unwrap_or("{}")).ok()?,
+    })
 }
 
 /// Returns whether a bootstrap chart or a release chart obeys the value `mirror`, as those from template version 4 on do.

@@ -272,6 +272,10 @@ pub struct OciRepository {
     pub(crate) common: Common,
     /// Its address.
     pub(crate) url: Option<String>,
+    /// Whether Flux verifies its charts.
+    pub(crate) verifies: bool,
+    /// The fingerprints of the certificates that were applied with it.
+    pub(crate) trusted_keys: Option<String>,
     /// The digest in its spec.
     pub(crate) pinned: Option<String>,
     /// What it has fetched: `TAG@DIGEST`, or a digest.
@@ -287,6 +291,8 @@ impl From<&Value> for OciRepository {
         Self {
             common: Common::of(object),
             url: text(&object["spec"]["url"]),
+            verifies: object["spec"]["verify"].is_object(),
+            trusted_keys: annotation(object, solar_api::names::TRUSTED_KEYS_ANNOTATION),
             pinned: text(&object["spec"]["ref"]["digest"]),
             revision: text(&object["status"]["artifact"]["revision"]),
             version: text(&object["status"]["artifact"]["metadata"]["org.opencontainers.image.version"])

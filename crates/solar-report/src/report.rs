@@ -87,11 +87,16 @@ fn combine(flux: Flux<'_>, mut examination: Option<&mut Examination<'_>>) -> Tar
     }
     let version = top.deployed.as_ref().and_then(|it| it.chart_version.as_deref()?.split('+').next());
     let version = version.and_then(|version| version.rsplit('.').next()?.parse().ok());
+    let source = flux.source(top);
+    let keys = source.filter(|it| it.verifies).and_then(|it| it.trusted_keys.as_deref()).unwrap_or_default();
     TargetReportSpec {
-        bootstrap_url: flux
-            .source(top)
-            .and_then(|it| it.url.as_deref())
-            .map(|it| fit(it, ReportedChart::MAX_MESSAGE)),
+        verifies: source.map(|it| it.verifies),
+        trusted_keys: keys
+            .split_whitespace()
+            .take(TargetReportSpec::MAX_KEYS)
+            .map(|it| fit(it, 64))
+            .collect(),
+        bootstrap_url: source.and_then(|it| it.url.as_deref()).map(|it| fit(it, ReportedChart::MAX_MESSAGE)),
         bootstrap_version: version.unwrap_or_default(),
         bootstrap: Some(flux.with_digests(chart(BOOTSTRAP, flux.level(top)), top)),
         releases,

@@ -223,6 +223,7 @@ fn a_report_names_digests_and_versions_but_no_values() {
     )]);
     let expected = json!({
         "bootstrapVersion": 7,
+        "verifies": false,
         "bootstrap": { "name": "bootstrap", "state": "Installed", "digest": digest('1') },
         "releases": [{
             "name": "web", "state": "Installing", "digest": digest('2'), "attemptedDigest": digest('9'),

@@ -1,4 +1,4 @@
-//! The artifacts that a Target needs, according to its RenderTasks and the user.
+//! The artifacts that a Target needs.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -6,13 +6,15 @@ use std::fmt;
 
 use component_model::ImageReference;
 use oci_registry::image_layout::Entry;
-use oci_registry::{Address, Digest, Reference, signatures_tag};
-use solar_api::{RenderTask, ResolvedResourceAccess, Target};
-use solar_core::{host, layout};
+use oci_registry::{Address, Digest, Reference};
+use solar_api::ResolvedResourceAccess;
+use solar_core::host;
 
 /// Why an artifact is exported. The order is that of the tags at the site, where the bootstrap chart starts the update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Role {
+    /// Signatures or attestations of an image.
+    Attachment,
     Image,
     /// A further chart among the resources of a ComponentVersion.
     OtherChart,
@@ -25,6 +27,7 @@ pub(super) enum Role {
 impl fmt::Display for Role {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
+            Self::Attachment => "attachment",
             Self::Image => "image",
             Self::OtherChart | Self::WorkloadChart => "chart",
             Self::ReleaseChart => "release chart",
@@ -71,7 +74,7 @@ impl Wanted {
     }
 
     /// Returns a chart at the address that Flux uses. `tag` may end in `@DIGEST`.
-    fn chart(role: Role, owner: &str, repository: &str, tag: &str, plain_http: bool) -> Self {
+    pub fn chart(role: Role, owner: &str, repository: &str, tag: &str, plain_http: bool) -> Self {
         let (host, repository) = host::split_repository(repository);
         let host = host::for_flux(&host, plain_http);
         let (tag, digest) =
@@ -80,7 +83,12 @@ impl Wanted {
         Self { role, owner: owner.to_owned(), address, digest, plain_http }
     }
 
-    fn resource(owner: &str, resource: &ResolvedResourceAccess, is_entrypoint: bool) -> Result<Self, String> {
+    /// Returns a resource of a ComponentVersion.
+    pub fn resource(
+        owner: &str,
+        resource: &ResolvedResourceAccess,
+        is_entrypoint: bool,
+    ) -> Result<Self, String> {
         let ResolvedResourceAccess { repository, tag, insecure, .. } = resource;
         if is_entrypoint {
             return Ok(Self::chart(Role::WorkloadChart, owner, repository, tag, *insecure));
@@ -98,10 +106,10 @@ impl Wanted {
         self.digest.clone().map_or_else(|| self.address.reference.clone(), Reference::from)
     }
 
-    /// Returns the index that lists the signatures of this artifact, whose manifest has `digest`.
-    pub fn signatures(&self, digest: &Digest) -> Self {
-        let address = Address { reference: Reference::tag(signatures_tag(digest)), ..self.address.clone() };
-        Self { role: Role::Signatures, address, digest: None, ..self.clone() }
+    /// Returns another tag in its repository.
+    pub fn beside(&self, role: Role, tag: &str) -> Self {
+        let address = Address { reference: Reference::tag(tag), ..self.address.clone() };
+        Self { role, address, digest: None, ..self.clone() }
     }
 }
 
@@ -111,54 +119,6 @@ fn reference(tag: &str, digest: Option<&Digest>) -> Reference {
         ("", None) => Reference::tag("latest"),
         (tag, _) => Reference::tag(tag),
     }
-}
-
-/// Returns the current bootstrap chart of `target`, its release charts, and their resources.
-pub(super) fn of_target(owner: &str, target: &Target, tasks: &[RenderTask]) -> Result<Vec<Wanted>, String> {
-    let url = target.status.as_ref().and_then(|status| status.chart_url.as_ref());
-    let current = tasks.iter().find_map(|task| {
-        let status = task.status.as_ref().filter(|status| status.chart_url.as_ref() == url)?;
-        Some((&task.spec, task.spec.bootstrap.as_ref()?, status.digest.as_ref()?))
-    });
-    let (spec, bootstrap, digest) = current
-        .ok_or_else(|| format!("{owner} has no RenderTask for its bootstrap chart: try again later"))?;
-    let (repository, tag) =
-        (format!("{}/{}", spec.base_url, spec.repository), format!("{}@{digest}", spec.tag));
-    let mut wanted = vec![Wanted::chart(Role::BootstrapChart, owner, &repository, &tag, spec.plain_http)];
-
-    let rendered =
-        tasks.iter().filter_map(|it| Some((it.status.as_ref()?.digest.as_ref()?, it.spec.release.as_ref()?)));
-    let rendered: BTreeMap<_, _> = rendered.collect();
-    for (unique_name, release) in &bootstrap.input.releases {
-        let name = layout::parse_release_repository(&layout::chart_path(&release.repository));
-        let owner = format!("Release {}", name.map_or_else(|| unique_name.clone(), |name| name.to_string()));
-        let tag = format!("{}@{}", release.tag, release.digest);
-        wanted.push(Wanted::chart(Role::ReleaseChart, &owner, &release.repository, &tag, release.insecure));
-        let input = match rendered.get(&release.digest) {
-            Some(config) => &config.input,
-            // It only stays in the chart until the cluster has removed it, and needs nothing new for that.
-            None if release.removal.is_some() => continue,
-            // A held entry may come from a chart that this Target object did not push.
-            None if target.status.as_ref().is_some_and(|status| !status.held.is_empty()) => {
-                super::warning(&format!(
-                    "{owner} has no RenderTask, so the file lacks its chart and its images: the site needs them from an \
-                     earlier file"
-                ));
-                continue;
-            }
-            None => {
-                return Err(format!(
-                    "{owner} has no RenderTask for its chart {}: try again later",
-                    release.tag
-                ));
-            }
-        };
-        for (key, resource) in &input.resources {
-            let resource = Wanted::resource(&owner, resource, *key == input.entrypoint.resource_name);
-            wanted.push(resource.map_err(|why| format!("cannot read the resource {key} of {owner}: {why}"))?);
-        }
-    }
-    Ok(wanted)
 }
 
 /// Parses a file with one image in each line. A `#` begins a comment.
@@ -186,6 +146,13 @@ pub(super) fn entries(found: &[(Wanted, Digest)]) -> Vec<(&Wanted, Entry)> {
         let mut address = wanted.address.clone();
         if named.get(&address.to_string()).is_some_and(|(_, entry)| entry.manifest != *manifest) {
             address.reference = manifest.clone().into();
+        }
+        // A later file may move the tag, and garbage collection would then delete what Pods still ask for.
+        if wanted.digest.is_some() && wanted.role < Role::ReleaseChart {
+            let address = Address { reference: manifest.clone().into(), ..address.clone() };
+            named
+                .entry(address.to_string())
+                .or_insert((wanted, Entry { address, manifest: manifest.clone() }));
         }
         named.entry(address.to_string()).or_insert((wanted, Entry { address, manifest: manifest.clone() }));
     }

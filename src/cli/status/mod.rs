@@ -4,14 +4,15 @@ mod print;
 #[cfg(test)]
 mod tests;
 
-use solar_core::reference_grant::limits;
-use solar_core::release::ReleaseState;
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::Args;
 use jiff::Timestamp;
 use kube::Client;
+use solar_core::reference_grant::limits;
+use solar_core::release::ReleaseState;
+use solar_core::target_report::trust;
 use solar_explain::fleet::{self, Phase, SampledCause, Summary};
 use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, escape, releases};
 use solar_fleet::Source;
@@ -68,6 +69,7 @@ fn needs_attention(summary: &Summary) -> bool {
         || summary.failed > 0
         || summary.silent > 0
         || !summary.causes.is_empty()
+        || !summary.unverified.is_empty()
         || summary.warning.is_some()
 }
 
@@ -174,6 +176,7 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     (summary.held, summary.unmatched) =
         (releases::held(&snapshot.cache), releases::unmatched(&snapshot.cache));
     (summary.grants, summary.elsewhere) = (limits::warnings(&snapshot.cache), releases::elsewhere(snapshot));
+    summary.unverified = trust::warnings(&snapshot.cache);
     Summary { unchecked: OBSTACLES.into_iter().chain(["Target"]).filter_map(gap).collect(), ..summary }
 }
 

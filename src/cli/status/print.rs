@@ -56,7 +56,7 @@ pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_
         let kinds: Vec<_> = summary.unchecked.keys().copied().collect();
         let _ = writeln!(text, "\nNot checked: {} ({})", kinds.join(", "), escape::line(why));
     }
-    for sentence in summary.unmatched.iter().chain(&summary.grants) {
+    for sentence in summary.unmatched.iter().chain(&summary.grants).chain(&summary.unverified) {
         let _ = writeln!(text, "\n{} {}", terminal.paint(Color::Waiting, "Warning:"), escape::line(sentence));
     }
     if let Some(warning) = &summary.warning {

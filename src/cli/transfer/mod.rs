@@ -1,5 +1,7 @@
 //! What `export` and `import` share: access to registries, parallel transfers, and their progress.
 
+mod label;
+mod login;
 mod progress;
 
 use std::collections::BTreeMap;
@@ -9,26 +11,25 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use clap::Args;
-use futures::{StreamExt as _, TryStreamExt as _, stream};
 use oci_registry::image_layout::{Entry, LayoutFile};
-use oci_registry::{Credentials, Endpoint, HttpOptions, OciError, OciErrorKind, RegistryClient, Timeouts};
-use solar_core::credential::{self, CredentialError, Fault};
+use oci_registry::{Endpoint, HttpOptions, OciError, OciErrorKind, RegistryClient, Timeouts};
 use tokio::runtime::{self, Runtime};
 use tokio_util::sync::CancellationToken;
 
+pub(super) use self::label::Label;
+use self::login::{Login, Logins};
 pub(super) use self::progress::{Progress, size};
-use super::input;
 use crate::adapters::rng;
 
 /// How many transfers run at once.
-const TRANSFERS: usize = 4;
+pub(super) const TRANSFERS: usize = 4;
 /// A registry may need minutes to move a large blob into its storage.
 const TIMEOUTS: Timeouts = Timeouts { read: Duration::from_secs(60), write: Duration::from_secs(300) };
 
 /// How to reach registries.
 #[derive(Clone, Debug, Args)]
 pub struct RegistryArgs {
-    /// Credentials for registries in the format of Docker, such as ~/.docker/config.json; none by default
+    /// Credentials for registries in the format of Docker, with credential helpers; by default config.json in $DOCKER_CONFIG or ~/.docker
     #[arg(long, value_name = "FILE")]
     pub registry_config: Option<PathBuf>,
     /// PEM file with a certificate authority to trust for registries, in addition to those of the system
@@ -49,18 +50,13 @@ pub(super) enum Threads {
 pub(super) struct Registries {
     pub client: RegistryClient,
     pub runtime: Runtime,
-    threads: Threads,
-    /// The path and the text of Docker's configuration.
-    config: Option<(PathBuf, String)>,
+    logins: Logins,
 }
 
 impl RegistryArgs {
     /// Reads the files. Sends no request yet.
     pub(super) fn open(&self, threads: Threads) -> Result<Registries, String> {
-        let config = self.registry_config.as_ref().map(|path| match input::text(path) {
-            Ok(text) => Ok((path.clone(), text)),
-            Err(why) => Err(format!("cannot read {}: {why}", path.display())),
-        });
+        let logins = Logins::read(self.registry_config.as_deref())?;
         let runtime = match threads {
             Threads::One => runtime::Builder::new_current_thread().enable_all().build(),
             Threads::PerTransfer => {
@@ -72,33 +68,7 @@ impl RegistryArgs {
         let client = runtime.block_on(async { RegistryClient::over_http(&options) });
         let jitter = rng::seeded(std::process::id().into(), "transfers");
         let client = client.map_err(|error| error.to_string())?.with_retries(jitter);
-        Ok(Registries { client, runtime, threads, config: config.transpose()? })
-    }
-}
-
-/// How to log in to a repository.
-#[derive(Debug, PartialEq)]
-enum Login {
-    With(Credentials),
-    /// Anonymously, which is enough for public repositories. The text says why.
-    Without(String),
-}
-
-fn login(config: Option<&(PathBuf, String)>, host: &str, repository: &str) -> Result<Login, String> {
-    let Some((path, text)) = config else {
-        return Ok(Login::Without("Pass credentials with --registry-config".to_owned()));
-    };
-    let path = path.display();
-    match credential::of_docker_config(text, host, repository) {
-        Ok(credentials) => Ok(Login::With(credentials)),
-        Err(CredentialError::Malformed {
-            fault: fault @ (Fault::Helper | Fault::NoCredential | Fault::Auths),
-            ..
-        }) => Ok(Login::Without(format!("{path} has no credentials for {host}: {fault}"))),
-        Err(CredentialError::Malformed { fault, .. }) => {
-            Err(format!("cannot use {path} for {host}: {fault}"))
-        }
-        Err(_) => Ok(Login::Without(format!("{path} has no entry for {host}"))),
+        Ok(Registries { client, runtime, logins })
     }
 }
 
@@ -106,7 +76,7 @@ impl Registries {
     /// Returns the endpoint for a repository, with its credentials if there are any.
     pub fn endpoint(&self, host: &str, repository: &str, plain_http: bool) -> Result<Endpoint, String> {
         let anonymous = Endpoint::anonymous(host, plain_http);
-        Ok(match login(self.config.as_ref(), host, repository)? {
+        Ok(match self.logins.get(host, repository)? {
             Login::With(credentials) => anonymous.with_credentials(credentials),
             Login::Without(_) => anonymous,
         })
@@ -116,7 +86,7 @@ impl Registries {
     pub fn explain(&self, error: &OciError) -> String {
         let has_cause =
             |word| matches!(&error.kind, OciErrorKind::Unreachable { cause } if cause.contains(word));
-        match login(self.config.as_ref(), &error.host, &error.repository) {
+        match self.logins.get(&error.host, &error.repository) {
             Ok(Login::Without(why)) if error.is_unauthorized() => format!("{error}. {why}"),
             _ if has_cause("UnknownIssuer") => format!("{error}. Pass its CA with --registry-ca-file"),
             _ if has_cause("InvalidContentType") => {
@@ -128,16 +98,12 @@ impl Registries {
         }
     }
 
-    /// Does `work` for several items at once, and returns the results in their order. The first failure cancels the rest.
+    /// Does `work` for several items on several threads, and returns the results in their order. The first failure cancels the rest.
     pub fn for_each<T: Sync, R: Send>(
         &self,
         items: &[T],
         work: impl AsyncFn(&T) -> Result<R, String> + Sync,
     ) -> Result<Vec<R>, String> {
-        if self.threads == Threads::One {
-            let results = stream::iter(items).map(|item| work(item)).buffered(TRANSFERS);
-            return self.runtime.block_on(results.try_collect());
-        }
         let (waiting, failed) = (Mutex::new(items.iter().enumerate()), CancellationToken::new());
         let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
         let results = Mutex::new(BTreeMap::new());
@@ -172,6 +138,11 @@ pub(super) fn read_file(path: &Path) -> Result<LayoutFile, String> {
     LayoutFile::read(File::open(path).map_err(unreadable)?).map_err(|error| damaged(path, &error))
 }
 
+/// Prints a warning, which may contain foreign text.
+pub(super) fn warning(text: &str) {
+    super::warn(&solar_explain::escape::line(&format!("warning: {text}")));
+}
+
 /// Returns the position of an entry in the repository of the last one, the bootstrap chart, other than its signatures.
 ///
 /// Flux installs the highest tag of that repository, so such an entry could roll a site back, and block all updates.
@@ -184,40 +155,4 @@ pub(super) fn beside_bootstrap(entries: &[Entry]) -> Option<usize> {
 /// Says that the file at `path` is refused.
 pub(super) fn damaged(path: &Path, why: &dyn std::fmt::Display) -> String {
     format!("{} is not an intact file of `export`: {why}. Copy or export it again", path.display())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_docker_config_gives_credentials_or_names_the_cause() {
-        let with =
-            || Ok(Login::With(Credentials::Basic { username: "me".into(), password: "sesame".into() }));
-        for config in [
-            r#"{"auths": {"r.example": {"auth": "bWU6c2VzYW1l"}}}"#,
-            r#"{"auths": {"https://r.example/v1/": {"username": "me", "password": "sesame"}}}"#,
-            r#"{"auths": {"r.example": {"auth": "bWU6c2VzYW1l"}}, "credsStore": "desktop"}"#,
-        ] {
-            assert_eq!(login(Some(&("c.json".into(), config.into())), "r.example", "a"), with(), "{config}");
-        }
-        for (config, is_anonymous, says) in [
-            (r#"{"auths": {"r.example": {}}, "credsStore": "desktop"}"#, true, "a credential helper"),
-            (r#"{"credHelpers": {"r.example": "ecr-login"}}"#, true, "a credential helper"),
-            (
-                r#"{"auths": {"other.example": {"auth": "bWU6c2VzYW1l"}}}"#,
-                true,
-                "c.json has no entry for r.example",
-            ),
-            (r#"{"auths": {"r.example": {"auth": "sesame!"}}}"#, false, "is not base64"),
-            (r#"{"auths": sesame"#, false, "cannot use c.json for r.example: it is not JSON"),
-        ] {
-            let said = match login(Some(&("c.json".into(), config.into())), "r.example", "a") {
-                Ok(Login::Without(why)) if is_anonymous => why,
-                Err(why) if !is_anonymous => why,
-                other => panic!("{config}: {other:?}"),
-            };
-            assert!(said.contains(says) && !said.contains("sesame"), "{said}");
-        }
-    }
 }

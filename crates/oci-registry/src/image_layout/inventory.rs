@@ -62,6 +62,7 @@ pub struct Inventory {
     contents: BTreeMap<Digest, (Blob, Parts)>,
     manifests: Vec<Part>,
     blobs: Vec<Part>,
+    annotations: BTreeMap<String, String>,
 }
 
 impl Inventory {
@@ -86,6 +87,27 @@ impl Inventory {
             walk.manifest(position, &entry.manifest, 0).map_err(named)?;
         }
         Ok(Self { entries, ..walk.found })
+    }
+
+    /// Replaces the annotations of `index.json`.
+    pub fn with_annotations(self, annotations: BTreeMap<String, String>) -> Self {
+        Self { annotations, ..self }
+    }
+
+    /// Returns the annotations of `index.json`, which describe the whole file.
+    pub fn annotations(&self) -> &BTreeMap<String, String> {
+        &self.annotations
+    }
+
+    /// Returns the entries with a layer that registries do not hold. Many registries refuse their manifests.
+    pub fn with_foreign_layers(&self) -> Vec<&Entry> {
+        let has_one = |part: &&Part| match &self.contents[&part.digest].1 {
+            Parts::Image { layers, .. } => layers.iter().any(|layer| is_foreign(&layer.media_type)),
+            Parts::Index(_) => false,
+        };
+        let positions: BTreeSet<usize> =
+            self.manifests.iter().filter(has_one).map(|part| part.entry).collect();
+        positions.into_iter().map(|position| &self.entries[position]).collect()
     }
 
     /// Returns the artifacts, in the order in which their tags are set.
@@ -188,9 +210,7 @@ impl<L: FnMut(&Digest) -> Result<Bytes, LayoutError>> Walk<'_, L> {
         if *self.sizes.entry(digest.clone()).or_insert(size) != size {
             return refuse(format!("the blob {digest} is listed with two sizes"));
         }
-        // Registries do not hold these layers, which older Windows images have.
-        let is_elsewhere = media_type.contains(".foreign.") || media_type.contains(".nondistributable.");
-        if is_new && !is_elsewhere {
+        if is_new && !is_foreign(&media_type) {
             self.found.blobs.push(Part { entry, digest, size });
         }
         Ok(())
@@ -207,6 +227,11 @@ impl<L: FnMut(&Digest) -> Result<Bytes, LayoutError>> Walk<'_, L> {
         }
         Ok(self.seen.insert((&self.paths[entry], digest.clone(), is_manifest)))
     }
+}
+
+/// Returns whether a layer lies at a URL, like the base of older Windows images.
+fn is_foreign(media_type: &str) -> bool {
+    media_type.contains(".foreign.") || media_type.contains(".nondistributable.")
 }
 
 /// Parses a manifest. Its media type comes from its bytes, because only those are covered by the digest.

@@ -46,7 +46,7 @@ impl LayoutFile {
     /// Reads the headers, the index and the manifests. The time does not depend on the size of the blobs.
     pub fn read(mut file: impl Read + Seek) -> Result<Self, LayoutError> {
         let places = scan(&mut file)?;
-        let entries = entries(&index(&mut file, &places)?)?;
+        let (entries, annotations) = entries(&index(&mut file, &places)?)?;
         let extents = places.into_iter().filter_map(|(path, place)| {
             let digest = blob_digest(&path)?;
             Some((digest.clone(), Extent { digest, place }))
@@ -70,7 +70,7 @@ impl LayoutFile {
         if let Some(digest) = unlisted.first() {
             return refuse(format!("the blob {digest} belongs to no artifact"));
         }
-        Ok(Self { inventory, extents })
+        Ok(Self { inventory: inventory.with_annotations(annotations), extents })
     }
 }
 
@@ -187,18 +187,20 @@ fn index(file: &mut (impl Read + Seek), places: &BTreeMap<String, Place>) -> Res
     }
 }
 
-/// Parses `index.json`.
-pub(super) fn entries(index: &[u8]) -> Result<Vec<Entry>, LayoutError> {
+/// Returns the entries and the annotations of `index.json`.
+pub(super) fn entries(index: &[u8]) -> Result<(Vec<Entry>, BTreeMap<String, String>), LayoutError> {
     #[derive(Deserialize)]
     struct Index {
         manifests: Vec<Listed>,
+        #[serde(default)]
+        annotations: BTreeMap<String, String>,
     }
     #[derive(Deserialize)]
     struct Listed {
         digest: String,
         annotations: BTreeMap<String, String>,
     }
-    let Ok(Index { manifests }) = serde_json::from_slice(index) else {
+    let Ok(Index { manifests, annotations }) = serde_json::from_slice(index) else {
         return refuse(format!("{INDEX} is not an index of named artifacts"));
     };
     let entry = |listed: Listed| {
@@ -209,5 +211,5 @@ pub(super) fn entries(index: &[u8]) -> Result<Vec<Entry>, LayoutError> {
         entry(listed)
             .ok_or_else(|| LayoutError(format!("entry {number} of {INDEX} has no valid name or digest")))
     });
-    entries.collect()
+    Ok((entries.collect::<Result<_, _>>()?, annotations))
 }

@@ -66,8 +66,12 @@ fn index(inventory: &Inventory) -> String {
             "annotations": { NAME_ANNOTATION: entry.address.to_string() },
         })
     });
-    json!({ "schemaVersion": 2, "mediaType": INDEX_MEDIA_TYPE, "manifests": manifests.collect::<Vec<_>>() })
-        .to_string()
+    let manifests: Vec<_> = manifests.collect();
+    let mut index = json!({ "schemaVersion": 2, "mediaType": INDEX_MEDIA_TYPE, "manifests": manifests });
+    if !inventory.annotations().is_empty() {
+        index["annotations"] = json!(inventory.annotations());
+    }
+    index.to_string()
 }
 
 fn append(file: &mut (impl Write + Seek), path: &str, content: &[u8]) -> io::Result<()> {

@@ -467,7 +467,7 @@ fn rendering() -> Vec<Full> {
         Full {
             kind: "Target",
             plural: "targets",
-            spec: json!({ "renderRegistryRef": reference("registry"), "userdata": any(), "formerNames": ["old"], "reportInterval": "7d" }),
+            spec: json!({ "renderRegistryRef": reference("registry"), "mirrorRef": reference("site"), "userdata": any(), "formerNames": ["old"], "reportInterval": "7d" }),
             status: json!({
                 "cause": cause(),
                 "bootstrapVersion": 3,
@@ -497,6 +497,7 @@ fn rendering() -> Vec<Full> {
                 "targetUID": "uid",
                 "reporter": "agent",
                 "withoutPods": true, "bootstrapURL": "oci://registry.example/default/bootstrap-t",
+                "verifies": true, "trustedKeys": ["0a1b2c3d4e5f6a7b"],
                 "bootstrapVersion": 3,
                 "bootstrap": reported_chart(),
                 "releases": [reported_chart()],

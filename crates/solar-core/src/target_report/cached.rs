@@ -10,6 +10,7 @@ use solar_api::{self as api, ChartState};
 use super::health::{Health, Restarts, Trouble, TroubleKind};
 use super::stopped;
 use super::token::{TOKEN_ANNOTATION, Validity};
+use super::trust::Trust;
 use crate::actor::ActorKind;
 use crate::escape;
 use crate::hash::PayloadHash;
@@ -68,6 +69,8 @@ pub struct Observation {
     pub version: i64,
     /// Whether the reporter may not read Pods.
     pub without_pods: bool,
+    /// Which bootstrap charts the cluster accepts.
+    pub trust: Trust,
     /// The bootstrap chart.
     pub bootstrap: Chart,
     /// The release charts.
@@ -222,6 +225,7 @@ impl Observation {
                 .map(|url| layout::chart_path(url.trim_end_matches('/')).into()),
             version: spec.bootstrap_version,
             without_pods: spec.without_pods,
+            trust: Trust::of(spec),
             bootstrap: chart(&spec.bootstrap.clone().unwrap_or_default()),
             releases: spec.releases.iter().map(chart).collect(),
         })
@@ -282,6 +286,7 @@ impl Observation {
             requested_at: _,
             reporter: _,
             without_pods: _,
+            trust: _,
             target_uid,
             follows,
             version,

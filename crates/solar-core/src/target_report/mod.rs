@@ -17,6 +17,7 @@ mod standing;
 mod stopped;
 mod token;
 mod triggers;
+pub mod trust;
 mod unfetched;
 
 pub use cached::{CachedReport, Chart, Observation, TARGET_REPORT, arrival};

@@ -343,6 +343,21 @@ spec:
                 maxLength: 64
                 nullable: true
                 type: string
+              trustedKeys:
+                description: >-
+                  The fingerprints of the certificates that it trusts, as `bootstrap` has noted
+                  them on its OCIRepository.
+                items:
+                  maxLength: 64
+                  type: string
+                maxItems: 8
+                type: array
+              verifies:
+                description: >-
+                  Whether the cluster verifies the signatures of its bootstrap charts. Older
+                  agents do not say.
+                nullable: true
+                type: boolean
               withoutPods:
                 description: >-
                   Whether the reporter may not read Pods, so that health only comes from their

@@ -59,6 +59,26 @@ spec:
                   type: string
                 maxItems: 20
                 type: array
+              mirrorRef:
+                description: |-
+                  The Registry at the cluster's site, into which `import` pushes. `bootstrap` and `connect` point Flux there. The
+                  controller never contacts it.
+                nullable: true
+                properties:
+                  name:
+                    description: Name of the object.
+                    maxLength: 253
+                    minLength: 1
+                    type: string
+                  namespace:
+                    description: Namespace of the object. Defaults to that of the referring object.
+                    maxLength: 63
+                    nullable: true
+                    type: string
+                required:
+                - name
+                type: object
+                x-kubernetes-map-type: atomic
               renderRegistryRef:
                 description: >-
                   The Registry to which charts are pushed. Another namespace needs a

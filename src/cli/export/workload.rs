@@ -1,0 +1,175 @@
+//! Finds the charts and the images of one workload.
+
+use oci_registry::Digest;
+use serde_json::Value;
+use solar_api::JsonObject;
+use solar_api::names::IMAGES_ANNOTATION;
+use solar_core::host;
+use solar_core::identity::{self, Identity};
+use solar_render::WorkloadContent;
+
+use super::delivery::Workload;
+use super::find::Search;
+use super::helm::{Installation, Rendered};
+use super::images::{self, Mentions, Need};
+use super::patches;
+use super::wanted::{Role, Wanted};
+
+/// Where a workload without a namespace is installed, unless Flux has another namespace.
+const FLUX_NAMESPACE: &str = "flux-system";
+
+/// What a workload needs.
+#[derive(Default)]
+pub(super) struct Needs {
+    /// With the digests of their manifests.
+    pub charts: Vec<(Wanted, Digest)>,
+    pub images: Vec<(Wanted, Need)>,
+}
+
+impl Search<'_> {
+    /// Reads the charts of `workload`, and renders it with the values that it takes `from_target`.
+    pub async fn needs(
+        &self,
+        workload: &Workload,
+        from_target: Option<&JsonObject>,
+    ) -> Result<Needs, String> {
+        let (owner, mut needs) = (workload.owner(), Needs::default());
+        let (digest, package) = self.own_chart(&workload.release_chart).await?;
+        needs.charts.push((workload.release_chart.clone(), digest));
+        // It only stays in the chart until the cluster has removed it, and needs nothing new for that.
+        if workload.resources.is_empty() && workload.entry.removal.is_some() {
+            return Ok(needs);
+        }
+        let content = solar_render::read_workload(&package)
+            .ok_or_else(|| format!("{} is no release chart of this program", workload.release_chart))?;
+        for resource in workload.resources.iter().filter(|it| it.role != Role::WorkloadChart) {
+            match resource.role {
+                Role::Image => needs.images.push((resource.clone(), Need::Stated)),
+                _ => needs.charts.push((resource.clone(), self.source.require(resource).await?)),
+            }
+        }
+        let chart = workload
+            .resources
+            .iter()
+            .find(|it| it.role == Role::WorkloadChart)
+            .cloned()
+            .unwrap_or_else(|| {
+                self.doubts.raise(&format!(
+                "{owner} has no RenderTask, so the file lacks any images that only its ComponentVersion names"
+            ));
+                Wanted::chart(Role::WorkloadChart, owner, &content.repository, &content.tag, content.insecure)
+            });
+        let digest = self.source.require(&chart).await?;
+        let package = self.source.package(&chart, &digest).await?.unwrap_or_default();
+
+        let mut add = |text: &str, need: Need, place: &str| match Wanted::image(owner, text) {
+            Ok(mut image) => {
+                image.plain_http |=
+                    chart.plain_http && image.address.host == host::normalise(&chart.address.host);
+                needs.images.push((image, need));
+            }
+            Err(why) => self.doubts.raise(&format!("an image of {owner} in {place} is left out: {why}")),
+        };
+        let listed = component_model::annotated_images(&package).unwrap_or_else(|why| {
+            self.doubts.raise(&format!("cannot tell the images of {chart}: {why}"));
+            Vec::new()
+        });
+        for text in &listed {
+            add(text, Need::Stated, "the annotation of its chart");
+        }
+        let skipped: Vec<&str> = words(workload.skipped.as_deref()).collect();
+        match self.rendered(workload, &content, &package, from_target).await {
+            Ok(mentions) => {
+                let mentions = mentions.iter().filter(|(text, _)| !skipped.contains(&text.as_str()));
+                mentions.for_each(|(text, (need, place))| add(text, *need, place));
+            }
+            Err(why) => self.doubts.raise(&format!(
+                "{owner} cannot be rendered here, so the file only has its listed images: {why}"
+            )),
+        }
+        words(workload.added.as_deref()).for_each(|text| add(text, Need::Used, "its annotation"));
+        if !content.settings.values_from.is_empty() {
+            self.ask_for_images(workload, "has valuesFrom, so the site");
+        }
+        needs.images.retain(|(image, _)| !skipped.iter().any(|pattern| covers(pattern, image)));
+        needs.charts.push((chart, digest));
+        Ok(needs)
+    }
+
+    async fn rendered(
+        &self,
+        workload: &Workload,
+        content: &WorkloadContent,
+        package: &[u8],
+        from_target: Option<&JsonObject>,
+    ) -> Result<Mentions, String> {
+        let (helm, namespace) = (&content.settings.helm, content.target_namespace.as_str());
+        let recorded = workload.entry.identity.as_deref().and_then(Identity::parse);
+        let identity = Identity {
+            name: recorded.map_or(&workload.unique_name, |it| it.name),
+            release_chart: "",
+            workload: Some(identity::Workload::new(&content.component, namespace, "", helm)),
+        };
+        let from_target = from_target.map(|values| serde_json::json!(values).to_string());
+        let installation = Installation {
+            package,
+            release_name: &identity.release_name(),
+            namespace: if namespace.is_empty() { FLUX_NAMESPACE } else { namespace },
+            values: content.values.iter().chain(&from_target).map(String::as_str).collect(),
+            runs_tests: helm.test != Some(false),
+        };
+        let Rendered { objects, upgrade_failure, on_older_cluster } = self.helm.render(&installation).await?;
+        let owner = workload.owner();
+        if let Some(why) = upgrade_failure {
+            self.ask_for_images(
+                workload,
+                &format!("cannot be rendered as an upgrade ({why}), so an upgrade"),
+            );
+        }
+        let images = |objects: Vec<Value>| {
+            let patched =
+                (!helm.patches.is_empty()).then(|| patches::apply(&objects, &helm.patches)).transpose();
+            let patched = patched.unwrap_or_else(|why| {
+                self.doubts.raise(&format!("the images of {owner} are those without patches: {why}"));
+                None
+            });
+            images::of_objects(&patched.unwrap_or(objects))
+        };
+        let found = images(objects);
+        if images(on_older_cluster).keys().any(|image| !found.contains_key(image)) {
+            self.doubts.raise(&format!(
+                "the images of {owner} depend on the site's Kubernetes: name it with --kube-version"
+            ));
+        }
+        Ok(found)
+    }
+
+    /// Raises a doubt that only a person can settle, unless the Release lists its further images.
+    fn ask_for_images(&self, workload: &Workload, why: &str) {
+        if workload.added.is_none() {
+            self.doubts.raise(&format!(
+                "{} {why} may need other images. Name these in its annotation {IMAGES_ANNOTATION}, which may be empty",
+                workload.owner()
+            ));
+        }
+    }
+}
+
+fn words(annotation: Option<&str>) -> impl Iterator<Item = &str> {
+    annotation
+        .unwrap_or_default()
+        .split(|it: char| it == ',' || it.is_whitespace())
+        .filter(|it| !it.is_empty())
+}
+
+/// Returns whether `pattern` names `image`. Without a tag or a digest, it names all versions.
+fn covers(pattern: &str, image: &Wanted) -> bool {
+    Wanted::image("", pattern).is_ok_and(|named| {
+        let (named, image) = (&named.address, &image.address);
+        if images::has_version(pattern) {
+            named == image
+        } else {
+            (&named.host, &named.repository) == (&image.host, &image.repository)
+        }
+    })
+}

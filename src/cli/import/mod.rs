@@ -1,0 +1,199 @@
+//! `solar-controller import`: pushes files of `export` to the registry of a site.
+//!
+//! All checks that need no content come first, then the blobs, then the manifests by digest. Only then does a tag change.
+
+mod prune;
+mod push;
+mod record;
+mod site;
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use clap::Args;
+use solar_core::hostname::Hostname;
+use solar_explain::escape;
+
+use self::push::Import;
+use self::record::{Imported, Record};
+use self::site::Site;
+use super::transfer::{self, Label, RegistryArgs, size, warning};
+use crate::terminal::counted;
+
+/// Flags of `import`.
+#[derive(Debug, Args)]
+pub struct ImportArgs {
+    /// The files that `export` has written for one Target, in any order. The site gets the newest one
+    #[arg(required = true, value_name = "FILE")]
+    pub files: Vec<PathBuf>,
+    /// The registry of the site, as in the hostname of its Registry: HOST or HOST/PATH
+    #[arg(long, value_name = "HOSTNAME")]
+    pub to: String,
+    /// Use HTTP without TLS
+    #[arg(long)]
+    pub plain_http: bool,
+    /// Then delete the tags that neither the Target's last three files, nor its cluster, nor another Target needs
+    #[arg(long, requires = "report")]
+    pub prune: bool,
+    /// The output of `report` for the Target's cluster, or - for standard input
+    #[arg(long, requires = "prune", value_name = "FILE")]
+    pub report: Option<PathBuf>,
+    /// How to reach the registry.
+    #[command(flatten)]
+    pub registries: RegistryArgs,
+}
+
+impl ImportArgs {
+    /// Returns the hostname in `--to`.
+    pub(super) fn site(&self) -> Result<Hostname, String> {
+        let hostname = Hostname::parse(&self.to);
+        hostname.validate().map_err(|error| format!("--to: {error}"))?;
+        Ok(hostname)
+    }
+}
+
+/// Pushes the files.
+///
+/// # Errors
+/// Says what is wrong with the file or the registry.
+pub fn run(args: &ImportArgs) -> Result<(), String> {
+    import(args).map_err(|why| escape::line(&why))
+}
+
+fn import(args: &ImportArgs) -> Result<(), String> {
+    let mut registries = args.registries.open(transfer::Threads::PerTransfer)?;
+    registries.client = registries.client.for_push();
+    let plain_http = args.plain_http || args.to.starts_with("http://");
+    let site = Site { hostname: args.site()?, plain_http, registries };
+    let mut files = args.files.iter().map(|path| Import::read(path, &site)).collect::<Result<Vec<_>, _>>()?;
+    let newest = take_newest(&mut files)?;
+    let (label, runtime) = (&newest.label, &site.registries.runtime);
+    let report = args.report.as_deref().map(|path| prune::read_report(path, &label.target)).transpose()?;
+
+    let imported = Imported::of(label, &newest.file.inventory);
+    runtime.block_on(async {
+        let (own, others) = check(&site, &newest, &imported).await?;
+        warn_of_others(&site, label, &imported, &own, &others).await
+    })?;
+    // Earlier files only bring the blobs that the newest one leaves out.
+    let mut pushed = files.iter().map(Import::push_blobs).sum::<Result<u64, _>>()?;
+    newest.check_base()?;
+    pushed += newest.push_blobs()?;
+    let (record, others, recorded) = runtime.block_on(async {
+        newest.push_manifests().await?;
+        // Another import may have finished meanwhile.
+        let (own, others) = check(&site, &newest, &imported).await?;
+        let record = own.with(imported);
+        // It comes before the tags, so that the pruning of another Target spares them.
+        let recorded = if record == own { Ok(()) } else { site.write(&record).await };
+        newest.set_tags().await?;
+        Ok::<_, String>((record, others, recorded))
+    })?;
+    super::say(&escape::line(&format!(
+        "Imported {} with bootstrap version {} of Target {} into {}. {} were new.",
+        counted(newest.file.inventory.entries().len(), "artifact"),
+        label.version,
+        label.target,
+        site.hostname,
+        size(pushed)
+    )));
+
+    let recorded =
+        recorded.map_err(|why| format!("the import cannot be recorded in {}: {why}", site.records_address()));
+    match (report, recorded) {
+        (None, Ok(())) => {}
+        (None, Err(why)) => {
+            warning(&format!("{why}. So an earlier file would not be refused, and --prune does not work"));
+        }
+        (Some(report), recorded) => {
+            let pruned =
+                recorded.and_then(|()| runtime.block_on(prune::prune(&site, &record, &others, &report)));
+            let deleted =
+                pruned.map_err(|why| format!("the import is complete, but --prune has stopped: {why}"))?;
+            super::say(&format!(
+                "Deleted {}. The registry's garbage collection frees their space.",
+                counted(deleted, "tag")
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Removes the newest file from `files`, which must be those of one Target.
+fn take_newest<'a>(files: &mut Vec<Import<'a>>) -> Result<Import<'a>, String> {
+    // Versions may begin again at another address.
+    let is_one_address = files.windows(2).all(|it| it[0].label.address() == it[1].label.address());
+    files.sort_by_key(|it| (is_one_address.then_some(it.label.version), it.label.created, it.label.version));
+    let newest = files.pop().ok_or("name a file")?;
+    match files.iter().find(|it| it.label.chart_path() != newest.label.chart_path()) {
+        None => Ok(newest),
+        Some(other) => Err(format!(
+            "{} is for Target {}, but {} is for Target {}: import the files of one Target at a time",
+            other.path.display(),
+            other.label.target,
+            newest.path.display(),
+            newest.label.target
+        )),
+    }
+}
+
+/// Refuses a file that is older than what the site has. Returns the Target's record, and those of the others.
+async fn check(site: &Site, file: &Import<'_>, imported: &Imported) -> Result<(Record, Vec<Record>), String> {
+    file.check_version().await?;
+    let (target, chart_path) = (file.label.target.clone(), file.label.chart_path());
+    let records = site.records().await?.unwrap_or_default();
+    let (mut own, others): (Vec<_>, _) = records.into_iter().partition(|it| it.chart_path == chart_path);
+    let own = own.pop().unwrap_or(Record { target, chart_path, files: Vec::new() });
+    if own.has_replaced(imported) {
+        return Err(format!(
+            "the site has imported a later file with bootstrap version {} than {}, which would bring back earlier \
+             signatures or images. To go back on purpose, export again",
+            imported.version,
+            file.path.display()
+        ));
+    }
+    Ok((own, others))
+}
+
+/// Warns if the file seems to be meant for another site, or changes a tag that another Target uses.
+async fn warn_of_others(
+    site: &Site,
+    label: &Label,
+    file: &Imported,
+    own: &Record,
+    others: &[Record],
+) -> Result<(), String> {
+    let target = &label.target;
+    if let Some(mirror) = label.mirror.as_ref().filter(|it| **it != site.hostname.to_string()) {
+        warning(&format!(
+            "Target {target} pulls from {mirror}. Check that {} is the same registry",
+            site.hostname
+        ));
+    }
+    if own.files.is_empty() && site.versions(&label.bootstrap.path()).await?.is_empty() {
+        let mut served: BTreeSet<String> = others.iter().map(|it| it.target.clone()).collect();
+        // Earlier releases have left no records, and many registries have no catalog.
+        let listed = site.served().await.unwrap_or_default();
+        served.extend(listed.keys().map(|path| Label::target_of(path)));
+        if !served.is_empty() && !served.contains(target) {
+            let served = Vec::from_iter(served).join(", ");
+            warning(&format!(
+                "this file is for Target {target}, but the registry has only served {served}. Is it the right file?"
+            ));
+        }
+    }
+    for other in others {
+        let used = other.files.iter().take(1).flat_map(|it| &it.tags);
+        for tag in used.filter(|used| {
+            file.tags
+                .iter()
+                .any(|it| (&it.path, &it.name) == (&used.path, &used.name) && it.digest != used.digest)
+        }) {
+            warning(&format!(
+                "this file changes {}:{}, which Target {} also uses. Export both with the same --platform",
+                tag.path, tag.name, other.target
+            ));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,124 @@
+//! What a site has imported for a Target. It is stored in the site's registry, so it needs no other file.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use oci_registry::image_layout::Inventory;
+use serde::{Deserialize, Serialize};
+
+use crate::cli::transfer::Label;
+
+/// The most bytes of a record.
+pub(super) const MAX_RECORD: usize = 16 << 20;
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(super) struct Record {
+    /// `NAMESPACE/NAME`.
+    pub target: String,
+    /// See [`Label::chart_path`].
+    pub chart_path: String,
+    /// The last one first.
+    pub files: Vec<Imported>,
+}
+
+/// A file.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Imported {
+    pub version: i64,
+    pub created: Option<Timestamp>,
+    /// The last one is the bootstrap chart.
+    pub tags: Vec<Tag>,
+}
+
+/// A tag at the site.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Tag {
+    /// The repository below the site's hostname.
+    pub path: String,
+    pub name: String,
+    pub digest: String,
+    /// See [`Label::needed_by`].
+    pub charts: BTreeSet<String>,
+}
+
+impl Imported {
+    pub fn of(label: &Label, inventory: &Inventory) -> Self {
+        let tags = inventory.entries().iter();
+        let tags = tags.map(|it| Tag {
+            path: it.path(),
+            name: it.tag(),
+            digest: it.manifest.to_string(),
+            charts: label
+                .needed_by
+                .get(it.manifest.as_str())
+                .cloned()
+                .unwrap_or_else(|| [String::new()].into()),
+        });
+        Self { version: label.version, created: label.created, tags: tags.collect() }
+    }
+}
+
+impl Record {
+    /// Returns whether `file` has the bootstrap chart of the last one, but would bring back earlier signatures or images.
+    pub fn has_replaced(&self, file: &Imported) -> bool {
+        let Some((last, earlier)) = self.files.split_first() else { return false };
+        let is_older = file.created < last.created || earlier.contains(file);
+        let digests = |file: &Imported| file.tags.iter().map(|it| it.digest.clone()).collect::<Vec<_>>();
+        is_older && digests(file).last() == digests(last).last() && digests(file) != digests(last)
+    }
+
+    /// Returns the record after the import of `file`. If it would be too large, the first files are forgotten.
+    pub fn with(&self, file: Imported) -> Self {
+        let mut record = self.clone();
+        if record.files.first().is_none_or(|last| last.tags != file.tags) {
+            record.files.insert(0, file);
+        }
+        while record.files.len() > 1 && serde_json::json!(record).to_string().len() > MAX_RECORD {
+            record.files.pop();
+        }
+        record
+    }
+
+    pub fn tags(&self) -> impl Iterator<Item = &Tag> {
+        self.files.iter().flat_map(|file| &file.tags)
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::*;
+
+    /// Returns a file with `PATH:NAME@DIGEST[<RELEASE CHART]` for each tag, and the bootstrap chart `bVERSION`.
+    pub fn file(version: i64, created: Option<i64>, tags: &str) -> Imported {
+        let tag = |text: &str| {
+            let parts: Vec<_> = text.split([':', '@', '<']).map(str::to_owned).collect();
+            Tag {
+                path: parts[0].clone(),
+                name: parts[1].clone(),
+                digest: parts[2].clone(),
+                charts: [parts.get(3).cloned().unwrap_or_default()].into(),
+            }
+        };
+        let tags = format!("{tags} bootstrap:v{version}@b{version}").split_whitespace().map(tag).collect();
+        Imported { version, created: created.map(|it| Timestamp::from_second(it).unwrap()), tags }
+    }
+
+    #[test]
+    fn an_earlier_file_for_the_same_chart_is_recognized() {
+        let signed = |created, key: &str| file(1, created, &format!("bootstrap:signatures@{key}"));
+        for (files, next, expected) in [
+            (vec![], signed(Some(1), "old"), false),
+            (vec![signed(Some(2), "new")], signed(Some(1), "old"), true),
+            (vec![signed(Some(2), "new")], signed(None, "old"), true),
+            (vec![signed(Some(2), "new")], signed(Some(1), "new"), false),
+            (vec![signed(Some(2), "new")], signed(Some(3), "old"), false),
+            (vec![signed(Some(2), "new")], file(2, Some(1), ""), false),
+            (vec![signed(None, "old")], signed(None, "new"), false),
+            (vec![signed(None, "new"), signed(None, "old")], signed(None, "old"), true),
+        ] {
+            let record = Record { files, ..Record::default() };
+            assert_eq!(record.has_replaced(&next), expected, "{record:?} {next:?}");
+        }
+    }
+}
