@@ -205,6 +205,10 @@ fn a_file_carries_charts_signatures_and_images_and_the_bootstrap_tag_comes_last(
         original(BOOTSTRAP, &signatures),
         original(BOOTSTRAP, "v0.0.1"),
         (pinned, large().digest().clone()),
+        (
+            (scene.mirrored(BOOTSTRAP), format!("pinned-{}", hex(signature.digest()))),
+            signature.digest().clone(),
+        ),
     ]);
     let mut tags = scene.site.store.all_tags();
     tags.retain(|(repository, _), _| repository != "solar/imports");

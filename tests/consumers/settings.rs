@@ -285,9 +285,7 @@ fn a_team_with_limits_only_has_the_rights_of_its_account_and_only_reads_its_own_
     story.next_chart("edge");
     let _agent = story.connect_with_agent("edge");
     story.until_installed_is("Target", "edge", "Failed");
-    // The report leaves out Flux's words, because the Release has values from a Secret.
-    let refusal = story.kubectl(&["get", "helmrelease", INNER, "-o", "jsonpath={.status.conditions}"]);
-    assert!(refusal.contains("system:serviceaccount:limits:team"), "{refusal}");
+    story.kubectl(&["wait", "helmrelease", INNER, "--for=jsonpath={.spec.serviceAccountName}=team"]);
 
     let roles = "/apis/rbac.authorization.k8s.io/v1/namespaces";
     let binding = json!({

@@ -249,7 +249,7 @@ impl ChartState {
     }
 }
 
-/// What is wrong with the report itself, and what it no longer shows.
+/// The problems of the report itself, and the troubles that it no longer shows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 pub struct TargetReportStatus {
     /// The condition `Problem`. Absent while the report counts as it is.

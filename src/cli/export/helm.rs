@@ -1,7 +1,8 @@
 //! Renders a chart with the user's Helm, within limits, and without access to a cluster or to the user's environment.
 
-use std::fs::{self, File};
+use std::fs::{self, File, Permissions};
 use std::io::{self, Read as _};
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Duration;
@@ -53,7 +54,11 @@ impl Helm<'_> {
     /// Renders a chart. The error says why that is not possible.
     pub async fn render(&self, installation: &Installation<'_>) -> Result<Rendered, String> {
         let unwritable = |error: io::Error| format!("its files cannot be written: {error}");
-        let folder = tempfile::Builder::new().prefix("solar-export-").tempdir().map_err(unwritable)?;
+        let folder = tempfile::Builder::new()
+            .prefix("solar-export-")
+            .permissions(Permissions::from_mode(0o700))
+            .tempdir()
+            .map_err(unwritable)?;
         fs::write(folder.path().join("chart.tgz"), installation.package).map_err(unwritable)?;
         let mut flags = vec![
             format!("--namespace={}", installation.namespace),

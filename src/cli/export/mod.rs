@@ -32,7 +32,7 @@ use self::source::{ImageSource, Source};
 use self::wanted::Wanted;
 use super::connect::{ConnectArgs, TargetArgs};
 use super::input;
-use super::transfer::{self, Label, RegistryArgs, size};
+use super::transfer::{self, Label, Reason, RegistryArgs, size};
 use crate::adapters::clock::Clock;
 use crate::runtime::signals::Signals;
 use crate::terminal::{Cell, Terminal, counted, duration, table};
@@ -191,15 +191,18 @@ async fn pack(
     Ok(())
 }
 
-/// Returns the digests of the release charts that need each manifest. An empty text stands for a flag, or for a workload that
-/// outlives its release chart.
-fn needed_by(delivery: &Delivery, found: &[(Wanted, Digest)]) -> BTreeMap<String, BTreeSet<String>> {
+/// Returns why each manifest is exported.
+fn needed_by(delivery: &Delivery, found: &[(Wanted, Digest)]) -> BTreeMap<String, BTreeSet<Reason>> {
     let mut needed_by: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-    for (wanted, digest) in found {
-        let workload = delivery.workloads.iter().find(|it| it.owner() == wanted.owner);
-        let charts = needed_by.entry(digest.to_string()).or_default();
-        charts.extend(workload.map(|it| it.entry.digest.clone()));
-        charts.extend(workload.is_none_or(|it| it.entry.keep).then(String::new));
+    for (wanted, digest) in found.iter().filter(|(it, _)| it.owner != delivery.bootstrap.owner) {
+        let reasons = needed_by.entry(digest.to_string()).or_default();
+        let Some(workload) = delivery.workloads.iter().find(|it| it.owner() == wanted.owner) else {
+            reasons.insert(Reason::Flag);
+            continue;
+        };
+        let name = || workload.unique_name.clone();
+        reasons.extend([Reason::Chart(workload.entry.digest.clone()), Reason::Workload(name())]);
+        reasons.extend(workload.entry.keep.then(|| Reason::Kept(name())));
     }
     needed_by
 }

@@ -55,7 +55,7 @@ impl ImportArgs {
 /// Pushes the files.
 ///
 /// # Errors
-/// Says what is wrong with the file or the registry.
+/// Names the problem with a file or the registry.
 pub fn run(args: &ImportArgs) -> Result<(), String> {
     import(args).map_err(|why| escape::line(&why))
 }
@@ -190,7 +190,7 @@ async fn warn_of_others(
                 .any(|it| (&it.path, &it.name) == (&used.path, &used.name) && it.digest != used.digest)
         }) {
             warning(&format!(
-                "this file changes {}:{}, which Target {} also uses. Export both with the same --platform",
+                "this file changes {}:{}, which Target {} also uses. If the tag has moved at home, or --platform differs, export both again",
                 tag.path, tag.name, other.target
             ));
         }

@@ -9,6 +9,7 @@ use solar_api::{ChartState, TargetReport, TargetReportSpec};
 use super::record::{Imported, Record, Tag};
 use super::site::Site;
 use crate::cli::input;
+use crate::cli::transfer::Reason;
 
 /// So many files stay in any case, so that the site can go back.
 const KEPT_FILES: usize = 3;
@@ -84,7 +85,7 @@ fn check_known(
     Ok(())
 }
 
-/// Returns how many of the last files stay: all back to the first one that the cluster may still need.
+/// Returns how many of the last files stay: all back to the oldest file that the cluster may still need.
 fn kept_files(own: &Record, report: &TargetReportSpec) -> Result<usize, String> {
     let bootstrap = report.bootstrap.as_ref().filter(|it| it.digest.is_some());
     let bootstrap = bootstrap.ok_or("the report names no installed bootstrap chart")?;
@@ -112,6 +113,46 @@ fn kept_files(own: &Record, report: &TargetReportSpec) -> Result<usize, String> 
     Ok(kept.min(own.files.len()))
 }
 
+/// What the files after an earlier one have.
+#[derive(Default)]
+struct Later<'a> {
+    repositories: BTreeSet<&'a str>,
+    versions: BTreeSet<(&'a str, &'a Reason)>,
+    /// Whether each workload outlives its Release, according to the last file that has it.
+    is_kept: BTreeMap<&'a str, bool>,
+}
+
+impl<'a> Later<'a> {
+    fn note_workloads(&mut self, file: &'a Imported) {
+        let reasons: BTreeSet<_> = file.tags.iter().flat_map(|tag| &tag.reasons).collect();
+        for reason in &reasons {
+            if let Reason::Workload(name) = reason {
+                self.is_kept.entry(name).or_insert_with(|| reasons.contains(&Reason::Kept(name.clone())));
+            }
+        }
+    }
+
+    fn note_tags(&mut self, file: &'a Imported) {
+        for tag in &file.tags {
+            self.repositories.insert(&tag.path);
+            self.versions.extend(tag.reasons.iter().map(|reason| (&*tag.path, reason)));
+        }
+    }
+
+    /// A later file may lack an image by mistake, so all that has come with a `reported` chart stays. No report shows kept workloads
+    /// and images from flags, so their last versions stay.
+    fn may_be_in_use(&self, tag: &Tag, reported: &BTreeSet<&String>) -> bool {
+        let is_last = |reason: &Reason| !self.versions.contains(&(&*tag.path, reason));
+        let is_in_use = |reason: &Reason| match reason {
+            Reason::Chart(digest) => reported.contains(digest),
+            Reason::Workload(name) => self.is_kept.get(&**name) == Some(&true) && is_last(reason),
+            Reason::Kept(_) => false,
+            Reason::Flag => is_last(reason),
+        };
+        tag.reasons.iter().any(is_in_use) || tag.reasons.is_empty() && !self.repositories.contains(&*tag.path)
+    }
+}
+
 /// Returns the tags to delete, and the record afterwards. Of the files before the `kept` ones, it only has the tags that stay.
 fn plan<'a>(
     own: &'a Record,
@@ -121,22 +162,18 @@ fn plan<'a>(
 ) -> (Vec<&'a Tag>, Record) {
     let reported = report.releases.iter().flat_map(|it| it.digest.iter().chain(&it.attempted_digest));
     let reported: BTreeSet<&String> = reported.collect();
-    let (last, earlier) = own.files.split_at(kept);
-    let mut replaced: BTreeSet<&String> =
-        last.iter().flat_map(|file| &file.tags).map(|it| &it.path).collect();
     let (mut staying, mut going) = (Vec::new(), Vec::new());
-    for file in earlier {
+    let mut later = Later::default();
+    for (position, file) in own.files.iter().enumerate() {
+        later.note_workloads(file);
         // The bootstrap chart goes first, so that no cluster finds it without the rest.
-        for tag in file.tags.iter().rev() {
-            // A later file may lack an image by mistake. No report says whether an image from a flag is still in use.
-            let is_used = |chart: &String| {
-                reported.contains(chart) || chart.is_empty() && !replaced.contains(&tag.path)
-            };
-            if tag.charts.iter().any(is_used) { staying.push(tag) } else { going.push(tag) }
+        for tag in file.tags.iter().rev().filter(|_| position >= kept) {
+            if later.may_be_in_use(tag, &reported) { staying.push(tag) } else { going.push(tag) }
         }
-        replaced.extend(file.tags.iter().map(|it| &it.path));
+        later.note_tags(file);
     }
 
+    let last = &own.files[..kept];
     let mut rest = Record { files: last.to_vec(), ..own.clone() };
     let mut seen: BTreeSet<_> =
         last.iter().flat_map(|file| &file.tags).map(|it| (&it.path, &it.name)).collect();
@@ -199,9 +236,17 @@ mod tests {
 
     #[test]
     fn an_image_that_later_files_lack_stays_while_it_may_be_in_use() {
-        let first = file(1, None, "web:1@w<r1 old:1@o<r0 flux:1@f1");
-        let files =
-            [file(5, None, ""), file(4, None, ""), file(3, None, ""), file(2, None, "flux:2@f2"), first];
+        let files = [
+            file(5, None, "db:2@d2<workload=new flux:9@f9<workload=new"),
+            file(4, None, ""),
+            file(3, None, ""),
+            file(2, None, "flux:2@f2<flag release:2@r2<workload=db<kept=db"),
+            file(
+                1,
+                None,
+                "web:1@w<chart=r1 old:1@o<chart=r0<workload=old flux:1@f1<flag db:1@d1<workload=db",
+            ),
+        ];
         let report = serde_json::from_value(
             json!({ "releases": [{ "name": "web", "state": "Installed", "digest": "r1" }] }),
         );
@@ -210,7 +255,7 @@ mod tests {
             |tags: Vec<&Tag>| tags.iter().map(|it| format!("{}:{}", it.path, it.name)).collect::<Vec<_>>();
         let (gone, rest) = plan(&own, 3, &[], &report);
         assert_eq!(names(gone), ["bootstrap:v2", "bootstrap:v1", "flux:1", "old:1"]);
-        assert_eq!(names(rest.files[3].tags.iter().collect()), ["web:1", "flux:2"]);
+        assert_eq!(names(rest.files[3].tags.iter().collect()), ["web:1", "db:1", "flux:2", "release:2"]);
         assert_eq!(plan(&rest, 3, &[], &report), (vec![], rest.clone()));
     }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use oci_registry::image_layout::{Entry, Extent, LayoutFile, Part};
 use oci_registry::{Digest, Reference, TransferError};
 
+use super::record::tagged;
 use super::site::Site;
 use crate::cli::transfer::{self, Label, Progress, damaged};
 
@@ -86,7 +87,7 @@ impl<'a> Import<'a> {
         checked.map(drop)
     }
 
-    /// Verifies all blobs in the file, and uploads those that the site lacks. Returns the size of the latter.
+    /// Verifies all blobs in the file, uploads the missing ones, and returns their size.
     pub fn push_blobs(&self) -> Result<u64, String> {
         let blobs = self.file.inventory.blobs().iter();
         let blobs: Vec<_> =
@@ -145,10 +146,14 @@ impl<'a> Import<'a> {
 
     /// Sets the tags. That of the bootstrap chart is the last one.
     pub async fn set_tags(&self) -> Result<(), String> {
-        for entry in self.file.inventory.entries() {
-            self.push_manifest(entry, &entry.manifest, Reference::tag(entry.tag())).await.map_err(|why| {
-                format!("{why}. The cluster sees no new version before all tags are set: repeat the import")
-            })?;
+        for (entry, _) in tagged(&self.file.inventory) {
+            self.push_manifest(&entry, &entry.manifest, Reference::tag(entry.tag())).await.map_err(
+                |why| {
+                    format!(
+                        "{why}. The cluster sees no new version before all tags are set: repeat the import"
+                    )
+                },
+            )?;
         }
         Ok(())
     }

@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use oci_registry::image_layout::Inventory;
+use oci_registry::Address;
+use oci_registry::image_layout::{Entry, Inventory};
 use serde::{Deserialize, Serialize};
 
-use crate::cli::transfer::Label;
+use crate::cli::transfer::{Label, Reason};
 
 /// The most bytes of a record.
 pub(super) const MAX_RECORD: usize = 16 << 20;
@@ -39,21 +40,29 @@ pub(super) struct Tag {
     pub name: String,
     pub digest: String,
     /// See [`Label::needed_by`].
-    pub charts: BTreeSet<String>,
+    pub reasons: BTreeSet<Reason>,
+}
+
+/// Returns all that gets a tag at the site, each with the entry that needs it. The manifests in an index get one, too, because
+/// the garbage collection of Distribution 2 would delete them.
+pub(super) fn tagged(inventory: &Inventory) -> Vec<(Entry, &Entry)> {
+    let entries = inventory.entries();
+    let listed = inventory.manifests().iter().filter(|part| part.digest != entries[part.entry].manifest);
+    let listed = listed.map(|part| {
+        let index = &entries[part.entry];
+        let address = Address { reference: part.digest.clone().into(), ..index.address.clone() };
+        (Entry { address, manifest: part.digest.clone() }, index)
+    });
+    listed.chain(entries.iter().map(|entry| (entry.clone(), entry))).collect()
 }
 
 impl Imported {
     pub fn of(label: &Label, inventory: &Inventory) -> Self {
-        let tags = inventory.entries().iter();
-        let tags = tags.map(|it| Tag {
+        let tags = tagged(inventory).into_iter().map(|(it, entry)| Tag {
             path: it.path(),
             name: it.tag(),
             digest: it.manifest.to_string(),
-            charts: label
-                .needed_by
-                .get(it.manifest.as_str())
-                .cloned()
-                .unwrap_or_else(|| [String::new()].into()),
+            reasons: label.needed_by.get(entry.manifest.as_str()).cloned().unwrap_or_default(),
         });
         Self { version: label.version, created: label.created, tags: tags.collect() }
     }
@@ -89,15 +98,21 @@ impl Record {
 pub(super) mod tests {
     use super::*;
 
-    /// Returns a file with `PATH:NAME@DIGEST[<RELEASE CHART]` for each tag, and the bootstrap chart `bVERSION`.
+    /// Returns a file with `PATH:NAME@DIGEST[<REASON]...` for each tag, and the bootstrap chart `bVERSION`.
     pub fn file(version: i64, created: Option<i64>, tags: &str) -> Imported {
+        let reason = |text: &str| match text.split_once('=') {
+            Some(("chart", digest)) => Reason::Chart(digest.to_owned()),
+            Some(("workload", name)) => Reason::Workload(name.to_owned()),
+            Some(("kept", name)) => Reason::Kept(name.to_owned()),
+            _ => Reason::Flag,
+        };
         let tag = |text: &str| {
             let parts: Vec<_> = text.split([':', '@', '<']).map(str::to_owned).collect();
             Tag {
                 path: parts[0].clone(),
                 name: parts[1].clone(),
                 digest: parts[2].clone(),
-                charts: [parts.get(3).cloned().unwrap_or_default()].into(),
+                reasons: parts[3..].iter().map(|it| reason(it)).collect(),
             }
         };
         let tags = format!("{tags} bootstrap:v{version}@b{version}").split_whitespace().map(tag).collect();

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use oci_registry::image_layout::{Entry, Inventory};
 use oci_registry::{signatures_tag, signers};
+use serde::{Deserialize, Serialize};
 use solar_core::layout;
 
 const TARGET: &str = "solar.opendefense.cloud/target";
@@ -14,6 +15,20 @@ const CERTIFICATES: &str = "solar.opendefense.cloud/certificates";
 const MIRROR: &str = "solar.opendefense.cloud/mirror";
 const NEEDED_BY: &str = "solar.opendefense.cloud/needed-by";
 const CREATED: &str = "org.opencontainers.image.created";
+
+/// Why a file has an artifact.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(in crate::cli) enum Reason {
+    /// The release chart with this digest needs it.
+    Chart(String),
+    /// The workload with this unique name needs it.
+    Workload(String),
+    /// That workload outlives its Release.
+    Kept(String),
+    /// A flag of `export` names it.
+    Flag,
+}
 
 /// Whose file it is, and which.
 #[derive(Clone, Debug)]
@@ -27,8 +42,8 @@ pub(in crate::cli) struct Label {
     /// The hostname of the site's Registry, if the Target names one.
     pub mirror: Option<String>,
     pub created: Option<Timestamp>,
-    /// By the digest of an artifact, those of the release charts that need it. An empty text stands for any other need.
-    pub needed_by: BTreeMap<String, BTreeSet<String>>,
+    /// By the digests of the artifacts. The bootstrap chart has none, and neither have the files of earlier releases.
+    pub needed_by: BTreeMap<String, BTreeSet<Reason>>,
 }
 
 impl Label {

@@ -16,7 +16,7 @@ use oci_registry::{Endpoint, HttpOptions, OciError, OciErrorKind, RegistryClient
 use tokio::runtime::{self, Runtime};
 use tokio_util::sync::CancellationToken;
 
-pub(super) use self::label::Label;
+pub(super) use self::label::{Label, Reason};
 use self::login::{Login, Logins};
 pub(super) use self::progress::{Progress, size};
 use crate::adapters::rng;

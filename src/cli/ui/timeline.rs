@@ -23,7 +23,7 @@ pub(super) fn of(
 ) -> Markup {
     let made = snapshot.cache.revisions.get(&rollout::name(release, &state.revision));
     let made = made.and_then(|it| Timestamp::from_second(it.created).ok().map(Time));
-    // Whoever may edit the Release can write any name into `by`.
+    // Any user who may edit the Release can write any name into `by`.
     let event = |what: &str, by: Option<&str>, time: Option<&Time>| {
         html! { span { (text(what)) @if let Some(time) = time { " " (parts::time(time.0, now)) } @if let Some(by) = by { " (claimed, not verified: by " b { (text(by)) } ")" } } }
     };

@@ -68,7 +68,7 @@ pub fn permit<'a>(
     first.map_or(Ok(None), Err)
 }
 
-/// Returns what is wrong with `limits`, as far as the schema cannot tell.
+/// Returns a mistake in `limits` that the schema cannot catch.
 fn mistake(limits: &GrantLimits) -> Option<String> {
     let is_pattern =
         |it: &String| is_dns_label(&it.strip_suffix('*').map_or(it.clone(), |start| format!("{start}x")));

@@ -12,7 +12,7 @@ use crate::cache::Cache;
 use crate::object::ObjectName;
 use crate::rollout_check::{Open, reference, scope};
 
-/// Returns for each stage the checks that `revision` has not passed: its own, and those that grants add for its `members`.
+/// Returns for each stage the checks that `revision` has not passed: its own, and the grants' checks for its `members`.
 pub(crate) fn open_checks(
     cache: &Cache,
     release: &ObjectName,

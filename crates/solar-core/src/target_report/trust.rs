@@ -74,7 +74,7 @@ pub fn warnings(cache: &Cache) -> Vec<String> {
         }
         let problem = match mismatch {
             Mismatch::DoesNotVerify => "signatures are not verified, although the charts are signed",
-            Mismatch::OtherKeys => "the trusted keys are not those that sign the charts",
+            Mismatch::OtherKeys => "the trusted keys are not the current signing keys",
             Mismatch::NotSigned => "signatures are required, but the charts have none",
         };
         format!("On {named}, {problem}: apply the output of `solar-controller bootstrap` there")

@@ -365,7 +365,7 @@ spec:
                 type: boolean
             type: object
           status:
-            description: What is wrong with the report itself, and what it no longer shows.
+            description: The problems of the report itself, and the troubles that it no longer shows.
             nullable: true
             properties:
               conditions:
