@@ -108,6 +108,11 @@ pub fn changed_values_reach_only_targets_with_that_release(kind: ServerKind) {
 
 pub fn a_shared_tag_is_deleted_with_the_last_target_that_uses_it(kind: ServerKind) {
     let Some((cluster, program)) = ready(kind, "shared") else { return };
+    // A Target may have pushed a first chart before the Profile has bound it.
+    cluster.until("each Target has one bootstrap chart", Some(&program.log), || {
+        cluster.tags().iter().filter(|tag| tag.contains("/bootstrap-")).count()
+            == cluster.list("targets").len()
+    });
     let tags = cluster.tags();
     cluster.delete(&cluster.fleet("targets/edge-1"), "Background");
     cluster.until("one tag is gone", Some(&program.log), || {

@@ -58,6 +58,7 @@ pub fn only_the_selected_controllers_run_and_only_their_kinds_are_watched(kind: 
         assert!(target["metadata"]["finalizers"].is_null(), "{target}");
     }
     let listed = cluster.requests("run").into_iter().filter(|it| it.verb == "list").map(|it| it.resource);
-    let needed = ["componentversions", "referencegrants", "releasebindings", "releases", "targets"];
+    let needed =
+        ["componentversions", "referencegrants", "releasebindings", "releases", "rolloutchecks", "targets"];
     assert_eq!(texts(listed), texts(needed.map(ToOwned::to_owned)));
 }

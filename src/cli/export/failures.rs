@@ -1,39 +1,38 @@
 //! Keeps a revision that fails at one site from travelling to the next one unnoticed.
 
-use kube::api::ListParams;
-use kube::{Api, ResourceExt as _};
-use solar_api::{BootstrapRelease, ChartState, HealthState, RenderTask, ReportedChart, TargetReport};
+use solar_api::{BootstrapRelease, ChartState, RenderTask};
+use solar_core::hash::PayloadHash;
 use solar_core::object::ObjectName;
-use solar_core::target_report::Chart;
+use solar_core::target_report::{Chart, TroubleKind};
+use solar_explain::Gap;
+use solar_fleet::Source;
 
 use super::delivery::{self, Delivery, Workload};
 use super::doubts::Doubts;
-use crate::adapters::kubernetes::Problem;
-use crate::cli::connect::{Connection, explain};
+use crate::cli::connect::Connection;
 
-/// Reports per page.
-const PAGE: u32 = 200;
+const KIND: &str = "TargetReport";
 /// For each workload, the most failing Targets whose revision is looked up.
 const MAX_LOOKUPS: usize = 20;
 
 /// A release that fails on another Target.
 struct Failure {
     target: ObjectName,
-    chart: ReportedChart,
+    chart: Chart,
 }
 
 /// Raises a doubt for each workload whose chart or revision fails on another Target.
 pub(super) async fn look_elsewhere(connection: &Connection, delivery: &Delivery, doubts: &Doubts) {
-    let client = || connection.client.clone();
-    let failures = match list(&Api::all(client()), delivery).await {
-        Err(_) => list(&Api::namespaced(client(), &delivery.target.namespace), delivery).await,
+    let own = &delivery.target;
+    let failures = match list(connection, None, own).await {
+        Err(Gap::Forbidden(_)) => list(connection, Some(&own.namespace), own).await,
         listed => listed,
     };
     let failures = match failures {
         Ok(failures) => failures,
-        Err(Problem::NotFound) => return,
-        Err(problem) => {
-            let why = explain("TargetReports", &connection.url, &problem);
+        Err(Gap::Undefined) => return,
+        Err(gap) => {
+            let why = gap.describe(KIND);
             return doubts
                 .raise(&format!("it is not known whether these revisions fail at other sites: {why}"));
         }
@@ -43,28 +42,31 @@ pub(super) async fn look_elsewhere(connection: &Connection, delivery: &Delivery,
             doubts.raise(&format!(
                 "the file has a revision of {} that fails on Target {target}: {}. Correct or undo it first",
                 workload.owner(),
-                Chart::message_of(chart).unwrap_or("its report has no cause")
+                chart.message.as_deref().unwrap_or("its report has no cause")
             ));
         }
     }
 }
 
-async fn list(api: &Api<TargetReport>, delivery: &Delivery) -> Result<Vec<Failure>, Problem> {
-    let (mut failures, mut params) = (Vec::new(), ListParams::default().limit(PAGE));
-    loop {
-        let page = api.list(&params).await?;
-        for report in page.items {
-            let target = ObjectName::new(report.namespace().unwrap_or_default(), report.name_any());
-            let charts = report.spec.releases.into_iter().filter(|it| target != delivery.target && fails(it));
-            let charts =
-                charts.filter(|chart| delivery.workloads.iter().any(|it| it.unique_name == chart.name));
-            failures.extend(charts.map(|chart| Failure { target: target.clone(), chart }));
-        }
-        match page.metadata.continue_.filter(|token| !token.is_empty()) {
-            Some(token) => params = params.continue_token(&token),
-            None => return Ok(failures),
-        }
+/// Returns the failures in `namespace`, or in all, except those of the `own` Target.
+async fn list(
+    connection: &Connection,
+    namespace: Option<&str>,
+    own: &ObjectName,
+) -> Result<Vec<Failure>, Gap> {
+    let source = Source::new(connection.client.clone(), namespace);
+    source.list(&[KIND], |_, _| ()).await;
+    let snapshot = source.into_snapshot();
+    if let Some(Err(gap)) = snapshot.listing(KIND) {
+        return Err(gap.clone());
     }
+    let mut failures = Vec::new();
+    for report in snapshot.cache.reports.iter().filter(|it| it.meta.name != *own) {
+        let charts = report.observation.iter().flat_map(|it| &it.releases).filter(|it| fails(it));
+        failures
+            .extend(charts.map(|chart| Failure { target: report.meta.name.clone(), chart: chart.clone() }));
+    }
+    Ok(failures)
 }
 
 async fn find<'a>(
@@ -72,16 +74,18 @@ async fn find<'a>(
     workload: &Workload,
     failures: &'a [Failure],
 ) -> Option<&'a Failure> {
-    let failures = || failures.iter().filter(|it| it.chart.name == workload.unique_name);
-    let same_chart = failures().find(|it| subject(&it.chart) == Some(&workload.entry.digest));
+    let is_about = |chart: &Chart, entry: &BootstrapRelease| {
+        chart.subject().is_some_and(|digest| Some(digest) == PayloadHash::of_digest(&entry.digest))
+    };
+    let failures = || failures.iter().filter(|it| *it.chart.name == workload.unique_name);
+    let same_chart = failures().find(|it| is_about(&it.chart, &workload.entry));
     if same_chart.is_some() || workload.entry.revision.is_none() {
         return same_chart;
     }
     // Targets with other overrides, or in other namespaces, have other charts for one revision.
     for failure in failures().take(MAX_LOOKUPS) {
         let tasks = delivery::tasks(connection, &failure.target).await.unwrap_or_default();
-        let mut failing = entries(&tasks).filter(|it| Some(&it.digest) == subject(&failure.chart));
-        if failing.any(|it| it.revision == workload.entry.revision) {
+        if entries(&tasks).any(|it| is_about(&failure.chart, it) && it.revision == workload.entry.revision) {
             return Some(failure);
         }
     }
@@ -92,14 +96,7 @@ fn entries(tasks: &[RenderTask]) -> impl Iterator<Item = &BootstrapRelease> {
     tasks.iter().filter_map(|task| task.spec.bootstrap.as_ref()).flat_map(|it| it.input.releases.values())
 }
 
-/// Returns the digest of the release chart that the state is about.
-fn subject(chart: &ReportedChart) -> Option<&String> {
-    chart.attempted_digest.as_ref().or(chart.digest.as_ref())
-}
-
 /// Returns whether the release itself is at fault, and not a start, a node, or the site's registry.
-fn fails(chart: &ReportedChart) -> bool {
-    let trouble = chart.health.as_ref().filter(|it| it.state != HealthState::Healthy);
-    chart.state == ChartState::Failed
-        || trouble.is_some_and(|it| it.reason.as_deref().is_none_or(|it| it == "Failing"))
+fn fails(chart: &Chart) -> bool {
+    chart.state == ChartState::Failed || chart.trouble().is_some_and(|it| it.kind == TroubleKind::Failing)
 }

@@ -20,7 +20,7 @@ impl Scene {
             "apiVersion": "solar.opendefense.cloud/v1alpha1",
             "kind": "TargetReport",
             "metadata": { "name": target, "namespace": "fleet" },
-            "spec": { "bootstrap": chart("bootstrap", BOOTSTRAP), "releases": [chart("app", "fleet/fleet/release-web")] },
+            "spec": { "observedAt": "2026-01-01T00:00:00Z", "bootstrap": chart("bootstrap", BOOTSTRAP), "releases": [chart("app", "fleet/fleet/release-web")] },
         })
     }
 
