@@ -62,7 +62,7 @@ const VERSION_SEEDS: &[u64] = &[
     41662, 41680, 41811,
 ];
 /// The same for the story of limits.
-const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3];
+const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 1000];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 

@@ -158,6 +158,12 @@ impl World {
                 return Ok(());
             }
         }
-        Err("the controller writes without end".to_owned())
+        let requests = self.sim.server.requests();
+        let last = requests
+            .iter()
+            .rev()
+            .take(12)
+            .map(|it| format!("{} {:?} {} {}", it.received, it.verb, it.resource, it.name));
+        Err(format!("the controller writes without end: {}", last.collect::<Vec<_>>().join("; ")))
     }
 }

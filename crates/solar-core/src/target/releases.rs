@@ -235,12 +235,15 @@ fn look_up(
         }
         version.clone()
     };
-    let grant = limits::permit(view.cache, &binding.release, &release.content, &view.name().namespace);
-    let grant = grant.map_err(Lack::Permission)?.cloned();
+    let permit = limits::permit(view.cache, &binding.release, &release.content, &view.name().namespace);
+    let grant = permit.clone().unwrap_or_default().cloned();
     let bound = BoundRelease { binding: binding.clone(), version, release, revision, grant };
-    match bound.grant.as_ref().and_then(|_| rivals::trespass(view, record, &bound)) {
-        Some(why) => Err(Lack::Room(why)),
-        None => Ok(bound),
+    // Only a Target without room leaves the stages, which changes its revision. So that must not depend on the revision.
+    let is_limited = !matches!(permit, Ok(None));
+    match is_limited.then(|| rivals::trespass(view, record, &bound)).flatten() {
+        Some((rivals::HELM_RELEASE, why)) => Err(Lack::Permission(why)),
+        Some((_, why)) => Err(Lack::Room(why)),
+        None => permit.map(|_| bound).map_err(Lack::Permission),
     }
 }
 

@@ -14,6 +14,9 @@ use crate::release::CachedRelease;
 use crate::resolver;
 use crate::table::IndexKey;
 
+/// The only field of a revision through which a Release can take the place of another.
+pub(super) const HELM_RELEASE: &str = "spec.helm.releaseName";
+
 pub(super) fn is_limited(view: &View<'_>, release: &CachedRelease) -> bool {
     limits::is_limited(view.cache, &release.meta.name.namespace, &view.name().namespace)
 }
@@ -33,8 +36,13 @@ pub(super) fn exclude_each_other(view: &View<'_>, one: &CachedRelease, other: &C
         && resolver::conflict((one, is_limited(view, one)), (other, is_limited(view, other))).is_some()
 }
 
-/// Returns the field through which `bound`, which has limits, would displace or adopt a workload of another namespace.
-pub(super) fn trespass(view: &View<'_>, record: &Record, bound: &BoundRelease) -> Option<String> {
+/// Returns the field through which `bound`, which has limits, would displace or adopt a workload of another namespace, and a
+/// sentence about it.
+pub(super) fn trespass(
+    view: &View<'_>,
+    record: &Record,
+    bound: &BoundRelease,
+) -> Option<(&'static str, String)> {
     let (name, content) = (&bound.release.meta.name, &bound.release.content);
     let mut wanted = Workload::new("", &content.target_namespace, "", &content.settings().helm);
     if content.has_chart && wanted.storage_namespace.is_empty() {
@@ -57,7 +65,7 @@ pub(super) fn trespass(view: &View<'_>, record: &Record, bound: &BoundRelease) -
         if *entry.name == *bound.unique_name() {
             Some((other, "spec.uniqueName"))
         } else if has_helm_release(&entry.identity) {
-            Some((other, "spec.helm.releaseName"))
+            Some((other, HELM_RELEASE))
         } else if resolver::excludes(&bound.release, rival?).is_err() {
             Some((other, "spec.antiAffinity"))
         } else {
@@ -67,13 +75,14 @@ pub(super) fn trespass(view: &View<'_>, record: &Record, bound: &BoundRelease) -
     let kept = || {
         let mut records = record.removed().iter().filter(|it| it.keep && has_helm_release(it.identity()));
         let other = records.find_map(|it| it.release().filter(|other| other.namespace != name.namespace))?;
-        Some((other, "spec.helm.releaseName"))
+        Some((other, HELM_RELEASE))
     };
     let (other, field) =
         running.or_else(kept).or_else(|| if runs { None } else { earlier_claim(view, bound) })?;
-    Some(format!(
+    let why = format!(
         "Release {name} has limits, so it cannot take the place of Release {other}, whatever its priority: change its {field}"
-    ))
+    );
+    Some((field, why))
 }
 
 /// Returns a Release of another namespace that has the first claim to the place of `bound`, although it does not run here yet.
