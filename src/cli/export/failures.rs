@@ -38,7 +38,7 @@ pub(super) async fn look_elsewhere(connection: &Connection, delivery: &Delivery,
         }
     };
     for workload in delivery.workloads.iter().filter(|it| it.entry.removal.is_none()) {
-        if let Some(Failure { target, chart }) = find(connection, workload, &failures).await {
+        if let Some(Failure { target, chart }) = find(connection, workload, &failures, doubts).await {
             doubts.raise(&format!(
                 "the file has a revision of {} that fails on Target {target}: {}. Correct or undo it first",
                 workload.owner(),
@@ -73,6 +73,7 @@ async fn find<'a>(
     connection: &Connection,
     workload: &Workload,
     failures: &'a [Failure],
+    doubts: &Doubts,
 ) -> Option<&'a Failure> {
     let is_about = |chart: &Chart, entry: &BootstrapRelease| {
         chart.subject().is_some_and(|digest| Some(digest) == PayloadHash::of_digest(&entry.digest))
@@ -84,7 +85,11 @@ async fn find<'a>(
     }
     // Targets with other overrides, or in other namespaces, have other charts for one revision.
     for failure in failures().take(MAX_LOOKUPS) {
-        let tasks = delivery::tasks(connection, &failure.target).await.unwrap_or_default();
+        let tasks = delivery::tasks(connection, &failure.target).await.unwrap_or_else(|why| {
+            let (owner, target) = (workload.owner(), &failure.target);
+            doubts.raise(&format!("{owner} fails on Target {target}, perhaps with this revision: {why}"));
+            Vec::new()
+        });
         if entries(&tasks).any(|it| is_about(&failure.chart, it) && it.revision == workload.entry.revision) {
             return Some(failure);
         }
