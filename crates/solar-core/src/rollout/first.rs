@@ -8,9 +8,10 @@ use solar_api::{self as api, ReleaseRevisionSpec, RenderTaskSpec};
 use super::{installed, revision};
 use crate::cache::Cache;
 use crate::delivery::roster::members;
+use crate::discovery;
 use crate::hash::PayloadHash;
 use crate::layout;
-use crate::object::Meta;
+use crate::object::{Meta, ObjectName};
 use crate::release::CachedRelease;
 use crate::table::IndexKey;
 use crate::target::newest_bootstrap;
@@ -118,17 +119,14 @@ pub fn recover(
     }
     let (resources, entrypoint, namespace, settings, rules) = rest.clone();
     if (&resources, entrypoint) != (&live.resources, &live.entrypoint) {
-        let component =
-            IndexKey::Component(release.content.component_version.sibling(&*live.component_ref.name));
-        let hash = PayloadHash::of(&resources);
-        let mut versions = cache.component_versions.by(&component);
-        let found = versions.find(|it| it.resources == hash && it.entrypoint == *entrypoint);
-        live.component_version_ref =
-            found.map_or(live.component_version_ref, |it| it.meta.name.reference_from(&name.namespace));
-        live.chart = live
-            .chart
-            .zip(found)
-            .map(|(chart, it)| api::ChartSource { version: it.tag.to_string(), ..chart });
+        let running = samples.first().and_then(|(_, task, bootstrap)| chosen_version(task, bootstrap));
+        let component = release.content.component_version.sibling(&*live.component_ref.name);
+        let found = known_version(cache, &component, PayloadHash::of(&resources), entrypoint)
+            .or_else(|| lost_version(cache, &component, running.filter(|_| live.chart.is_some())?));
+        if let Some((version, _)) = &found {
+            live.component_version_ref = version.reference_from(&name.namespace);
+        }
+        live.chart = live.chart.zip(found).map(|(chart, (_, version))| api::ChartSource { version, ..chart });
     }
     // The chart also has the defaults, which belong to the Target.
     let (mut settings, own) = (settings.clone(), &live.settings.helm);
@@ -147,4 +145,31 @@ pub fn recover(
         entrypoint: entrypoint.clone(),
         ..live
     })
+}
+
+/// Returns the name and the tag of the ComponentVersion of `component` with these resources.
+fn known_version(
+    cache: &Cache,
+    component: &ObjectName,
+    resources: PayloadHash,
+    entrypoint: &api::Entrypoint,
+) -> Option<(ObjectName, String)> {
+    let mut versions = cache.component_versions.by(&IndexKey::Component(component.clone()));
+    let found = versions.find(|it| it.resources == resources && it.entrypoint == *entrypoint)?;
+    Some((found.meta.name.clone(), found.tag.to_string()))
+}
+
+/// The same for a `version` whose ComponentVersion was deleted with an earlier Release, and which the repository no longer
+/// lists. The revision must still name it, or the Targets would forget which version they run.
+fn lost_version(cache: &Cache, component: &ObjectName, version: &str) -> Option<(ObjectName, String)> {
+    let names = discovery::names::version(&component.name, version, &component.name);
+    let mut names = names.into_iter().map(|name| component.sibling(name));
+    Some((names.find(|name| cache.component_versions.get(name).is_none())?, version.to_owned()))
+}
+
+/// Returns the version that `spec.chart` had chosen for the chart of `task`, as `bootstrap` records it.
+fn chosen_version<'a>(task: &RenderTaskSpec, bootstrap: &'a RenderTaskSpec) -> Option<&'a str> {
+    let mut entries = bootstrap.bootstrap.as_ref()?.input.releases.values();
+    let entry = entries.find(|it| it.repository.ends_with(&format!("/{}", task.repository)))?;
+    Some(entry.chart.as_deref()?.split_once(':')?.1)
 }
