@@ -5,6 +5,7 @@
 mod prune;
 mod push;
 mod record;
+mod shared;
 mod site;
 
 use std::collections::BTreeSet;
@@ -15,7 +16,8 @@ use solar_core::hostname::Hostname;
 use solar_explain::escape;
 
 use self::push::Import;
-use self::record::{Imported, Record};
+use self::record::{Imported, Record, Tag};
+use self::shared::Outcome;
 use self::site::Site;
 use super::transfer::{self, Label, RegistryArgs, size, warning};
 use crate::terminal::counted;
@@ -38,6 +40,9 @@ pub struct ImportArgs {
     /// The output of `report` for the Target's cluster, or - for standard input
     #[arg(long, requires = "prune", value_name = "FILE")]
     pub report: Option<PathBuf>,
+    /// Set each tag as the file has it, even if another Target of the site then gets an older image or loses a platform
+    #[arg(long)]
+    pub replace_shared_tags: bool,
     /// How to reach the registry.
     #[command(flatten)]
     pub registries: RegistryArgs,
@@ -73,7 +78,12 @@ fn import(args: &ImportArgs) -> Result<(), String> {
     let imported = Imported::of(label, &newest.file.inventory);
     runtime.block_on(async {
         let (own, others) = check(&site, &newest, &imported).await?;
-        warn_of_others(&site, label, &imported, &own, &others).await
+        spared(args, &imported, &others)?;
+        shared::compare(&imported, &others)
+            .iter()
+            .filter(|_| !args.replace_shared_tags)
+            .for_each(|it| warning(&it.describe()));
+        warn_of_other_site(&site, label, &own, &others).await
     })?;
     // Earlier files only bring the blobs that the newest one leaves out.
     let mut pushed = files.iter().map(Import::push_blobs).sum::<Result<u64, _>>()?;
@@ -83,10 +93,11 @@ fn import(args: &ImportArgs) -> Result<(), String> {
         newest.push_manifests().await?;
         // Another import may have finished meanwhile.
         let (own, others) = check(&site, &newest, &imported).await?;
+        let spared = spared(args, &imported, &others)?;
         let record = own.with(imported);
         // It comes before the tags, so that the pruning of another Target spares them.
         let recorded = if record == own { Ok(()) } else { site.write(&record).await };
-        newest.set_tags().await?;
+        newest.set_tags(&spared).await?;
         Ok::<_, String>((record, others, recorded))
     })?;
     super::say(&escape::line(&format!(
@@ -155,11 +166,23 @@ async fn check(site: &Site, file: &Import<'_>, imported: &Imported) -> Result<(R
     Ok((own, others))
 }
 
-/// Warns if the file seems to be meant for another site, or changes a tag that another Target uses.
-async fn warn_of_others(
+/// Returns the tags that other Targets have in a newer version than `file`, or refuses the file.
+fn spared(args: &ImportArgs, file: &Imported, others: &[Record]) -> Result<Vec<Tag>, String> {
+    let mut spared = Vec::new();
+    for shared in shared::compare(file, others).into_iter().filter(|_| !args.replace_shared_tags) {
+        match shared.outcome {
+            Outcome::Moves => {}
+            Outcome::Stays => spared.push(shared.theirs.clone()),
+            Outcome::Lacks(_) => return Err(shared.describe()),
+        }
+    }
+    Ok(spared)
+}
+
+/// Warns if the file seems to be meant for another site.
+async fn warn_of_other_site(
     site: &Site,
     label: &Label,
-    file: &Imported,
     own: &Record,
     others: &[Record],
 ) -> Result<(), String> {
@@ -179,19 +202,6 @@ async fn warn_of_others(
             let served = Vec::from_iter(served).join(", ");
             warning(&format!(
                 "this file is for Target {target}, but the registry has only served {served}. Is it the right file?"
-            ));
-        }
-    }
-    for other in others {
-        let used = other.files.iter().take(1).flat_map(|it| &it.tags);
-        for tag in used.filter(|used| {
-            file.tags
-                .iter()
-                .any(|it| (&it.path, &it.name) == (&used.path, &used.name) && it.digest != used.digest)
-        }) {
-            warning(&format!(
-                "this file changes {}:{}, which Target {} also uses. If the tag has moved at home, or --platform differs, export both again",
-                tag.path, tag.name, other.target
             ));
         }
     }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use oci_registry::image_layout::{Entry, Extent, LayoutFile, Part};
 use oci_registry::{Digest, Reference, TransferError};
 
-use super::record::tagged;
+use super::record::{Tag, tagged};
 use super::site::Site;
 use crate::cli::transfer::{self, Label, Progress, damaged};
 
@@ -144,9 +144,12 @@ impl<'a> Import<'a> {
         Ok(())
     }
 
-    /// Sets the tags. That of the bootstrap chart is the last one.
-    pub async fn set_tags(&self) -> Result<(), String> {
+    /// Sets the tags. That of the bootstrap chart is the last one. A tag that the site has as in `spared` stays.
+    pub async fn set_tags(&self, spared: &[Tag]) -> Result<(), String> {
         for (entry, _) in tagged(&self.file.inventory) {
+            if self.is_spared(&entry, spared).await? {
+                continue;
+            }
             self.push_manifest(&entry, &entry.manifest, Reference::tag(entry.tag())).await.map_err(
                 |why| {
                     format!(
@@ -156,6 +159,19 @@ impl<'a> Import<'a> {
             )?;
         }
         Ok(())
+    }
+
+    async fn is_spared(&self, entry: &Entry, spared: &[Tag]) -> Result<bool, String> {
+        let same: Vec<_> =
+            spared.iter().filter(|it| it.path == entry.path() && it.name == entry.tag()).collect();
+        if same.is_empty() {
+            return Ok(false);
+        }
+        let (endpoint, repository) = self.site.locate(&entry.path())?;
+        let found =
+            self.site.registries.client.head(&endpoint, &repository, &Reference::tag(entry.tag())).await;
+        let found = found.map_err(|error| self.site.registries.explain(&error))?;
+        Ok(found.is_some_and(|digest| same.iter().any(|it| it.digest == digest.as_str())))
     }
 
     /// Pushes a manifest of `entry` to `reference`, unless it is there. Some registries refuse to write a tag again.

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use oci_registry::Address;
 use oci_registry::image_layout::{Entry, Inventory};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use crate::cli::transfer::{Label, Reason};
 
@@ -41,6 +42,21 @@ pub(super) struct Tag {
     pub digest: String,
     /// See [`Label::needed_by`].
     pub reasons: BTreeSet<Reason>,
+    /// What an index lists, each like `linux/arm/v7`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub platforms: BTreeSet<String>,
+}
+
+/// Returns the platforms in `manifest`, if it is an index. Attestations have the platform `unknown/unknown`.
+fn platforms(manifest: &[u8]) -> BTreeSet<String> {
+    let index: Value = serde_json::from_slice(manifest).unwrap_or_default();
+    let name = |platform: &Value| {
+        let parts = ["os", "architecture", "variant"].into_iter().filter_map(|key| platform[key].as_str());
+        // Images state this variant or leave it out.
+        parts.collect::<Vec<_>>().join("/").replace("/arm64/v8", "/arm64")
+    };
+    let listed = index["manifests"].as_array().into_iter().flatten().map(|it| name(&it["platform"]));
+    listed.filter(|name| !name.is_empty() && name != "unknown/unknown").collect()
 }
 
 /// Returns all that gets a tag at the site, each with the entry that needs it. The manifests in an index get one, too, because
@@ -63,6 +79,7 @@ impl Imported {
             name: it.tag(),
             digest: it.manifest.to_string(),
             reasons: label.needed_by.get(entry.manifest.as_str()).cloned().unwrap_or_default(),
+            platforms: platforms(&inventory.manifest(&it.manifest).bytes),
         });
         Self { version: label.version, created: label.created, tags: tags.collect() }
     }
@@ -113,6 +130,7 @@ pub(super) mod tests {
                 name: parts[1].clone(),
                 digest: parts[2].clone(),
                 reasons: parts[3..].iter().map(|it| reason(it)).collect(),
+                platforms: BTreeSet::new(),
             }
         };
         let tags = format!("{tags} bootstrap:v{version}@b{version}").split_whitespace().map(tag).collect();

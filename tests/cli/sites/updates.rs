@@ -88,6 +88,25 @@ fn an_earlier_file_with_the_same_chart_brings_nothing_back() {
 }
 
 #[test]
+fn a_tag_that_two_targets_use_never_goes_back() {
+    let scene = Scene::new();
+    succeeds(&scene.export("may.tar", &[]));
+    // Without annotations, it counts as the oldest file.
+    scene.rewrite("may.tar", "other.tar", "edge-2");
+    scene.fleet.push(&scene.origin.endpoint, "annotated", "1", &image(8, 10));
+    succeeds(&scene.export("june.tar", &[]));
+    let tag = || scene.site.store.resolve(&scene.mirrored("annotated"), &Reference::tag("1")).unwrap();
+    succeeds(&scene.import("june.tar"));
+    let newer = tag();
+    warns(&scene.import("other.tar"), &["annotated:1 stays as it is", "Target fleet/edge-1"]);
+    assert_eq!(tag(), newer);
+    succeeds(&scene.import("other.tar --replace-shared-tags"));
+    assert_ne!(tag(), newer);
+    warns(&scene.import("june.tar"), &["moves", "annotated:1, which Target fleet/edge-2 also uses"]);
+    assert_eq!(tag(), newer);
+}
+
+#[test]
 fn a_revision_that_fails_at_another_site_is_named() {
     let scene = Scene::new();
     scene.fleet.server.install(scene.report("edge-2", 1, "Failed")).unwrap();

@@ -1,0 +1,88 @@
+//! Tags that several Targets of a site use. Such a tag never goes back to an older image, and loses no platform.
+
+use std::collections::BTreeSet;
+
+use super::record::{Imported, Record, Tag};
+
+/// A tag of a file that has another content for another Target.
+#[derive(Debug, PartialEq)]
+pub(super) struct Shared<'a> {
+    /// The tag as the other Target's last file has it.
+    pub theirs: &'a Tag,
+    /// That Target.
+    pub target: &'a str,
+    pub outcome: Outcome,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Outcome {
+    /// The file has the newer content, which serves both Targets.
+    Moves,
+    /// The site has the newer content, which serves both Targets.
+    Stays,
+    /// The newer content lacks this platform of the older one.
+    Lacks(String),
+}
+
+/// Returns what the import of `file` means for the tags in the last files of the `others`.
+pub(super) fn compare<'a>(file: &Imported, others: &'a [Record]) -> Vec<Shared<'a>> {
+    let mut shared = Vec::new();
+    for (target, last) in others.iter().filter_map(|it| Some((&*it.target, it.files.first()?))) {
+        for theirs in &last.tags {
+            let is_same_tag = |it: &&Tag| (&it.path, &it.name) == (&theirs.path, &theirs.name);
+            let Some(ours) = file.tags.iter().find(is_same_tag).filter(|it| it.digest != theirs.digest)
+            else {
+                continue;
+            };
+            let outcome = decide(&ours.platforms, &theirs.platforms, file.created < last.created);
+            shared.push(Shared { theirs, target, outcome });
+        }
+    }
+    shared
+}
+
+fn decide(ours: &BTreeSet<String>, theirs: &BTreeSet<String>, is_older: bool) -> Outcome {
+    let (newer, older, outcome) =
+        if is_older { (theirs, ours, Outcome::Stays) } else { (ours, theirs, Outcome::Moves) };
+    older.difference(newer).next().map_or(outcome, |platform| Outcome::Lacks(platform.clone()))
+}
+
+impl Shared<'_> {
+    /// Returns the warning or the refusal.
+    pub fn describe(&self) -> String {
+        let (tag, target) = (format!("{}:{}", self.theirs.path, self.theirs.name), self.target);
+        match &self.outcome {
+            Outcome::Moves => format!("this file moves {tag}, which Target {target} also uses"),
+            Outcome::Stays => {
+                format!("{tag} stays as it is, because a later file for Target {target} has moved it")
+            }
+            Outcome::Lacks(platform) => format!(
+                "Target {target} also uses {tag}, and the later of the two files lacks the platform {platform} of the other. \
+                 Export again with the platforms of both Targets. If no cluster needs it, add --replace-shared-tags"
+            ),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_newer_content_wins_if_it_has_all_platforms() {
+        let lacks = |platform: &str| Outcome::Lacks(platform.to_owned());
+        for (ours, theirs, is_older, expected) in [
+            ("", "", false, Outcome::Moves),
+            ("", "", true, Outcome::Stays),
+            ("amd arm", "amd", false, Outcome::Moves),
+            ("amd", "amd arm", true, Outcome::Stays),
+            ("amd", "amd arm", false, lacks("arm")),
+            ("amd arm", "amd", true, lacks("arm")),
+            ("arm", "amd", false, lacks("amd")),
+            ("", "amd", false, lacks("amd")),
+        ] {
+            let set = |text: &str| text.split_whitespace().map(str::to_owned).collect();
+            assert_eq!(decide(&set(ours), &set(theirs), is_older), expected, "{ours}; {theirs}; {is_older}");
+        }
+    }
+}
