@@ -14,6 +14,7 @@ use solar_core::cache::Cache;
 use solar_core::object::ObjectName;
 use solar_core::packed::Packed;
 use solar_core::profile::{self, BindingStep, CachedProfile, Refusals};
+use solar_core::reference_grant::limits;
 use solar_core::release::CachedRelease;
 use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::rollout::{self, Stages};
@@ -248,6 +249,10 @@ impl World {
     /// Returns what may be a mistake in a manifest, although it changes no workload.
     pub(super) fn mistakes(&self, manifest: &Manifest, outcome: &Outcome) -> Vec<String> {
         let Manifest { kind, name, .. } = manifest;
+        if *kind == "ReferenceGrant" {
+            let cache = &self.snapshot.cache;
+            return cache.grants.get(name).and_then(|it| limits::warning(cache, it)).into_iter().collect();
+        }
         if *kind == "Profile" {
             let stuck = self.snapshot.cache.profiles.get(name).filter(|profile| !profile::unbinds(profile));
             let ready =

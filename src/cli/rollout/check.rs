@@ -38,6 +38,9 @@ pub struct CheckArgs {
     /// The stage that needs the check, if several do
     #[arg(long, value_name = "NAME")]
     pub stage: Option<String>,
+    /// The scope that `rollout status` has shown for the check of a grant. Nothing is recorded if the stages were edited since
+    #[arg(long, value_name = "HASH")]
+    pub scope: Option<String>,
     /// The namespace in which the check counts, if several ask for it
     #[arg(long, value_parser = connect::namespace_name, value_name = "NAME")]
     pub check_namespace: Option<String>,
@@ -60,7 +63,7 @@ pub(in crate::cli) fn known(status: &ReleaseStatus) -> BTreeSet<&CheckReference>
     known
 }
 
-/// Returns the one among the `known` checks that is `wanted`. An empty stage or namespace stands for any.
+/// Returns the one among the `known` checks that is `wanted`. An empty stage, namespace or scope stands for any.
 fn choose(known: &BTreeSet<&CheckReference>, wanted: &CheckReference) -> Result<CheckReference, String> {
     let fits = |wanted: &String, found: &String| wanted.is_empty() || wanted == found;
     let describe = |it: &&CheckReference| {
@@ -73,9 +76,16 @@ fn choose(known: &BTreeSet<&CheckReference>, wanted: &CheckReference) -> Result<
         (&it.name, &it.revision) == (&wanted.name, &wanted.revision)
             && fits(&wanted.stage, &it.stage)
             && fits(&wanted.namespace, &it.namespace)
+            // Only the checks of grants have a scope.
+            && (wanted.scope.is_empty() || !it.scope.is_empty())
     });
     match &matching.collect::<Vec<_>>()[..] {
-        [only] => Ok((*only).clone()),
+        [only] if fits(&wanted.scope, &only.scope) => Ok((*only).clone()),
+        [only] => Err(format!(
+            "the stages were edited, so stage {} may have other Targets now: review it again, and run `rollout status` \
+             for the new command",
+            only.stage
+        )),
         [] if known.is_empty() => Err("it asks for no check now".to_owned()),
         [] => Err(format!("it only asks for: {}", known.iter().map(describe).collect::<Vec<_>>().join("; "))),
         several => {
@@ -91,7 +101,7 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, now: Timestamp) -> Re
         stage: args.stage.clone().unwrap_or_default(),
         namespace: args.check_namespace.clone().unwrap_or_default(),
         name: args.name.clone(),
-        scope: String::new(),
+        scope: args.scope.clone().unwrap_or_default(),
     };
     let found = Api::<Release>::namespaced(client.clone(), &release.namespace).get(&release.name).await;
     let status = match found.map_err(Problem::from) {
@@ -189,9 +199,11 @@ mod tests {
 
     #[test]
     fn a_result_is_only_recorded_for_one_certain_check() {
-        let known = ["qa r1 prod fleet", "load r1 eu shop", "load r1 us shop"].map(check);
+        let known = ["qa r1 prod fleet s1", "load r1 eu shop", "load r1 us shop"].map(check);
         for (wanted, expected) in [
-            ("qa r1", Ok("qa r1 prod fleet")),
+            ("qa r1", Ok("qa r1 prod fleet s1")),
+            ("qa r1 prod fleet s1", Ok("qa r1 prod fleet s1")),
+            ("qa r1 prod fleet s0", Err("the stages were edited")),
             ("qa r2", Err("only asks for: load --revision r1")),
             ("qa r1 eu", Err("only asks for")),
             ("aq r1", Err("only asks for")),

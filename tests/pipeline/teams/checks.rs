@@ -268,3 +268,22 @@ fn each_approval_skip_and_undo_has_one_event_even_after_a_restart() {
         assert_eq!(["StageApproved", "TargetSkipped", "RolloutUndone"].map(|it| events(&sim, it)), [1; 3]);
     });
 }
+
+#[test]
+fn the_printed_command_does_not_pass_a_stage_that_was_widened_meanwhile() {
+    on_paused_time(|| async {
+        let sim = platform(json!({ "checks": [{ "name": "manager" }] }));
+        install(&sim, [release("bakery", "cake", stages(&[]))]).await;
+        let printed = || {
+            let status = status(&sim).to_string();
+            status.split("run `rollout ").nth(1).unwrap().split('`').next().unwrap().to_owned()
+        };
+        let for_canary = printed();
+        edit(&sim, "bakery", "cake", json!({ "rollout": { "stages": [{ "name": "canary" }] } })).await;
+        let refusal = command(&sim, &for_canary).await.unwrap_err();
+        assert!(refusal.contains("the stages were edited"), "{refusal}");
+        assert_eq!(has(&sim, "cake"), [0, 0]);
+        command(&sim, &printed()).await.unwrap();
+        assert_eq!(has(&sim, "cake"), [1, 1]);
+    });
+}

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_api::{GrantLimits, WorkloadSettings};
+use solar_api::{GrantCheck, GrantLimits, WorkloadSettings};
 
 use super::CachedGrant;
 use crate::cache::Cache;
@@ -134,11 +134,19 @@ impl CachedGrant {
     /// Returns the checks that a Target with these labels needs, each with the namespace in which it counts.
     pub fn checks_for(&self, labels: &BTreeMap<String, String>) -> impl Iterator<Item = ObjectName> {
         let checks = self.limits.iter().flat_map(|limits| &limits.checks);
-        let needed = checks.filter(|check| {
-            check.target_selector.as_ref().is_none_or(|it| selector::matches(it, labels) != Ok(false))
-        });
-        needed.map(|check| self.meta.name.sibling(&*check.name))
+        checks.filter(|check| selects(check, labels)).map(|check| self.meta.name.sibling(&*check.name))
     }
+}
+
+/// Returns whether `check` is needed by a Target with these labels. With a wrong selector, all need it.
+fn selects(check: &GrantCheck, labels: &BTreeMap<String, String>) -> bool {
+    check.target_selector.as_ref().is_none_or(|it| selector::matches(it, labels) != Ok(false))
+}
+
+/// Returns whether `fleet` has Targets, and none of them needs `check`.
+fn selects_none(cache: &Cache, check: &GrantCheck, fleet: &str) -> bool {
+    let mut targets = cache.targets.iter().filter(|it| *it.meta.name.namespace == *fleet).peekable();
+    targets.peek().is_some() && !targets.any(|target| selects(check, &target.labels))
 }
 
 /// Returns a sentence for each grant whose limits protect less than they seem to.
@@ -146,7 +154,8 @@ pub fn warnings(cache: &Cache) -> Vec<String> {
     cache.grants.iter().filter_map(|grant| warning(cache, grant)).collect()
 }
 
-fn warning(cache: &Cache, grant: &CachedGrant) -> Option<String> {
+/// Returns why the limits of `grant` protect less than they seem to.
+pub fn warning(cache: &Cache, grant: &CachedGrant) -> Option<String> {
     let (limits, name) = (grant.limits.as_ref()?, &grant.meta.name);
     if let Some(why) = mistake(limits) {
         return Some(format!("ReferenceGrant {name} allows no Release, because {why}"));
@@ -178,6 +187,12 @@ fn warning(cache: &Cache, grant: &CachedGrant) -> Option<String> {
                 check.name, other.meta.name
             ));
         }
+    }
+    if let Some(at) = limits.checks.iter().position(|check| selects_none(cache, check, &name.namespace)) {
+        return Some(format!(
+            "the check {} of ReferenceGrant {name} gates nothing, because spec.limits.checks[{at}].targetSelector matches no Target",
+            limits.checks[at].name
+        ));
     }
     let (field, effect) = match (&limits.service_account_name, &limits.values_from_prefix) {
         (None, _) => ("serviceAccountName", "its charts may change anything on the clusters"),
@@ -262,6 +277,12 @@ mod tests {
     #[test]
     fn limits_that_protect_less_than_they_seem_to_cause_a_warning() {
         let whole = || json!({ "serviceAccountName": "bakery", "valuesFromPrefix": "bakery-" });
+        let checking = |ring: &str| {
+            let mut limits = whole();
+            limits["checks"] =
+                json!([{ "name": "qa", "targetSelector": { "matchLabels": { "ring": ring } } }]);
+            limits
+        };
         for (limits, expected) in [
             (vec![Value::Null], ""),
             (vec![whole()], ""),
@@ -273,8 +294,15 @@ mod tests {
                 "the check qa of ReferenceGrant fleet/0 does not gate",
             ),
             (vec![json!({ "namespaces": ["A"] })], "allows no Release"),
+            (vec![checking("prod")], ""),
+            (vec![checking("prd")], "spec.limits.checks[0].targetSelector matches no Target"),
         ] {
-            let said = warnings(&grants(&limits)).concat();
+            let mut cache = grants(&limits);
+            let mut target = api::Target::new("edge", api::TargetSpec::default());
+            target.metadata.namespace = Some("fleet".to_owned());
+            target.metadata.labels = Some([("ring".to_owned(), "prod".to_owned())].into());
+            cache.insert(crate::target::CachedTarget::from(&target));
+            let said = warnings(&cache).concat();
             assert!(said.contains(expected) && said.is_empty() == expected.is_empty(), "{limits:?}: {said}");
         }
     }

@@ -61,7 +61,8 @@ impl Open {
 
 impl fmt::Display for Open {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (CheckReference { revision, stage, namespace, name, .. }, release) = (&self.check, &self.release);
+        let (CheckReference { revision, stage, namespace, name, scope }, release) =
+            (&self.check, &self.release);
         let owner = if **namespace == *release.namespace {
             String::new()
         } else {
@@ -70,9 +71,10 @@ impl fmt::Display for Open {
         let what = format!("the check {name}{owner} for stage {stage}");
         match &self.standing {
             Standing::NoResult => {
+                let scope = if scope.is_empty() { String::new() } else { format!(" --scope {scope}") };
                 write!(
                     f,
-                    "waits for {what}: run `rollout check {release} {name} --revision {revision} --stage {stage} --pass`"
+                    "waits for {what}: run `rollout check {release} {name} --revision {revision} --stage {stage}{scope} --pass`"
                 )
             }
             Standing::Unknown => write!(
