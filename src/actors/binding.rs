@@ -207,9 +207,9 @@ impl<K: Binding> Reconciler for BindingKind<K> {
             return failed.map(|()| Action::await_change());
         }
         if let Some(target) = target.filter(|_| failed.is_ok() && K::awaits_verdict(&wanted)) {
-            // In a large rollout, the verdict comes when the Target leaves the queue.
+            // In a large rollout, the verdict comes when the Target has room for its bookkeeping.
             let may_wait = may_wait_for_target(&app.cache.read(), &target.object, &stored, &wanted);
-            let is_delayed = may_wait && app.actors.is_limited(&target);
+            let is_delayed = may_wait && app.actors.is_behind(&target);
             let write = &mut ctx.memory().core;
             let until = if is_delayed { Some(write.extend(now)) } else { write.wait(now) };
             if let Some(until) = until {

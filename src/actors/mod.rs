@@ -10,6 +10,7 @@ mod bootstrap_tags;
 mod chart_job;
 pub mod component_version;
 pub mod discovery;
+mod empty_repositories;
 pub mod error;
 pub mod explain;
 pub mod failures;

@@ -100,6 +100,7 @@ pub fn update_gauges(app: &App) {
     gauge!("solar_gate_slots_in_use").set(number(limiter.running));
     // On standby, the actors of all objects wait, but not for a slot.
     gauge!("solar_gate_queue").set(number(limiter.limited));
+    gauge!("solar_gate_postponed").set(number(app.actors.postponed()));
     let (refused, joined) = {
         let jobs = app.jobs();
         (jobs.refused.len(), jobs.waits_for.len())

@@ -144,6 +144,7 @@ pub const FAMILIES: &[Family] = &[
         &[],
         "Kubernetes events that were dropped because the queue was full.",
     ),
+    gauge("solar_gate_postponed", &[], "Targets whose bookkeeping waits for the end of a rollout."),
     gauge("solar_gate_queue", &[], "Actors waiting for a free slot to reconcile."),
     gauge("solar_gate_slots_in_use", &[], "Reconciles in progress."),
     gauge("solar_leader", &[], "1 while this process leads, 0 while it is on standby."),

@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use crate::actors::{Actors, Address, Application, Kind, Queued, Remains};
+use crate::bookkeeping::Standing;
 use crate::gauge::StateGauge;
 use crate::history::{PastReconcile, SUCCESS};
 use crate::inbox::{Received, ReconcileReason, Snapshot};
@@ -149,6 +150,7 @@ fn start<R: Reconciler>(
         has_reconciled: false,
         position: None,
         place: None,
+        is_in_crowd: false,
         exclusive: Arc::default(),
         is_task_running: false,
         failures: 0,
@@ -187,6 +189,7 @@ type Ended<R> = Result<((Context<R>, Result<Action, <R as Reconciler>::Error>), 
 struct Start {
     reason: ReconcileReason,
     at: Instant,
+    bookkeeping: Standing,
 }
 
 struct ObjectActor<R: Reconciler> {
@@ -203,6 +206,8 @@ struct ObjectActor<R: Reconciler> {
     position: Option<Position>,
     /// The place for its work, and when the actor loses it if nothing happens.
     place: Option<(Held, Instant)>,
+    /// Whether others with the same cause were waiting when its last work began.
+    is_in_crowd: bool,
     /// Locked by a reconcile until it has ended, or was aborted and dropped.
     exclusive: Arc<tokio::sync::Mutex<()>>,
     /// Whether the actor awaits the task of a reconcile.
@@ -405,8 +410,11 @@ impl<R: Reconciler> ObjectActor<R> {
             if place.flow.cause != ReconcileReason::Timer.cause() {
                 self.cell.inbox().last_change.clone_from(&place.flow.cause);
             }
+            self.is_in_crowd = self.actors.limiter().is_crowded(&place.flow);
             self.place = Some((place, Instant::now()));
         }
+        let bookkeeping = self.actors.bookkeeping().standing(&self.key);
+        self.is_in_crowd &= bookkeeping != Standing::HasTurn;
         let is_first = !std::mem::replace(&mut self.has_reconciled, true);
         let (reason, trace_parent) = {
             let mut inbox = self.cell.inbox();
@@ -429,11 +437,12 @@ impl<R: Reconciler> ObjectActor<R> {
             found: self.found.take(),
             is_background_running: self.is_background_running,
             rng: self.rng.fork(),
+            has_room: !self.is_in_crowd && bookkeeping != Standing::Waits,
             actors: self.actors.clone(),
             cell: self.cell.clone(),
             background: Mutex::new(None),
         };
-        let start = Start { reason, at: Instant::now() };
+        let start = Start { reason, at: Instant::now(), bookkeeping };
         let span = R::App::span(&self.key, reason, trace_parent.as_deref());
         let task = counted(async move {
             let _exclusive = exclusive;
@@ -483,6 +492,8 @@ impl<R: Reconciler> ObjectActor<R> {
             Some((place, _)) if is_unfinished => place.progress = Progress::Continued,
             _ => {}
         }
+        let action = ended.as_ref().ok().and_then(|((_, result), _)| result.as_ref().ok());
+        self.note_bookkeeping(start.bookkeeping, action);
         self.phase = Phase::Idle;
         let now = Instant::now();
         self.stays_until = now + self.actors.passivate_after();
@@ -510,6 +521,19 @@ impl<R: Reconciler> ObjectActor<R> {
         self.renew_place();
         // Lets the next actor start.
         drop(slot);
+    }
+
+    /// Updates the actor's position in the queue for bookkeeping. A failed reconcile has no `action`, and is repeated.
+    fn note_bookkeeping(&self, before: Standing, action: Option<&Action>) {
+        let bookkeeping = self.actors.bookkeeping();
+        if before == Standing::HasTurn {
+            bookkeeping.end_turn(&self.key);
+        }
+        match action {
+            Some(action) if action.has_postponed => bookkeeping.postpone(&self.key),
+            Some(_) if before == Standing::Waits => bookkeeping.cancel(&self.key),
+            _ => {}
+        }
     }
 
     fn succeeded(&mut self, action: Action) {

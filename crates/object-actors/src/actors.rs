@@ -21,6 +21,7 @@ use thiserror::Error;
 use tokio::time::Instant;
 
 use crate::background::{BackgroundLimits, ResourceUse};
+use crate::bookkeeping::{Bookkeeping, Standing};
 use crate::gauge::StateGauge;
 use crate::history::{History, PastReconcile};
 use crate::inbox::{ReconcileReason, Snapshot};
@@ -210,6 +211,7 @@ struct Inner<A: Application> {
     is_stopped: AtomicBool,
     timers: Timers<A::Key>,
     limiter: Arc<Limiter>,
+    bookkeeping: Bookkeeping<A::Key>,
     background: BackgroundLimits,
     history: History,
     spawner: Spawner,
@@ -249,6 +251,7 @@ impl<A: Application> Actors<A> {
             is_stopped: AtomicBool::new(false),
             timers: Timers::default(),
             limiter: Limiter::new(settings.max_concurrent_reconciles),
+            bookkeeping: Bookkeeping::default(),
             background: BackgroundLimits::new(settings.max_background_tasks),
             history: History::default(),
             spawner,
@@ -258,8 +261,21 @@ impl<A: Application> Actors<A> {
         }))
     }
 
-    /// Wakes actors when their timers expire, forever. If it ends, stop the program, because nothing would be retried.
+    /// Wakes actors when their timers expire, or when there is room for their bookkeeping, forever. If it ends, stop the
+    /// program, because nothing would be retried.
     pub async fn run_timers(self) {
+        tokio::join!(biased; self.ring_alarms(), self.give_turns());
+    }
+
+    async fn give_turns(&self) {
+        loop {
+            for key in self.0.bookkeeping.next_turns(|| self.0.limiter.load()).await {
+                self.wake_for(&key, ReconcileReason::Timer, None);
+            }
+        }
+    }
+
+    async fn ring_alarms(&self) {
         let mut shrunk = Instant::now();
         loop {
             for (key, alarm) in self.0.timers.next_due().await {
@@ -408,6 +424,19 @@ impl<A: Application> Actors<A> {
             && self.0.limiter.is_open(A::kind(key))
     }
 
+    /// Returns whether the actor of `key` has yet to finish a reconcile with [room](crate::Context::has_room): it is
+    /// [limited](Self::is_limited), is reconciling, or has postponed its bookkeeping.
+    pub fn is_behind(&self, key: &A::Key) -> bool {
+        let is_busy = self.snapshot(key).is_some_and(|actor| matches!(actor.state, "queued" | "running"));
+        is_busy && self.0.limiter.is_open(A::kind(key))
+            || self.0.bookkeeping.standing(key) != Standing::NothingPostponed
+    }
+
+    /// Returns the number of actors that have [postponed](crate::Action::postponed) their bookkeeping.
+    pub fn postponed(&self) -> usize {
+        self.0.bookkeeping.len()
+    }
+
     /// Returns the last reconciles of `key`, the latest first: up to 16, and fewer if many actors are busy. They survive
     /// the passivation and restart of the actor.
     pub fn history(&self, key: &A::Key) -> Vec<PastReconcile> {
@@ -520,6 +549,10 @@ impl<A: Application> Actors<A> {
 
     pub(crate) fn limiter(&self) -> &Arc<Limiter> {
         &self.0.limiter
+    }
+
+    pub(crate) fn bookkeeping(&self) -> &Bookkeeping<A::Key> {
+        &self.0.bookkeeping
     }
 
     pub(crate) fn background(&self) -> &BackgroundLimits {

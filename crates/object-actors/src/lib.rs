@@ -3,6 +3,7 @@
 mod actor;
 mod actors;
 mod background;
+mod bookkeeping;
 mod gauge;
 mod history;
 mod inbox;
@@ -17,6 +18,7 @@ mod writes;
 
 pub use actors::{Actors, Application, Kind, MetricNames, Settings, Undelivered};
 pub use background::ResourceUse;
+pub use bookkeeping::LONGEST_POSTPONEMENT;
 pub use history::PastReconcile;
 pub use inbox::{Received, ReconcileReason, Snapshot};
 pub use limiter::LimiterState;

@@ -12,6 +12,8 @@ use actix::{Message, Recipient};
 use fair_queue::{Entry, FairQueue};
 use tokio::time::Instant;
 
+use crate::bookkeeping::Load;
+
 /// Work that is finished within this time has waited for the network rather than for a busy server.
 const QUICK: Duration = Duration::from_millis(500);
 
@@ -270,6 +272,21 @@ impl Limiter {
     pub fn busy(&self) -> usize {
         let state = self.lock();
         state.slots.held() + state.places.len() + state.slots.len()
+    }
+
+    /// Returns what actors are waiting for.
+    pub fn load(&self) -> Load {
+        let state = self.lock();
+        match (state.places.is_empty(), state.slots.is_empty()) {
+            (false, _) => Load::Work,
+            (true, false) => Load::Steps,
+            (true, true) => Load::Low,
+        }
+    }
+
+    /// Returns whether actors of `flow` are waiting to begin work.
+    pub fn is_crowded(&self, flow: &Flow) -> bool {
+        self.lock().places.len_of(&flow.groups()) > 0
     }
 
     /// Gives free places and slots to the next actors. It may start actors, so the directory must not be locked.

@@ -78,6 +78,7 @@ pub trait Reconciler: Sized + Send + Sync + 'static {
 pub struct Action {
     pub(crate) requeue_after: Option<Duration>,
     pub(crate) is_unfinished: bool,
+    pub(crate) has_postponed: bool,
 }
 
 impl Action {
@@ -97,12 +98,18 @@ impl Action {
     pub fn unfinished(self, is_unfinished: bool) -> Self {
         Self { is_unfinished, ..self }
     }
+
+    /// Says whether bookkeeping was left out for lack of [room](Context::has_room). Then a reconcile with room follows when no
+    /// actor waits to begin work, or after [`LONGEST_POSTPONEMENT`](crate::LONGEST_POSTPONEMENT).
+    pub fn postponed(self, has_postponed: bool) -> Self {
+        Self { has_postponed, ..self }
+    }
 }
 
 impl From<Option<Duration>> for Action {
     /// Returns [`Self::requeue`] if there is a delay, else [`Self::await_change`].
     fn from(requeue_after: Option<Duration>) -> Self {
-        Self { requeue_after, is_unfinished: false }
+        Self { requeue_after, is_unfinished: false, has_postponed: false }
     }
 }
 
@@ -118,6 +125,7 @@ pub struct Context<R: Reconciler> {
     pub is_background_running: bool,
     /// A random number generator that only this reconcile uses.
     pub rng: fastrand::Rng,
+    pub(crate) has_room: bool,
     pub(crate) actors: Actors<R::App>,
     pub(crate) cell: Arc<CellOf<R>>,
     // The mutex only makes it possible to hold references to the context across an await.
@@ -134,6 +142,12 @@ impl<R: Reconciler> Context<R> {
     /// Returns the actor's memory. Do not hold it across an await.
     pub fn memory(&self) -> MutexGuard<'_, R::Memory> {
         self.cell.memory()
+    }
+
+    /// Returns whether there is room for writes that no other work depends on. There is none while the actor is one of many
+    /// that wait because of the same change. See [`Action::postponed`].
+    pub fn has_room(&self) -> bool {
+        self.has_room
     }
 
     /// Removes the next message from the inbox.

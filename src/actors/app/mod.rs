@@ -80,6 +80,8 @@ pub struct App {
     pub(super) last_secrets: std::sync::Mutex<LastSecrets>,
     /// The results of comparisons with earlier hostnames of Registries.
     pub(super) former_hosts: std::sync::Mutex<FormerHosts>,
+    /// The bootstrap repositories of new Targets.
+    pub(super) empty_repositories: super::empty_repositories::EmptyRepositories,
     /// What the actors of discovery share.
     pub(super) discovery: super::discovery::Shared,
     /// The actors of all objects.
@@ -206,6 +208,7 @@ impl App {
             secret_reads: SecretReads::default(),
             last_secrets: std::sync::Mutex::default(),
             former_hosts: std::sync::Mutex::default(),
+            empty_repositories: super::empty_repositories::EmptyRepositories::default(),
             discovery: super::discovery::Shared::default(),
             jobs: std::sync::Mutex::default(),
             observed: Observed::default(),

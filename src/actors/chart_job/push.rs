@@ -213,7 +213,10 @@ impl Push {
     /// holds the placeholder manifest of an interrupted cleanup, or a user asked for it. Any other chart is a conflict.
     async fn existing_chart(&self, endpoint: &Endpoint) -> Result<Option<Existing>, JobEnd> {
         let tag = Reference::tag(self.task.coordinates.tag.to_string());
-        let registry = &self.job.app.registry;
+        let (app, registry) = (&self.job.app, &self.job.app.registry);
+        if app.empty_repositories.take(&endpoint.host, &self.task.coordinates.repository, app.now()) {
+            return Ok(None);
+        }
         let Some(found) = registry.head(endpoint, &self.task.coordinates.repository, &tag).await? else {
             return Ok(None);
         };

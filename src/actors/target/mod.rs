@@ -21,7 +21,8 @@ use solar_core::release::RELEASE;
 use solar_core::release_binding::RELEASE_BINDING;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::target::{
-    self, Acceptance, CachedTarget, HistoryLookUp, RecentAction, TARGET, TargetPlan, TargetState, TargetStep,
+    self, Acceptance, CachedTarget, HistoryLookUp, RecentAction, Room, TARGET, TargetPlan, TargetState,
+    TargetStep,
 };
 
 use self::artifacts::{bind, mark_replaced, unbind};
@@ -38,6 +39,9 @@ use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::release::ReleaseMessage;
 use crate::messages::release_binding::ReleaseBindingMessage;
 use crate::messages::target::TargetMessage;
+
+/// How long a reconcile waits until its postponed events are written.
+const FOR_EVENTS: Duration = Duration::from_secs(1);
 
 /// The actors of Targets.
 pub struct TargetKind;
@@ -62,17 +66,25 @@ impl Reconciler for TargetKind {
         let mut plan = answered_plan(ctx, &target).await?;
         let published = publish_certificates(&ctx.app, &target, &mut plan).await;
         let told = tell_bindings(ctx, &target, &plan.acceptances)?;
+        if let Some(event) = plan.with_verdicts {
+            ctx.app.events.emit(Regarding::new("Target", &target.meta), event);
+        }
         tell_releases(ctx, plan.deliveries)?;
         if take_steps(ctx, target, plan.steps).await? {
             // The refusal has to be written to the status.
-            return Ok(Action::requeue(Duration::ZERO));
+            return Ok(Action::requeue(Duration::ZERO).postponed(plan.has_postponed));
+        }
+        if plan.has_late_event {
+            // Otherwise the events of a whole rollout would overflow their queue.
+            let _ = tokio::time::timeout(FOR_EVENTS, ctx.app.events.flush()).await;
         }
         published?;
         let next_check = next_check(ctx);
         let action = Action::from([plan.wake_after, next_check, told].into_iter().flatten().min());
         // The push of the bootstrap chart does not count. A slow registry would hold up the rollout, and the render pool
         // has a limit of its own.
-        Ok(action.unfinished(plan.is_preparing || ctx.memory().core.awaits_effect()))
+        let is_unfinished = plan.is_preparing || ctx.memory().core.awaits_effect();
+        Ok(action.unfinished(is_unfinished).postponed(plan.has_postponed))
     }
 
     fn debounce(app: &App, key: &ActorKey) -> Duration {
@@ -154,7 +166,8 @@ fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> TargetPlan {
             state.answered(received.from.object.name.clone(), answer, ctx.app.clock.moment(received.at));
         }
     }
-    state.plan(&cache, target, &ctx.app.options.target, now, wall)
+    let room = if ctx.has_room() { Room::Free } else { Room::Taken };
+    state.plan(&cache, target, &ctx.app.options.target, room, now, wall)
 }
 
 /// Derives the certificates of a Target without a bootstrap chart, if `plan` needs them.

@@ -23,6 +23,8 @@ pub struct Acceptance {
     pub hash: u64,
     /// Whether the cached ReleaseBinding has it, or is being deleted.
     pub is_current: bool,
+    /// Whether the cached ReleaseBinding needs it, and has no such condition yet.
+    pub is_first: bool,
 }
 
 impl Acceptance {
@@ -30,7 +32,8 @@ impl Acceptance {
         let at = Time(Timestamp::UNIX_EPOCH);
         let hash = condition::content_hash(&accepted.condition(binding.meta.generation, at));
         let is_current = hash == binding.accepted || binding.meta.terminating;
-        Self { binding: binding.meta.name.clone(), accepted, hash, is_current }
+        let is_first = binding.accepted == 0 && !is_current;
+        Self { binding: binding.meta.name.clone(), accepted, hash, is_current, is_first }
     }
 
     /// Returns the event about a release that is not installed.
@@ -87,6 +90,11 @@ impl SentAcceptances {
             next = next.into_iter().chain([sent.again]).min();
         }
         (due, next)
+    }
+
+    /// Returns whether a condition was sent to the binding of `acceptance`.
+    pub(super) fn has(&self, acceptance: &Acceptance) -> bool {
+        self.0.contains_key(&acceptance.binding)
     }
 
     /// Returns whether the history can be dropped: no condition had to be sent twice.

@@ -6,12 +6,13 @@ use solar_api::conditions::{bootstrap_ready, installed, releases_rendered};
 
 use super::bootstrap_chart::BootstrapState;
 use super::chart::ChartProgress;
-use super::events::{normal, warning};
+use super::events::warning;
 use super::plan::TargetStep;
 use super::view::View;
 use crate::condition::{self, Status};
+use crate::event::NewEvent;
 
-const BOOTSTRAP_READY: &str = "BootstrapReady";
+pub(super) const BOOTSTRAP_READY: &str = "BootstrapReady";
 const BOOTSTRAP_MOVED: &str = "BootstrapMoved";
 const HELD_BACK: &str = "HeldBack";
 const INSTALL_FAILED: &str = "InstallFailed";
@@ -101,8 +102,10 @@ fn bootstrap_is_ready(bootstrap_chart: &BootstrapState) -> Option<TargetStep> {
     let ChartProgress::Rendered { digest } = &bootstrap.state.progress else {
         return None;
     };
-    Some(normal(
-        BOOTSTRAP_READY,
-        &format!("Bootstrap version {} is ready, digest {digest}", bootstrap.version),
-    ))
+    Some(TargetStep::Emit(bootstrap_ready_event(bootstrap.version, digest)))
+}
+
+pub(super) fn bootstrap_ready_event(version: i64, digest: &str) -> NewEvent {
+    let note = format!("Bootstrap version {version} is ready, digest {digest}");
+    NewEvent { warning: false, reason: BOOTSTRAP_READY, note }
 }

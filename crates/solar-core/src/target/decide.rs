@@ -147,6 +147,11 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     steps.extend(condition_events::of_change(view, &status, &bootstrap_chart));
     steps.extend(signing::unpinned(view, releases, &status));
     steps.extend(bootstrap_chart.steps());
+    let cleanup = if outdated.is_urgent || outdated.steps.is_empty() {
+        0..0
+    } else {
+        steps.len()..steps.len() + outdated.steps.len()
+    };
     steps.extend(outdated.steps);
     if !next.used_confirmations.is_empty() {
         steps.push(TargetStep::ForgetConfirmations(next.used_confirmations.clone()));
@@ -169,7 +174,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     let is_without_chart = !is_preparing && bootstrap_chart.wanted().is_none() && owned.planned().is_none();
     let signing = usable.and_then(|registry| registry.signing.as_ref()).filter(|_| is_without_chart);
     TargetPlan {
-        question: None,
+        cleanup,
         checked: next.checked.clone(),
         steps,
         needs_certificates: signing.map(|secret| secret.name.clone()),
@@ -179,6 +184,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         begun: begun.unwrap_or_default(),
         is_preparing,
         wake_after: earliest(waits),
+        ..TargetPlan::default()
     }
 }
 

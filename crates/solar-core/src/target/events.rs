@@ -18,7 +18,7 @@ pub(super) fn collision(sentence: &str) -> TargetStep {
     warning(NAME_COLLISION, &format!("{sentence}; the next bootstrap version is used"))
 }
 
-pub(super) fn normal(reason: &'static str, note: &str) -> TargetStep {
+fn normal(reason: &'static str, note: &str) -> TargetStep {
     event(false, reason, note)
 }
 

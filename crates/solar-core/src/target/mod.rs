@@ -31,6 +31,7 @@
 mod acceptance;
 mod baseline;
 mod begun;
+mod bookkeeping;
 mod bootstrap_chart;
 mod cached;
 mod cause;
@@ -80,6 +81,7 @@ mod workloads;
 
 pub use acceptance::{Acceptance, SentAcceptances};
 pub use begun::Begun;
+pub use bookkeeping::Room;
 pub use cached::{CachedTarget, TARGET};
 pub use confirm::{
     StillBound, has_dependents, still_bound, to_missing_target, unwatched_bindings,

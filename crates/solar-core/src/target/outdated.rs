@@ -31,11 +31,13 @@ use crate::table::IndexKey;
 pub(super) struct Outdated {
     pub(super) steps: Vec<TargetStep>,
     pub(super) due_in: Option<Duration>,
+    /// Whether the next chart depends on the steps.
+    pub(super) is_urgent: bool,
 }
 
 /// Returns the steps for outdated tasks and charts.
 ///
-/// Nothing is deleted until the new bootstrap chart is ready. Then outdated tasks are deleted at once. An outdated
+/// Nothing is deleted until the new bootstrap chart is ready. Then outdated tasks are deleted. An outdated
 /// chart is kept for the grace period after its replacement, because clusters check for a new bootstrap chart only now
 /// and then. It is also kept as long as one of the last bootstrap versions uses it, so that a cluster can be rolled
 /// back, and while the cluster reports that it needs the chart.
@@ -56,7 +58,7 @@ pub(super) fn plan(
         let wanted = bootstrap_chart.wanted().map(|bootstrap| &*bootstrap.state.chart.task);
         let mut steps = withdraw_removals(view, owned, releases, wanted);
         steps.extend(make_room(view, owned, releases, release_charts));
-        return Outdated { steps, due_in: None };
+        return Outdated { steps, due_in: None, is_urgent: true };
     }
     let charts = release_charts.charts.iter().map(|chart| &chart.state).filter(|_| current.is_some());
     for state in charts.chain(current.map(|bootstrap| &bootstrap.state)) {

@@ -1,6 +1,7 @@
 //! The input and the result of a Target's decisions.
 
 use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -160,6 +161,14 @@ pub struct TargetPlan {
     pub checked: Vec<PayloadHash>,
     /// The steps.
     pub steps: Vec<TargetStep>,
+    /// The steps that mark and delete what the current charts have replaced.
+    pub cleanup: Range<usize>,
+    /// Whether bookkeeping was left out for lack of [room](super::Room).
+    pub has_postponed: bool,
+    /// A postponed event, which is recorded when the `acceptances` are sent.
+    pub with_verdicts: Option<NewEvent>,
+    /// Whether the plan has a postponed event.
+    pub has_late_event: bool,
     /// The `Accepted` conditions of the Target's ReleaseBindings.
     pub acceptances: Vec<Acceptance>,
     /// The state of each bound Release, if the Target has a report or one of them has stages.

@@ -10,6 +10,7 @@ use solar_api::{JsonObject, TargetValues};
 
 use super::acceptance::SentAcceptances;
 use super::begun::Begun;
+use super::bookkeeping::{self, Room};
 use super::cached::CachedTarget;
 use super::decide::decide;
 use super::grace::GracePeriods;
@@ -142,6 +143,7 @@ impl TargetState {
         cache: &Cache,
         target: &CachedTarget,
         options: &TargetOptions,
+        room: Room,
         now: Moment,
         wall: Timestamp,
     ) -> TargetPlan {
@@ -155,6 +157,7 @@ impl TargetState {
             return plan;
         }
         self.values.retain(|key, _| plan.checked.contains(key));
+        bookkeeping::arrange(&mut plan, cache, target, &self.acceptances, room);
         if plan
             .steps
             .iter()
@@ -162,7 +165,7 @@ impl TargetState {
         {
             self.graces.begin(options.stale_grace, now, wall);
         }
-        self.postpone_progress(&mut plan, target, now);
+        self.postpone_progress(&mut plan, target, room, now);
         self.drop_unneeded(&plan, now);
         self.begun.clone_from(&plan.begun);
         self.missing.retain(|missing, _| plan.missing.contains(missing));
@@ -189,9 +192,9 @@ impl TargetState {
         self.bindings = bindings;
     }
 
-    /// Removes the status write if it can wait. When thousands of Targets roll out, nobody reads a state that the Target
-    /// leaves within a second.
-    fn postpone_progress(&mut self, plan: &mut TargetPlan, target: &CachedTarget, now: Moment) {
+    /// Removes the status write if it can wait. A state that the Target leaves within a second is not worth a write. In a large
+    /// rollout, each state lasts longer, and only such writes would make it last longer still.
+    fn postpone_progress(&mut self, plan: &mut TargetPlan, target: &CachedTarget, room: Room, now: Moment) {
         let Some(write) = status::postponable(target, &plan.steps) else { return self.progress.end() };
         if let Some(TargetStep::WriteStatus(status)) = plan.steps.get(write) {
             // Until `Installed` is stored, its message has the current time, and would postpone the write forever.
@@ -202,7 +205,13 @@ impl TargetState {
                 self.progress.end();
             }
         }
-        let Some(until) = self.progress.wait(now) else { return };
+        let until = self.progress.wait(now);
+        if room == Room::Taken && (plan.is_preparing || plan.begun.userdata.is_some()) {
+            plan.steps.remove(write);
+            plan.has_postponed = true;
+            return;
+        }
+        let Some(until) = until else { return };
         plan.steps.remove(write);
         let wait = until.duration_since(now);
         plan.wake_after = Some(plan.wake_after.map_or(wait, |after| after.min(wait)));

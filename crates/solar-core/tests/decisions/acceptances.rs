@@ -9,7 +9,13 @@ use solar_core::target::{Acceptance, SentAcceptances};
 
 fn verdict(binding: &str, hash: u64) -> Acceptance {
     let accepted = Wanted::yes("Accepted", "Accepted", "");
-    Acceptance { binding: ObjectName::new("edge", binding), accepted, hash, is_current: false }
+    Acceptance {
+        binding: ObjectName::new("edge", binding),
+        accepted,
+        hash,
+        is_current: false,
+        is_first: true,
+    }
 }
 
 const SECOND: Duration = Duration::from_secs(1);

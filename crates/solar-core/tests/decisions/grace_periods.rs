@@ -37,7 +37,14 @@ fn no_jump_of_the_clock_changes_when_a_replaced_chart_is_unbound() {
         let mut state = TargetState::default();
         let mut unbinds = |seconds: u64, jump: i64| {
             let wall = at(replaced + age + jump + seconds.cast_signed());
-            let plan = state.plan(&cache, target, &model.options, moment(seconds), wall);
+            let plan = state.plan(
+                &cache,
+                target,
+                &model.options,
+                solar_core::target::Room::Free,
+                moment(seconds),
+                wall,
+            );
             plan.steps.iter().any(|step| matches!(step, TargetStep::Unbind { .. }))
         };
         let seen = [unbinds(0, 0), unbinds(1, jump), unbinds(stays - 1, jump), unbinds(stays, jump)];
@@ -77,7 +84,14 @@ fn no_jump_of_the_clock_lets_a_waiting_release_skip_the_removal_delay() {
         let cache = model.cache();
         let (target, mut state) = (cache.targets.get(&name("edge/berlin")).unwrap(), TargetState::default());
         for (seconds, wall) in [(0, now), (1, now + jump)] {
-            let plan = state.plan(&cache, target, &model.options, moment(seconds), at(wall));
+            let plan = state.plan(
+                &cache,
+                target,
+                &model.options,
+                solar_core::target::Room::Free,
+                moment(seconds),
+                at(wall),
+            );
             assert!(!plan.missing.is_empty(), "jump {jump}, after {seconds} s");
         }
     }
