@@ -10,6 +10,7 @@ use k8s_openapi::api::authentication::v1::{TokenRequest, TokenRequestSpec};
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 use kube::Client;
 use kube::api::{Api, Patch, PatchParams, PostParams};
+use oci_registry::pem;
 use serde_json::{Value, json};
 use solar_api::TargetReport;
 use solar_core::object::ObjectName;
@@ -112,7 +113,9 @@ pub async fn keep_valid(agent: &Agent, file: &Path) {
     let (mut announced, mut announce_log, mut renew_log) =
         (None, ProblemLog::default(), ProblemLog::default());
     loop {
-        if let Some(token) = std::fs::read_to_string(file).ok().as_deref().and_then(Token::of_kubeconfig) {
+        if let Some(token) =
+            std::fs::read(file).ok().and_then(|bytes| Token::of_kubeconfig(&pem::text(&bytes)))
+        {
             // Only the token in the file counts: a new one that never arrives there must not end the warning.
             if announced != Some(token.validity) || token.validity.is_expiring(agent.clock.wall()) {
                 let noted = async {
@@ -144,7 +147,9 @@ async fn renew(agent: &Agent, old: &Token) -> Result<(), String> {
     let failed = |error: kube::Error| format!("Secret {namespace}/{NAME}: {}", Problem::from(error));
     let secrets = Api::<Secret>::namespaced((agent.cluster)().await?, namespace);
     let stored = secrets.get(NAME).await.map_err(failed)?;
-    let Some(kubeconfig) = kubeconfig_in(&stored).filter(|it| it.contains(&old.text)) else {
+    let kubeconfig =
+        stored.data.as_ref().and_then(|data| data.get(KUBECONFIG_KEY)).map(|it| pem::text(&it.0));
+    let Some(kubeconfig) = kubeconfig.filter(|it| it.contains(&old.text)) else {
         return Err(format!("Secret {namespace}/{NAME} has another token than the agent's kubeconfig"));
     };
     let lifetime = old.validity.lifetime().unsigned_abs();

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use oci_registry::pem::{self, InvalidPem};
 use rustls::ServerConfig;
 use rustls::crypto::ring;
 use rustls::pki_types::pem::PemObject as _;
@@ -32,12 +33,20 @@ impl CertificateFiles {
     }
 
     fn acceptor(&self, [certificate, key]: &Pem) -> Result<TlsAcceptor, String> {
-        let content =
-            |path: &Path, expected| format!("{} does not contain {expected} in PEM format", path.display());
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate).collect();
-        let chain = chain.ok().filter(|chain| !chain.is_empty());
-        let chain = chain.ok_or_else(|| content(&self.certificate, "a certificate"))?;
-        let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| content(&self.key, "a private key"))?;
+        let content = |path: &Path, expected: &str| {
+            format!("{} does not contain {expected} in PEM format", path.display())
+        };
+        let invalid = |path: &Path, expected: &str, problem: InvalidPem| match problem {
+            InvalidPem::Missing => content(path, expected),
+            _ => format!("{} cannot be used: {problem}", path.display()),
+        };
+        let certificate =
+            pem::certificates(certificate).map_err(|it| invalid(&self.certificate, "a certificate", it))?;
+        let key = pem::private_key(key).map_err(|it| invalid(&self.key, "a private key", it))?;
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(certificate.as_bytes()).collect();
+        let chain = chain.map_err(|_| content(&self.certificate, "a certificate"))?;
+        let key =
+            PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| content(&self.key, "a private key"))?;
         let builder = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()));
         let config = builder
             .with_safe_default_protocol_versions()
@@ -187,5 +196,16 @@ mod tests {
         assert!(problem().ends_with("tls.key does not contain a private key in PEM format"), "{}", problem());
         std::fs::write(&files.certificate, "").unwrap();
         assert!(problem().ends_with("tls.crt does not contain a certificate in PEM format"), "{}", problem());
+    }
+
+    #[tokio::test]
+    async fn files_with_a_byte_order_mark_are_used() {
+        let folder = tempfile::tempdir().unwrap();
+        let files = files(folder.path());
+        let trusted = write(&files);
+        for file in [&files.certificate, &files.key] {
+            std::fs::write(file, format!("\u{feff}{}", std::fs::read_to_string(file).unwrap())).unwrap();
+        }
+        assert!(accepts(&Certificate::load(files).unwrap(), &trusted).await);
     }
 }

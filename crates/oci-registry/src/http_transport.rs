@@ -1,5 +1,6 @@
 //! The transport for real connections.
 
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
@@ -10,6 +11,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 
 use super::client::RegistryClient;
 use super::http_download::HttpDownloads;
+use super::pem::{self, InvalidPem};
 use super::proxy::ProxyRules;
 use super::session::Timeouts;
 use super::transport::{ByteStream, Transport, TransportError};
@@ -30,13 +32,13 @@ pub struct HttpOptions {
 /// Why no client could be created.
 #[derive(Debug, thiserror::Error)]
 pub enum HttpOptionsError {
-    /// The file cannot be read.
-    #[error("registry CA file {} cannot be read", path.display())]
+    /// The file cannot be read, or has a bad block.
+    #[error("registry CA file {} cannot be read: {source}", path.display())]
     ReadCa {
         /// The file.
         path: PathBuf,
         /// The cause.
-        source: std::io::Error,
+        source: io::Error,
     },
     /// The file contains no usable certificate.
     #[error("registry CA file {} contains no usable PEM certificate", path.display())]
@@ -86,12 +88,15 @@ impl TrustedClient {
 }
 
 fn read_ca(path: &Path) -> Result<(Vec<u8>, Vec<reqwest::Certificate>), HttpOptionsError> {
-    let pem =
-        std::fs::read(path).map_err(|source| HttpOptionsError::ReadCa { path: path.to_owned(), source })?;
-    match reqwest::Certificate::from_pem_bundle(&pem) {
-        Ok(certificates) if !certificates.is_empty() => Ok((pem, certificates)),
-        _ => Err(HttpOptionsError::ParseCa { path: path.to_owned() }),
-    }
+    let unreadable = |source: io::Error| HttpOptionsError::ReadCa { path: path.to_owned(), source };
+    let unusable = || HttpOptionsError::ParseCa { path: path.to_owned() };
+    let plain = match pem::certificates(&std::fs::read(path).map_err(unreadable)?) {
+        Ok(plain) => plain.into_bytes(),
+        Err(InvalidPem::Missing) => return Err(unusable()),
+        Err(problem) => return Err(unreadable(io::Error::new(io::ErrorKind::InvalidData, problem))),
+    };
+    let certificates = reqwest::Certificate::from_pem_bundle(&plain).map_err(|_| unusable())?;
+    Ok((plain, certificates))
 }
 
 pub(super) struct HttpTransport {
@@ -109,17 +114,16 @@ impl HttpTransport {
         self.current.read().unwrap_or_else(PoisonError::into_inner).client.clone()
     }
 
-    /// Replaces the client if the CA file changed and is valid. Returns whether it did.
-    fn reload_ca_file(&self) -> bool {
-        let Some(Ok(new)) = self.ca_file.as_deref().map(|path| TrustedClient::read(Some(path))) else {
-            return false;
-        };
+    /// Replaces the client if the CA file changed. Returns whether it did. After an error, the previous CAs stay in effect.
+    fn reload_ca_file(&self) -> Result<bool, HttpOptionsError> {
+        let Some(path) = &self.ca_file else { return Ok(false) };
+        let new = TrustedClient::read(Some(path.as_path()))?;
         let mut current = self.current.write().unwrap_or_else(PoisonError::into_inner);
         let changed = current.pem != new.pem;
         if changed {
             *current = new;
         }
-        changed
+        Ok(changed)
     }
 }
 
@@ -132,9 +136,11 @@ impl Transport for HttpTransport {
     ) -> Result<http::Response<Bytes>, TransportError> {
         match exchange(&self.client(), request.clone(), limit).await {
             // Nothing was sent, so the request can be repeated.
-            Err(TransportError::Unreachable(_)) if self.reload_ca_file() => {
-                exchange(&self.client(), request, limit).await
-            }
+            Err(TransportError::Unreachable(cause)) => match self.reload_ca_file() {
+                Ok(true) => exchange(&self.client(), request, limit).await,
+                Ok(false) => Err(TransportError::Unreachable(cause)),
+                Err(error) => Err(TransportError::Unreachable(format!("{cause}; {error}"))),
+            },
             result => result,
         }
     }

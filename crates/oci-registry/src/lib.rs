@@ -35,6 +35,7 @@ mod file;
 mod http_download;
 mod http_transport;
 pub mod image_layout;
+pub mod pem;
 mod proxy;
 mod push;
 mod redact;

@@ -10,6 +10,7 @@ use kube::client::ClientBuilder;
 use kube::config::{AuthInfo, InClusterError, Kubeconfig, KubeconfigError};
 use kube::{Client, Config};
 use oci_registry::ProxyRules;
+use oci_registry::pem::{self, InvalidPem};
 use thiserror::Error;
 use url::Url;
 
@@ -45,6 +46,16 @@ pub enum ConnectError {
         from: String,
         /// The field, and what is wrong with it.
         problem: &'static str,
+    },
+    /// A certificate or a key of the kubeconfig is not valid.
+    #[error("the {field} of the kubeconfig cannot be used ({from}): {problem}")]
+    Pem {
+        /// Where the kubeconfig came from.
+        from: String,
+        /// The field with the certificate or the key.
+        field: &'static str,
+        /// What is wrong with it.
+        problem: InvalidPem,
     },
     /// The pod's service account is not usable.
     #[error(
@@ -128,6 +139,7 @@ impl Cluster {
             }
             Err(Unusable::Kube(error)) => Err(ConnectError::Kubeconfig { from, error }),
             Err(Unusable::Field(problem)) => Err(ConnectError::Field { from, problem }),
+            Err(Unusable::Pem(field, problem)) => Err(ConnectError::Pem { from, field, problem }),
         }
     }
 
@@ -170,7 +182,11 @@ impl Cluster {
         login::resolve_oidc(&mut user, self.user, Clock::machine()).await?;
         if user.token.is_none() {
             // kube would send the newline at the end of the file.
-            let token = user.token_file.as_ref().and_then(|file| std::fs::read_to_string(file).ok());
+            let token = user
+                .token_file
+                .as_ref()
+                .and_then(|file| std::fs::read(file).ok())
+                .map(|bytes| pem::text(&bytes));
             let token = token.filter(|token| http::HeaderValue::from_str(token.trim()).is_ok());
             user.token = token.map(|token| token.trim().into());
         }

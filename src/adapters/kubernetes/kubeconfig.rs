@@ -4,11 +4,15 @@
 
 use std::path::PathBuf;
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use http::Uri;
 use kube::Config;
 use kube::config::{AuthInfo, Cluster, ExecAuthCluster, Kubeconfig, KubeconfigError};
+use oci_registry::pem::{self, InvalidPem};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
+use secrecy::ExposeSecret as _;
 use url::Url;
 
 /// The port of a SOCKS proxy whose URL has none.
@@ -21,6 +25,8 @@ pub(super) enum Unusable {
     Kube(KubeconfigError),
     /// A field is invalid. The text leaves out its value, which may contain a password.
     Field(&'static str),
+    /// This field has, or names, a file that is not valid PEM.
+    Pem(&'static str, InvalidPem),
 }
 
 impl From<KubeconfigError> for Unusable {
@@ -79,7 +85,8 @@ pub(super) fn config(kubeconfig: Kubeconfig, context: Option<&str>) -> Result<(C
 
     let loaded = ExecAuthCluster::try_from(&cluster)?;
     let mut config = Config::new(server(&cluster, user.is_some())?);
-    config.root_cert = loaded.certificate_authority_data.as_deref().map(certificates).transpose()?;
+    let authorities = loaded.certificate_authority_data.as_deref().map(certificates).transpose();
+    config.root_cert = authorities.map_err(|problem| Unusable::Pem("certificate-authority", problem))?;
     config.accept_invalid_certs = cluster.insecure_skip_tls_verify.unwrap_or_default();
     config.disable_compression = cluster.disable_compression.unwrap_or_default();
     config.tls_server_name = cluster.tls_server_name;
@@ -112,9 +119,19 @@ fn server(cluster: &Cluster, has_user: bool) -> Result<Uri, Unusable> {
         .ok_or(Unusable::Field("server is not an address such as https://cluster.example.com:6443"))
 }
 
-pub(super) fn certificates(pem: &[u8]) -> Result<Vec<Vec<u8>>, Unusable> {
-    let read = CertificateDer::pem_slice_iter(pem).map(|read| read.map(|certificate| certificate.to_vec()));
-    read.collect::<Result<_, _>>().map_err(|_| Unusable::Field("the certificate authority is not valid PEM"))
+/// Returns the certificates in a PEM file as DER.
+pub(super) fn certificates(file: &[u8]) -> Result<Vec<Vec<u8>>, InvalidPem> {
+    let plain = pem::certificates(file)?;
+    let read = CertificateDer::pem_slice_iter(plain.as_bytes()).zip(1..);
+    read.map(|(der, number)| der.map(|der| der.to_vec()).map_err(|_| InvalidPem::Damaged(number))).collect()
+}
+
+/// Returns the bytes in `data`, or else in `file`. Returns `None` if they cannot be read, which kube reports.
+fn load_field(data: Option<&str>, file: Option<&str>) -> Option<Vec<u8>> {
+    match data {
+        Some(data) => STANDARD.decode(data).ok(),
+        None => std::fs::read(file?).ok(),
+    }
 }
 
 /// Converts the URL of a proxy for kube. Returns `None` if kube does not support its scheme.
@@ -134,12 +151,24 @@ pub(super) fn proxy_uri(mut proxy: Url) -> Option<Uri> {
 fn credentials(mut user: AuthInfo, cluster: ExecAuthCluster) -> Result<AuthInfo, Unusable> {
     unset_empty([&mut user.username, &mut user.client_certificate_data]);
     if let Some(token) = user.token.take() {
-        let token = secrecy::ExposeSecret::expose_secret(&token).trim();
+        let token = token.expose_secret().trim();
         // kube panics if a token does not fit into a header.
         if http::HeaderValue::from_str(token).is_err() {
             return Err(Unusable::Field("the token contains a control character"));
         }
         user.token = (!token.is_empty()).then(|| token.into());
+    }
+    if let Some(file) =
+        load_field(user.client_certificate_data.as_deref(), user.client_certificate.as_deref())
+    {
+        let plain = pem::certificates(&file).map_err(|it| Unusable::Pem("client-certificate", it))?;
+        user.client_certificate_data = Some(STANDARD.encode(plain));
+    }
+    user.client_key_data.take_if(|key| key.expose_secret().is_empty());
+    let key = user.client_key_data.as_ref().map(secrecy::ExposeSecret::expose_secret);
+    if let Some(file) = load_field(key, user.client_key.as_deref()) {
+        let plain = pem::private_key(&file).map_err(|it| Unusable::Pem("client-key", it))?;
+        user.client_key_data = Some(STANDARD.encode(plain).into());
     }
     if let Some(exec) = user.exec.as_mut().filter(|exec| exec.provide_cluster_info) {
         exec.cluster = Some(cluster);
@@ -203,5 +232,21 @@ mod tests {
             let Err(Unusable::Field(problem)) = load(cluster, user) else { panic!("{field} is accepted") };
             assert!(problem.starts_with(field) && !problem.contains("sesame"), "{problem}");
         }
+    }
+
+    #[test]
+    fn certificates_and_keys_may_have_byte_order_marks_but_no_damage() {
+        let made = rcgen::generate_simple_self_signed(["c.example".to_owned()]).unwrap();
+        let (certificate, key) = (made.cert.pem(), made.signing_key.serialize_pem());
+        let marked = |text: &str| STANDARD.encode(format!("\u{feff}{text}"));
+        let authorities = marked(&format!("{certificate}\u{feff}{certificate}"));
+        let cluster = json!({ "server": "https://c.example", "certificate-authority-data": authorities });
+        let user = |key: &str| json!({ "client-certificate-data": marked(&certificate), "client-key-data": marked(key) });
+        let config = load(cluster.clone(), user(&key)).unwrap();
+        assert_eq!(config.root_cert, Some(vec![made.cert.der().to_vec(); 2]));
+        assert_eq!(config.auth_info.client_certificate_data, Some(STANDARD.encode(&certificate)));
+        assert_eq!(config.auth_info.client_key_data.unwrap().expose_secret(), STANDARD.encode(&key));
+        let refused = load(cluster, user(&key[..60]));
+        assert!(matches!(refused, Err(Unusable::Pem("client-key", InvalidPem::Damaged(1)))));
     }
 }

@@ -77,7 +77,7 @@ impl Source {
     fn read(&self, now: Timestamp) -> Result<Credentials, AuthError> {
         match self {
             Self::File(path) => {
-                let token = std::fs::read_to_string(path);
+                let token = std::fs::read(path).map(|bytes| oci_registry::pem::text(&bytes));
                 Ok(Credentials {
                     token: Some(token.map_err(|error| AuthError::ReadTokenFile(error, path.into()))?),
                     expiration_timestamp: now.checked_add(FILE_LIFETIME).ok(),
@@ -366,9 +366,9 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_token_file_may_end_with_a_newline_and_is_read_again() {
+    async fn a_token_file_may_have_a_byte_order_mark_and_a_newline_and_is_read_again() {
         with_server(async |config, file| {
-            std::fs::write(file, "first\n").unwrap();
+            std::fs::write(file, "\u{feff}first\r\n").unwrap();
             let client = start(config, Source::File(file.display().to_string()));
             assert_eq!(status_after(0, &client).await, 200);
             std::fs::write(file, "second\n").unwrap();

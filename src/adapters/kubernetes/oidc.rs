@@ -13,6 +13,7 @@ use jiff::Timestamp;
 use kube::client::Body;
 use kube::config::AuthProviderConfig;
 use kube::{Client, Config};
+use oci_registry::pem::InvalidPem;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use thiserror::Error;
@@ -42,6 +43,8 @@ const ERROR_CODES: [&str; 6] = [
 pub(super) enum OidcError {
     #[error("the id-token has expired, and the auth provider oidc has no valid {0}: log in again")]
     Setting(&'static str),
+    #[error("the idp-certificate-authority of the auth provider oidc cannot be used: {0}")]
+    Authority(InvalidPem),
     #[error("the OIDC issuer cannot be reached: {0}")]
     Unreachable(String),
     #[error("the OIDC issuer answers {0} without a valid {1}: check idp-issuer-url, or log in again")]
@@ -160,8 +163,8 @@ impl Oidc {
         let pem =
             data.or_else(|_| self.setting("idp-certificate-authority").map(|file| std::fs::read(file).ok()));
         if let Ok(pem) = pem {
-            let trusted = pem.and_then(|pem| certificates(&pem).ok());
-            config.root_cert = Some(trusted.ok_or(OidcError::Setting("idp-certificate-authority"))?);
+            let pem = pem.ok_or(OidcError::Setting("idp-certificate-authority"))?;
+            config.root_cert = Some(certificates(&pem).map_err(OidcError::Authority)?);
         }
         Client::try_from(config).map_err(|error| OidcError::Unreachable(chain(&error)))
     }

@@ -10,8 +10,7 @@ use clap::Args;
 use k8s_openapi::api::core::v1::{Secret, ServiceAccount};
 use k8s_openapi::api::rbac::v1::{Role, RoleBinding};
 use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
+use oci_registry::pem;
 use serde_json::{Value, json};
 use solar_api::{GROUP, Target, TargetReport, TargetReportSpec};
 use solar_core::fit::fit;
@@ -81,11 +80,13 @@ impl AccessArgs {
         }
         if let Some(file) = &self.server_ca {
             let failed = |why: String| format!("--server-ca {}: {why}", file.display());
-            let pem = std::fs::read_to_string(file).map_err(|error| failed(error.to_string()))?;
-            if CertificateDer::from_pem_slice(pem.as_bytes()).is_err() || pem.contains("PRIVATE KEY") {
+            let bytes = std::fs::read(file).map_err(|error| failed(error.to_string()))?;
+            let plain = pem::certificates(&bytes);
+            if plain == Err(pem::InvalidPem::Missing) || pem::text(&bytes).contains("PRIVATE KEY") {
                 return Err(failed("it must contain PEM certificates, and no key".to_owned()));
             }
-            address.certificate_authority_data = Some(STANDARD.encode(pem));
+            let plain = plain.map_err(|problem| failed(problem.to_string()))?;
+            address.certificate_authority_data = Some(STANDARD.encode(plain));
             address.insecure_skip_tls_verify = None;
         }
         if let Some(proxy) = &self.proxy {

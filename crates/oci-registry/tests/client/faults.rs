@@ -255,6 +255,9 @@ fn errors_name_an_invalid_ca_file() {
         RegistryClient::over_http(&options).err()
     };
     assert!(matches!(build(&garbage), Some(HttpOptionsError::ParseCa { path }) if path == garbage));
+    std::fs::write(&garbage, "\u{feff}-----BEGIN CERTIFICATE-----\nMARh\n").expect("a file");
+    let said = build(&garbage).expect("an error").to_string();
+    assert!(said.ends_with("its PEM block 1 is damaged or incomplete"), "{said}");
     let missing = folder.path().join("missing.pem");
     assert!(matches!(build(&missing), Some(HttpOptionsError::ReadCa { path, .. }) if path == missing));
 }
