@@ -28,7 +28,7 @@ use super::error::{Consequence, Failed, ReconcileError, RegistryFailure, consequ
 use super::explain::{Explain, status_change};
 use super::failures::log_change;
 use super::pending_writes::{ObjectMemory, catch_up, keep, observe, write_status};
-use super::unreadable;
+use super::{signing, unreadable};
 use crate::adapters::kubernetes::{ApiError, Expect, Regarding};
 use crate::messages::registry::CredentialsUsed;
 
@@ -118,19 +118,16 @@ async fn take_steps(ctx: &mut Context<RegistryStatusKind>) -> Result<Option<Dura
     Err(ReconcileError::Endless(MAX_STEPS))
 }
 
-/// Writes the version of the signing Secret to the status. Returns when to read it again.
+/// Checks the signing Secret, and writes its version to the status. Returns when to read it again.
 async fn follow_signing_secret(
     ctx: &Context<RegistryStatusKind>,
 ) -> Result<Option<Duration>, ReconcileError> {
     let Some(registry) = observe(ctx) else { return Ok(None) };
-    let version = match &registry.signing {
-        None => None,
-        Some(secret) => match access::read_secret(&ctx.app, &secret.name).await {
-            Ok(found) => found.metadata.resource_version,
-            Err(AccessError::Api(error)) => return Err(error.into()),
-            Err(_) => Some("absent".to_owned()),
-        },
+    let (version, fault) = match &registry.signing {
+        None => (None, None),
+        Some(secret) => signing::inspect(&ctx.app, &secret.name).await?,
     };
+    ctx.memory().core.signing_fault = fault;
     if version != registry.signing_secret_version {
         let status = |signing_secret_version| RegistryStatus { signing_secret_version, ..Default::default() };
         let (old, new) = (status(registry.signing_secret_version.clone()), status(version));

@@ -108,6 +108,8 @@ fn nothing_is_pushed_while_the_secret_is_missing_or_invalid() {
             assert!(
                 sim.server.objects("RenderTask").any(|task| task["status"]["cause"]["name"] == "signing")
             );
+            let (_, reason, message) = sim.condition("Registry", "fleet", "charts", "Ready").unwrap();
+            assert!(reason == "PushFailed" && message.contains(why), "{reason}: {message}");
         };
         set_keys(&sim, &["first"]).await;
         let trusted = assert_signed(&sim, 1, 1);
@@ -123,6 +125,7 @@ fn nothing_is_pushed_while_the_secret_is_missing_or_invalid() {
 
         set_keys(&sim, &["replacement"]).await;
         assert_ne!(assert_signed(&sim, 2, 1), trusted);
+        assert_eq!(sim.condition("Registry", "fleet", "charts", "Ready").unwrap().0, "True");
         sim.shut_down().await;
     });
 }

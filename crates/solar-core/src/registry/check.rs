@@ -199,6 +199,8 @@ impl Checked {
 pub struct Memory {
     /// Whether a check is running.
     pub running: bool,
+    /// Why the signing Secret could not be used when it was last read.
+    pub signing_fault: Option<String>,
     last: Option<Last>,
     failures: u32,
     /// The number of checks that pushes have caused since the result last changed.
@@ -319,6 +321,11 @@ pub fn next(
         let conditions = summary.updated(&stored, wanted, registry.meta.generation, wall)?;
         Some(RegistryStep::Write(conditions, cause.cloned()))
     };
+    if let Some((secret, fault)) = registry.signing.as_ref().zip(memory.signing_fault.as_ref()) {
+        let ready = Finding::NoPush(fault.clone()).condition(registry, &scope);
+        let cause = Cause::Secret { name: secret.name.clone(), registry: None };
+        return written(&ready, Some(&cause)).unwrap_or(RegistryStep::Wait(None));
+    }
     if let Some(ready) = without_a_check(cache, registry, &scope, interval) {
         return written(&ready, None).unwrap_or(RegistryStep::Wait(None));
     }

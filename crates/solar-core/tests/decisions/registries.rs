@@ -238,3 +238,22 @@ fn a_registry_that_is_being_deleted_keeps_its_conditions() {
     assert_eq!(play.step(0), RegistryStep::Wait(None));
     assert_eq!(play.ready(), "");
 }
+
+#[test]
+fn a_registry_is_not_ready_while_its_signing_secret_cannot_be_used() {
+    let mut signing = charts();
+    signing.spec.signing_secret_ref = serde_json::from_value(serde_json::json!({ "name": "keys" })).unwrap();
+    let mut play = Play::new(with_target(), signing);
+    play.check(0, &Finding::Works);
+    for (interval, fault, ready) in [
+        (Some(INTERVAL), Some("it does not exist"), "False PushFailed"),
+        (Some(INTERVAL), None, "True Ready"),
+        (None, Some("it does not exist"), "False PushFailed"),
+        (None, None, "True NotChecked"),
+    ] {
+        play.interval = interval;
+        play.memory.signing_fault = fault.map(str::to_owned);
+        play.step(1);
+        assert_eq!(play.ready(), ready, "{interval:?} {fault:?}");
+    }
+}
