@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use oci_embedded::{Behaviour, RegistryOperation};
+use oci_embedded::{Behaviour, Fault, RegistryOperation};
 use oci_registry::{Blob, Digest, Endpoint, MANIFEST_MEDIA_TYPE, Reference};
 use serde_json::{Value, json};
 
@@ -27,6 +27,13 @@ async fn change_values(sim: &Simulation, replicas: u32) {
     sim.patch("releases", "fleet", "web", json!({ "spec": { "values": { "replicaCount": replicas } } }))
         .await;
     pass(MINUTE).await;
+}
+
+/// Removes the record of signatures from the RenderArtifact, as a restore without status does.
+async fn forget_signatures(sim: &Simulation) {
+    let artifact = sim.server.objects("RenderArtifact").find(|it| it["spec"]["repository"] == BOOTSTRAPS);
+    let status = format!("{}/status", artifact.unwrap()["metadata"]["name"].as_str().unwrap());
+    sim.patch("renderartifacts", "fleet", &status, json!({ "status": { "signatures": null } })).await;
 }
 
 fn target(sim: &Simulation, name: &str) -> Value {
@@ -212,9 +219,7 @@ fn a_rotation_deletes_signatures_that_a_restored_artifact_does_not_know() {
     on_paused_time(|| async {
         let sim = ready().await;
         set_keys(&sim, &["first"]).await;
-        let artifact = sim.server.objects("RenderArtifact").find(|it| it["spec"]["repository"] == BOOTSTRAPS);
-        let status = format!("{}/status", artifact.unwrap()["metadata"]["name"].as_str().unwrap());
-        sim.patch("renderartifacts", "fleet", &status, json!({ "status": { "signatures": null } })).await;
+        forget_signatures(&sim).await;
         set_keys(&sim, &["second"]).await;
         assert_signed(&sim, 1, 1);
         sim.shut_down().await;
@@ -249,10 +254,17 @@ fn an_artifact_that_does_not_know_its_signatures_still_deletes_them() {
     on_paused_time(|| async {
         let sim = ready().await;
         set_keys(&sim, &["first"]).await;
-        let artifact = sim.server.objects("RenderArtifact").find(|it| it["spec"]["repository"] == BOOTSTRAPS);
-        let status = format!("{}/status", artifact.unwrap()["metadata"]["name"].as_str().unwrap());
-        sim.patch("renderartifacts", "fleet", &status, json!({ "status": { "signatures": null } })).await;
+        forget_signatures(&sim).await;
+        sim.store.set_faults(|it| {
+            let is_lookup =
+                it.operation == RegistryOperation::GetManifest && it.reference.starts_with("sha256-");
+            if is_lookup { Fault::status(503, "") } else { Fault::None }
+        });
         delete_target(&sim, "one").await;
+        pass(MINUTE).await;
+        assert!(chart(&sim, 1).is_some(), "the tag stays until its signatures are known");
+        sim.store.clear_faults();
+        pass(10 * MINUTE).await;
         until_all_gone(&sim).await;
         assert_eq!(sim.store.referrers(), []);
         sim.shut_down().await;

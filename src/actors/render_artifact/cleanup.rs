@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
 use object_actors::Context;
-use oci_registry::{Digest, Reference, UntagOutcome, UntagProgress, UntagRequest, delete_signatures, untag};
+use oci_registry::{
+    Digest, Reference, StoredSignatures, UntagError, UntagOutcome, UntagProgress, UntagRequest,
+    delete_signatures, untag,
+};
 use solar_api::conditions::oci_cleanup;
 use solar_api::{RenderArtifact, RenderArtifactStatus};
 use solar_core::condition::{self, Wanted};
@@ -120,14 +123,8 @@ async fn delete_tag(
     let mut signed = signing::from_status(&status.signatures);
     let is_bootstrap = layout::parse_bootstrap_tag(request.tag).is_some();
     // An artifact that was restored without its status does not know its signatures.
-    if signed.is_empty()
-        && is_bootstrap
-        && signing::is_on_for(app, artifact.registry.as_ref())
-        && let Ok(Some(chart)) =
-            app.registry.head(&endpoint, request.repository, &Reference::tag(request.tag)).await
-        && let Ok(listed) = app.registry.listed_signatures(&endpoint, request.repository, &chart).await
-    {
-        signed.extend(listed);
+    if signed.is_empty() && is_bootstrap && signing::is_on_for(app, artifact.registry.as_ref()) {
+        signed.extend(find_signatures(app, &request).await?);
     }
     let cleaned = if artifact.is_overwritten() {
         Cleaned::OnlySignatures
@@ -139,6 +136,21 @@ async fn delete_tag(
         delete_signatures(&app.registry, &endpoint, request.repository, &signatures, progress).await?;
     }
     Ok(cleaned)
+}
+
+/// Returns the signatures that the registry lists for the chart. Without a known digest, only the tag leads to them.
+async fn find_signatures(
+    app: &App,
+    request: &UntagRequest<'_>,
+) -> Result<Option<StoredSignatures>, UntagError> {
+    // The repository may never have been created.
+    let (registry, endpoint, repository) = (app.registry.for_push(), request.endpoint, request.repository);
+    let chart = match request.expected {
+        Some(digest) => Some(digest.clone()),
+        None => registry.head(endpoint, repository, &Reference::tag(request.tag)).await?,
+    };
+    let Some(chart) = chart else { return Ok(None) };
+    Ok(registry.listed_signatures(endpoint, repository, &chart).await?)
 }
 
 /// Records how an attempt has ended.
