@@ -227,6 +227,29 @@ fn a_rotation_deletes_signatures_that_a_restored_artifact_does_not_know() {
 }
 
 #[test]
+fn a_rotation_names_the_old_signatures_that_the_registry_refuses_to_delete() {
+    for (status, code) in [(403, "DENIED"), (405, "UNSUPPORTED")] {
+        on_paused_time(move || async move {
+            let sim = ready().await;
+            set_keys(&sim, &["first"]).await;
+            let (_, old, _) = sim.store.referrers().remove(0);
+            sim.store.set_faults(move |it| {
+                if it.operation == RegistryOperation::DeleteDigest {
+                    Fault::status(status, code)
+                } else {
+                    Fault::None
+                }
+            });
+            set_keys(&sim, &["second"]).await;
+            assert!(is_ready(&sim, "one"), "{}", sim.describe());
+            let notes = notes(&sim, "OCICleanupFailed");
+            assert!(notes.len() == 1 && notes[0].contains(old.as_str()), "{notes:?}");
+            sim.shut_down().await;
+        });
+    }
+}
+
+#[test]
 fn an_event_names_the_releases_whose_charts_have_no_digest() {
     for (tag, warnings) in [("1.0.0".to_owned(), 1), (format!("@{}", Digest::of(b"chart")), 0)] {
         on_paused_time(move || async move {

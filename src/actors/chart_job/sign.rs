@@ -5,8 +5,11 @@
 //! the job or the process ends.
 
 use oci_registry::{
-    Artifact, Endpoint, MANIFEST_MEDIA_TYPE, Signatures, StoredSignatures, UntagProgress, delete_signatures,
+    Artifact, Digest, Endpoint, MANIFEST_MEDIA_TYPE, OciError, Reference, Signatures, StoredSignatures,
+    UntagProgress, delete_signatures,
 };
+use solar_core::condition;
+use solar_core::event::NewEvent;
 use solar_core::render_artifact::Written;
 use solar_core::render_task::JobOutcome;
 use solar_render::TargetKeys;
@@ -15,6 +18,7 @@ use tokio::sync::oneshot;
 use super::push::{BUSY, Push};
 use crate::actors::error::JobEnd;
 use crate::actors::signing;
+use crate::adapters::kubernetes::Regarding;
 use crate::messages::render_artifact::ArtifactMessage;
 
 impl Push {
@@ -61,7 +65,8 @@ impl Push {
         Ok(signing::from_status(&answer.await.map_err(denied)?))
     }
 
-    /// Deletes the parts of `outdated` that are not `wanted`.
+    /// Deletes the parts of `outdated` that are not `wanted`. A refusal only causes a warning, because the chart has its
+    /// new signatures, and another attempt would be refused too.
     async fn delete(
         &self,
         endpoint: &Endpoint,
@@ -70,20 +75,57 @@ impl Push {
     ) -> Result<(), JobEnd> {
         let (registry, repository) = (&self.job.app.registry, &*self.task.coordinates.repository);
         if outdated.subject == wanted.subject {
+            let (mut left, mut refusal) = (Vec::new(), None);
             for digest in outdated.manifests.iter().filter(|digest| !wanted.manifests.contains(digest)) {
-                self.write(registry.discard(endpoint, repository, digest)).await?;
+                if let Some(cause) = self.write(self.discard(endpoint, digest)).await? {
+                    left.push(digest.clone());
+                    refusal = Some(cause);
+                }
+            }
+            if let Some(cause) = refusal {
+                self.warn_of_leftovers(&left, &cause);
             }
             return Ok(());
         }
         // An earlier task has signed other content for this tag.
         self.mark(Written::Unanswered(self.job.app.clock.now()));
         let mut progress = UntagProgress::default();
-        match delete_signatures(registry, endpoint, repository, outdated, &mut progress).await {
-            Err(error) if !error.is_definite_refusal() => {
+        if let Err(error) = delete_signatures(registry, endpoint, repository, outdated, &mut progress).await {
+            if !error.is_definite_refusal() {
                 let message = format!("the signatures of an earlier chart were not deleted: {error}");
-                Err(JobEnd::External { message, retry_after: None })
+                return Err(JobEnd::External { message, retry_after: None });
             }
-            _ => Ok(()),
+            self.warn_of_leftovers(&outdated.manifests, &error.to_string());
+        }
+        Ok(())
+    }
+
+    /// Deletes a manifest without a tag. Returns the cause if the registry refuses.
+    async fn discard(&self, endpoint: &Endpoint, digest: &Digest) -> Result<Option<String>, OciError> {
+        let (repository, reference) = (&*self.task.coordinates.repository, Reference::Digest(digest.clone()));
+        match self.job.app.registry.delete(endpoint, repository, &reference).await {
+            Ok(answer) if answer.accepted() || answer.status == 404 => Ok(None),
+            Ok(answer) => Ok(Some(format!("the registry answered {}", answer.status))),
+            Err(error) if error.is_unauthorized() => Ok(Some(error.to_string())),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Names the `manifests` of old signatures that stay in the registry, in the log and in an event of the RenderArtifact.
+    fn warn_of_leftovers(&self, manifests: &[Digest], cause: &str) {
+        let (app, name) = (&self.job.app, self.task.artifact());
+        let manifests: Vec<&str> = manifests.iter().map(Digest::as_str).collect();
+        let note = format!(
+            "old signatures of {} were not deleted: {cause}. Flux only tries three signatures of a chart, so delete \
+             these manifests yourself: {}",
+            self.task.coordinates.chart_url(),
+            manifests.join(", ")
+        );
+        tracing::warn!(artifact = %name, note, "old signatures stay in the registry");
+        if let Some(artifact) = app.cache.read().render_artifacts.get(name) {
+            let note = condition::fit_text(&note, condition::MAX_NOTE);
+            let event = NewEvent { warning: true, reason: "OCICleanupFailed", note };
+            app.events.emit(Regarding::new("RenderArtifact", &artifact.meta), event);
         }
     }
 }
