@@ -50,54 +50,56 @@ async fn tags(
     has_deletions: bool,
 ) -> Result<Done, Skip> {
     let source = Repository::open(app, &scope.registry, repository).await?;
-    let worth_reading =
-        |tags| Done::Listed(discovery::worth_reading(&app.cache.read(), scope, repository, tags), None);
-    if let Some((component, spec)) = scope.helm_repository() {
+    let tags = if let Some((component, spec)) = scope.helm_repository() {
         let chart = HelmChart { source: &source, component, spec };
-        let tags = chart.tags().await?;
-        // Earlier revisions may still use these, and each version reports its own lost copy.
-        let earlier =
-            discovery::versions_at(&app.cache.read(), scope, repository, |it| scope.passes_over(it));
-        for (version, existing) in &earlier {
-            if let Err(skip) = chart.read(version, Some(existing)).await {
-                tracing::debug!(
-                    version,
-                    cause = skip.message,
-                    "the copy of an earlier version is not confirmed"
-                );
+        chart.tags().await?
+    } else {
+        let list = source.within_budget("tags", |source| async move {
+            source.client.tags(&source.endpoint, repository).await.map_err(|error| source.unlisted(&error))
+        });
+        let tags = list.await?;
+        if has_deletions {
+            let deleted = discovery::deleted(&app.cache.read(), scope, repository, &tags);
+            for version in deleted {
+                objects::request_check(app, &version).await?;
             }
         }
-        return Ok(worth_reading(tags));
-    }
-    let list = source.within_budget("tags", |source| async move {
-        source.client.tags(&source.endpoint, repository).await.map_err(|error| source.unlisted(&error))
-    });
-    let tags = list.await?;
-    if has_deletions {
-        let deleted = discovery::deleted(&app.cache.read(), scope, repository, &tags);
-        for version in deleted {
-            objects::request_check(app, &version).await?;
-        }
-    }
-    look_after_earlier(scope, &source, named).await;
-    Ok(worth_reading(tags))
+        tags
+    };
+    let unconfirmed = look_after_earlier(scope, &source, named).await;
+    Ok(Done::Listed(discovery::worth_reading(&app.cache.read(), scope, repository, tags), unconfirmed))
 }
 
 /// Looks for the copies of the versions that have left the range, or of the `named` ones. Releases may still use them.
-async fn look_after_earlier(scope: &Scope, source: &Repository<'_>, named: Option<&BTreeSet<String>>) {
+/// Returns the first failure.
+async fn look_after_earlier(
+    scope: &Scope,
+    source: &Repository<'_>,
+    named: Option<&BTreeSet<String>>,
+) -> Option<Skip> {
     let named: Option<BTreeSet<_>> = named.map(|tags| tags.iter().map(|tag| scope.version(tag)).collect());
     let wanted = |it: &String| named.as_ref().is_none_or(|named| named.contains(it)) && scope.passes_over(it);
     let versions = discovery::versions_at(&source.app.cache.read(), scope, source.name, wanted);
-    for version in versions.values() {
-        let Some(copy) = &version.copy else { continue };
-        // The version reports a copy that cannot be restored.
-        if copies::look_after(source, version, copy)
-            .await
-            .is_err_and(|skip| skip.reason == SkipReason::Unreachable)
-        {
-            return;
+    let (mut first, mut unreachable) = (None, BTreeSet::<Option<&str>>::new());
+    for (name, version) in &versions {
+        let host = version.descriptor.registry.as_ref().map(|it| &*it.host);
+        let Some(copy) = version.copy.as_ref().filter(|_| !unreachable.contains(&host)) else { continue };
+        let looked = if let Some((component, spec)) = scope.helm_repository() {
+            let chart = HelmChart { source, component, spec };
+            chart.read(name, Some(version.as_ref())).await.map(drop)
+        } else {
+            copies::look_after(source, version, copy).await
+        };
+        let Err(skip) = looked else { continue };
+        if skip.reason == SkipReason::Unreachable {
+            unreachable.insert(host);
+        }
+        if first.is_none() {
+            let message = format!("The copy of version {name} is not confirmed: {}", skip.message);
+            first = Some(Skip::new(skip.reason, message));
         }
     }
+    first
 }
 
 /// Reads the tags of one repository.

@@ -112,6 +112,16 @@ fn a_lost_copy_is_pushed_again_and_its_version_says_so_meanwhile() {
         user.client.delete(&user.endpoint, repository, &copy).await.unwrap();
         scan(&sim, json!({ "discovery": { "semver": ">=2" } })).await;
         assert!(sim.store.manifest(repository, &copy).is_some(), "a version outside the range may be in use");
+
+        let said = || sim.condition("Registry", "fleet", "charts", "Discovered").unwrap().2;
+        sim.store.set_faults(move |it| {
+            if it.repository == repository { Fault::status(403, "DENIED") } else { Fault::None }
+        });
+        next_scan().await;
+        assert!(said().contains("The copy of version 1.0.0 is not confirmed"), "{}", said());
+        sim.store.clear_faults();
+        next_scan().await;
+        assert!(!said().contains("not confirmed"), "{}", said());
     });
 }
 

@@ -108,7 +108,8 @@ pub enum Job {
 /// The result of a [`Job`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Done {
-    /// The names of repositories or tags, and why some are missing.
+    /// The names of repositories, and why some are missing. Or the tags of a repository, and why the copy of a version
+    /// outside the range is not confirmed.
     Listed(Vec<String>, Option<Skip>),
     /// The outcome for each tag, in order.
     Read(Vec<Outcome>),
@@ -193,6 +194,8 @@ pub struct Scan {
     pub(super) repositories: BTreeMap<String, Repository>,
     /// The tags that are not read, by repository.
     pub(super) passed: BTreeMap<String, Passed>,
+    /// Why the copy of a version outside the range is not confirmed, by repository.
+    pub(super) unconfirmed: BTreeMap<String, String>,
     /// Why the last full scan is incomplete.
     pub(super) failure: Option<String>,
     pub(super) is_cut: bool,
@@ -319,6 +322,7 @@ impl Scan {
         self.is_cut |= names.len() > MAX_VERSIONS;
         self.repositories.retain(|name, _| !is_complete || names.contains(name));
         self.passed.retain(|name, _| !is_complete || names.contains(name));
+        self.unconfirmed.retain(|name, _| !is_complete || names.contains(name));
         self.tags = self.repositories.values().map(|it| it.tags.len()).sum();
         let job = |repository: String| {
             // The job that has failed may have been for a deletion.
@@ -347,7 +351,13 @@ impl Scan {
                     skip.message
                 ));
             }
-            (Job::Tags { repository, named, .. }, Done::Listed(tags, _)) => {
+            (Job::Tags { repository, named, .. }, Done::Listed(tags, unconfirmed)) => {
+                if let Some(skip) = unconfirmed {
+                    self.unconfirmed.insert(repository.clone(), skip.message);
+                } else if named.is_none() {
+                    // The job for a webhook only looks for the copies of the named versions.
+                    self.unconfirmed.remove(&repository);
+                }
                 self.queue_tags(scope, repository, tags, named);
             }
             (Job::Tags { repository, .. }, Done::Failed(skip)) => {
@@ -368,7 +378,7 @@ impl Scan {
     /// Pauses for as long as the registry asks, and gives up the scan if it stays unreachable.
     fn count_outage(&mut self, job: &Job, done: &Done, now: Moment) {
         let skips: Vec<_> = match done {
-            Done::Listed(_, skip) => vec![skip.as_ref()],
+            Done::Listed(_, skip) => vec![skip.as_ref().filter(|_| *job == Job::Catalog)],
             Done::Read(outcomes) => outcomes.iter().map(Outcome::skip).collect(),
             Done::Failed(skip) => vec![Some(skip)],
         };

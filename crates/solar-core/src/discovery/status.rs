@@ -139,12 +139,15 @@ fn verdict(scope: &Scope, scan: &Scan, result: &DiscoveryStatus) -> Wanted {
         result.skipped_versions.first().map(|it| format!(". {} {}: {}", it.repository, it.tag, it.message));
     let first = first
         .or_else(|| is_empty.then(|| ". No component matches spec.hostname and spec.discovery".to_owned()));
+    let unconfirmed =
+        scan.unconfirmed.iter().next().map(|(repository, why)| format!(". {repository}: {why}"));
     let message = format!(
-        "Versions: {} found, {} skipped{}{}{passed}",
+        "Versions: {} found, {} skipped{}{}{}{passed}",
         result.versions,
         result.skipped,
         if is_off { ". The webhook is off without spec.webhookSecretRef" } else { "" },
-        first.unwrap_or_default()
+        first.unwrap_or_default(),
+        unconfirmed.unwrap_or_default()
     );
     Wanted::yes(TYPE, SCANNED, message)
 }
