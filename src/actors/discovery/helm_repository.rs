@@ -31,6 +31,14 @@ pub(super) struct Index {
     entries: Vec<IndexEntry>,
 }
 
+/// A downloaded version.
+struct Fetched {
+    artifact: Artifact,
+    metadata: ChartMetadata,
+    /// The host of its archive, unless that is an OCI registry or has the index.
+    other_host: Option<String>,
+}
+
 /// The chart of one Component.
 pub(super) struct HelmChart<'a> {
     pub source: &'a Repository<'a>,
@@ -82,7 +90,7 @@ impl HelmChart<'_> {
                 discovery::copy_target(&app.cache.read(), source.registry, self.spec).map_err(unavailable)?;
             let to = &self.destination(registry);
             let create = source.within_budget(version, |source| async move {
-                let (artifact, metadata) = self.fetch(&source, version).await?;
+                let Fetched { artifact, metadata, other_host } = self.fetch(&source, version).await?;
                 let target = self.push(to, &artifact).await?;
                 let found = Found::of_chart(
                     &self.component.name,
@@ -91,6 +99,8 @@ impl HelmChart<'_> {
                     artifact.digest(),
                     metadata,
                 );
+                let annotation = other_host.map(|host| (discovery::ARCHIVE_HOST_ANNOTATION, host));
+                let found = Found { annotation, ..found };
                 objects::create_version(app, self.component, version, artifact.digest(), found).await
             });
             return create.await.map(|()| Outcome::Known);
@@ -145,7 +155,7 @@ impl HelmChart<'_> {
         copy: &ChartCopy,
         to: &Destination,
     ) -> Result<(), Skip> {
-        let (artifact, _) = self.fetch(source, version).await?;
+        let artifact = self.fetch(source, version).await?.artifact;
         if *artifact.digest() != copy.digest {
             return Err(unavailable("the repository has other content for this version now"));
         }
@@ -153,7 +163,7 @@ impl HelmChart<'_> {
     }
 
     /// Downloads the archive of `version`, and checks it against the index.
-    async fn fetch(&self, source: &Repository<'_>, version: &str) -> Result<(Artifact, ChartMetadata), Skip> {
+    async fn fetch(&self, source: &Repository<'_>, version: &str) -> Result<Fetched, Skip> {
         let index = self.last_index();
         let listed = index
             .as_ref()
@@ -209,7 +219,8 @@ impl HelmChart<'_> {
         let PackagedChart { metadata, config, tgz } = source
             .compute(InvalidChart, move |allowance| PackagedChart::of_blob_within(&archive, allowance))
             .await?;
-        Ok((Artifact::chart(config, tgz, &BTreeMap::new()), metadata))
+        let other_host = (!is_oci && *host != *source.registry.hostname.host).then_some(host);
+        Ok(Fetched { artifact: Artifact::chart(config, tgz, &BTreeMap::new()), metadata, other_host })
     }
 
     /// Pushes a copy. A RenderArtifact deletes it when the Release no longer needs it.

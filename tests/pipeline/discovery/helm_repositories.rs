@@ -164,6 +164,8 @@ fn the_highest_version_is_checked_copied_restored_and_deleted_when_nothing_needs
         web.publish("1.1.0", "https://files.example/");
         pass(SCAN).await;
         assert_eq!(version(), "1.1.0");
+        let ready = sim.condition("Registry", "fleet", "files", "Ready").unwrap().2;
+        assert!(ready.contains("Helm repository"), "{ready}");
         assert!(web.log.lock().unwrap().iter().all(|it| !(it.0.contains("files.example") && it.2)));
 
         for minor in 2..8 {

@@ -6,7 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use crate::actor::ActorKind;
-use crate::discovery::Origin;
+use crate::discovery::{ARCHIVE_HOST_ANNOTATION, Origin};
 use crate::hash::PayloadHash;
 use crate::hostname::{self, Hostname};
 use crate::identity;
@@ -43,6 +43,8 @@ pub struct CachedComponentVersion {
     pub descriptor: DescriptorLocation,
     /// Its chart, if that is a copy that discovery has made.
     pub copy: Option<Box<ChartCopy>>,
+    /// The host that its archive was downloaded from, unless that is the host of its Helm repository.
+    pub archive_host: Option<Box<str>>,
     /// Value of the availability recheck annotation.
     pub recheck: Option<Box<str>>,
     /// Who has written it.
@@ -132,6 +134,7 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             repositories,
             entrypoint: spec.entrypoint.clone(),
             descriptor: DescriptorLocation::from(spec),
+            archive_host: annotation(&version.metadata, ARCHIVE_HOST_ANNOTATION),
             recheck: annotation(&version.metadata, api::names::AVAILABILITY_RECHECK_ANNOTATION),
             origin,
             copy: copy.map(Box::new),

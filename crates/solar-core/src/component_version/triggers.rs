@@ -7,6 +7,7 @@ use crate::component::package::{self, PACKAGE_CHARTS};
 use crate::component_version::{COMPONENT_VERSION, CachedComponentVersion};
 use crate::discovery::Origin;
 use crate::protection::{COMPONENT_VERSION_PROTECTION, Protected};
+use crate::registry::REGISTRY;
 use crate::release::RELEASE;
 use crate::release::triggers::targets_of_release;
 use crate::render_artifact::RENDER_ARTIFACT;
@@ -36,6 +37,11 @@ impl Triggers for CachedComponentVersion {
         for version in old.iter().chain(&new) {
             crate::release::shorthand::wake(cache, &version.component, to);
             version.copy_artifact().iter().for_each(|artifact| add(to, RENDER_ARTIFACT, artifact));
+            if let Some(host) = &version.archive_host {
+                for registry in cache.registries.by(&IndexKey::host(&name.namespace, host)) {
+                    add(to, REGISTRY, &registry.meta.name);
+                }
+            }
         }
         for release in cache.releases.by(&IndexKey::ComponentVersion(name)) {
             add(to, RELEASE, &release.meta.name);

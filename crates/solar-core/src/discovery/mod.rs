@@ -40,6 +40,8 @@ use crate::actor::ActorKind;
 
 /// The beginning of the tags of charts that were local blobs. Their digest follows. They are never deleted.
 pub const COPY_TAG_PREFIX: &str = "content-";
+/// The annotation of a version from a Helm repository whose archive came from another host. It names that host.
+pub const ARCHIVE_HOST_ANNOTATION: &str = "solar.opendefense.cloud/archive-host";
 /// The actors that discover the OCM components of a Registry.
 pub const REGISTRY_DISCOVERY: ActorKind = ActorKind("RegistryDiscovery");
 /// The actors that discover the chart versions of a Component.

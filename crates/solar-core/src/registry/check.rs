@@ -371,9 +371,8 @@ fn without_a_check(
         return Some(Wanted::no(summary::READY, registry_resolved::INVALID_HOSTNAME, message));
     }
     let unchecked = |message| Some(Wanted::yes(summary::READY, reason::NOT_CHECKED, message));
-    let on_host = IndexKey::host(&registry.meta.name.namespace, &registry.hostname.host);
     match scope {
-        Scope::Login if cache.components.by(&on_host).any(|it| it.helm_repository.is_some()) => {
+        Scope::Login if has_helm_repository(cache, registry) => {
             unchecked("The host has a Helm repository, whose lookups check the login")
         }
         // Only target clusters use this Registry. The controller may not even be able to reach it.
@@ -388,4 +387,14 @@ fn without_a_check(
         _ if interval.is_none() => unchecked("The checks are turned off with --registry-check-interval"),
         _ => None,
     }
+}
+
+/// Returns whether the host of `registry` has the index or the archives of a Helm repository. It need not be an OCI registry.
+fn has_helm_repository(cache: &Cache, registry: &CachedRegistry) -> bool {
+    let (namespace, host) = (&registry.meta.name.namespace, &*registry.hostname.host);
+    // Only the Components with a Helm repository have this key.
+    cache.components.by(&IndexKey::Namespace(namespace.clone())).any(|component| {
+        let mut versions = cache.component_versions.by(&IndexKey::Component(component.meta.name.clone()));
+        *component.registry.host == *host || versions.any(|it| it.archive_host.as_deref() == Some(host))
+    })
 }
