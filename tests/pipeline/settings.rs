@@ -222,6 +222,8 @@ fn a_policy_that_no_chart_has_yet_counts_even_if_the_release_is_deleted() {
         for wrong in [version(&sim).to_string(), format!("{}-00000000", version(&sim))] {
             confirm(&sim, &wrong).await;
             assert_eq!(chart(&sim), "web:HandOver", "{wrong}");
+            let waits = said(&sim, "Removing");
+            assert!(waits.contains("has a wrong value") && waits.ends_with(value), "{waits}");
         }
         confirm(&sim, value).await;
         assert_eq!(chart(&sim), "");

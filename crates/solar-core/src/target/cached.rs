@@ -46,6 +46,8 @@ pub struct CachedTarget {
     pub stated_identities: Box<[(Box<str>, Box<str>)]>,
     /// The bootstrap version that a person has seen on the cluster.
     pub confirmed_version: Option<i64>,
+    /// Whether the annotation that confirms a bootstrap version has a value that confirms none.
+    pub has_wrong_confirmation: bool,
     /// The keys of the annotations of `confirm-removal`, with their content if it can be read.
     pub confirmations: Box<[(Box<str>, Option<Confirmation>)]>,
     /// The Releases in `status.held`, by name.
@@ -100,6 +102,8 @@ fn confirmed_version(uid: &str, value: &str) -> Option<i64> {
 impl From<&api::Target> for CachedTarget {
     fn from(target: &api::Target) -> Self {
         let meta = Meta::of(&target.metadata);
+        let confirmed = annotation(&target.metadata, api::names::CONFIRM_REMOVAL_ANNOTATION)
+            .map(|value| confirmed_version(&meta.uid, value.trim()));
         let stated = target.metadata.annotations.iter().flatten().filter_map(|(key, value)| {
             Some((key.strip_prefix(api::names::IDENTITY_ANNOTATION_PREFIX)?.into(), value.trim().into()))
         });
@@ -124,8 +128,8 @@ impl From<&api::Target> for CachedTarget {
                 .collect(),
             report_interval: target_report::interval(target.spec.report_interval.as_deref()),
             stated_identities: stated.collect(),
-            confirmed_version: annotation(&target.metadata, api::names::CONFIRM_REMOVAL_ANNOTATION)
-                .and_then(|value| confirmed_version(&meta.uid, value.trim())),
+            confirmed_version: confirmed.flatten(),
+            has_wrong_confirmation: confirmed.is_some_and(|version| version.is_none()),
             labels: target.metadata.labels.clone().unwrap_or_default(),
             registry: ObjectName::referred(&target.spec.render_registry_ref, &meta.name.namespace),
             userdata: PayloadHash::of_object(target.spec.userdata.as_ref()),

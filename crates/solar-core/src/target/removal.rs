@@ -243,7 +243,7 @@ impl Removals {
             .iter()
             .map(|(name, dependents)| format!("{name} is removed after {dependents}"));
         let order = format!("The unbound release {}", waits.collect::<Vec<_>>().join("; "));
-        Some(match (self.handovers.is_empty(), self.has_report) {
+        let (reason, message) = match (self.handovers.is_empty(), self.has_report) {
             (true, _) if self.dependencies.is_empty() => return None,
             (true, false) => (AWAITING_DEPENDENTS, order),
             (true, true) => {
@@ -257,7 +257,14 @@ impl Removals {
                 AWAITING_CONFIRMATION,
                 format!("{kept}. The Target has no report, so check that, and run: {confirm}"),
             ),
-        })
+        };
+        if view.target.has_wrong_confirmation {
+            let wrong = format!(
+                "The annotation {CONFIRM_REMOVAL_ANNOTATION} has a wrong value, and confirms nothing"
+            );
+            return Some((reason, format!("{wrong}. {message}")));
+        }
+        Some((reason, message))
     }
 
     /// Sets the condition `Removing`, or removes it. A wait for `confirm-removal` comes before a wait for the cluster.

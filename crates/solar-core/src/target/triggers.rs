@@ -38,6 +38,7 @@ impl Triggers for CachedTarget {
             || old.map(|t| &t.labels) != new.map(|t| &t.labels)
             || old.map(|t| &t.stated_identities) != new.map(|t| &t.stated_identities)
             || old.map(|t| t.confirmed_version) != new.map(|t| t.confirmed_version)
+            || old.map(|t| t.has_wrong_confirmation) != new.map(|t| t.has_wrong_confirmation)
             || old.map(|t| &t.confirmations) != new.map(|t| &t.confirmations)
             || old.map(annotated) != new.map(annotated)
         {
