@@ -55,8 +55,8 @@ fn decide(facts: &Facts<'_>) -> Option<Wanted> {
         (lookup, _) if facts.is_gone || matches!(lookup, Lookup::NoMatch { .. }) => (
             VERSION_GONE,
             format!(
-                "The repository no longer lists version {chosen}. Clusters keep it until a higher one appears: to go \
-                 back, exclude it from spec.chart.version"
+                "The repository no longer lists version {chosen}. Clusters keep it until a higher one appears, but may \
+                 fail to pull it: push it again, or exclude it from spec.chart.version"
             ),
         ),
         (_, Some((highest, true))) => (
