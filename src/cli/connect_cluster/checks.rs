@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
-use solar_api::{Registry, Target};
+use solar_api::{Registry, Target, TargetReportSpec};
 use solar_core::layout;
 use solar_core::object::ObjectName;
 
@@ -45,21 +45,44 @@ pub(super) fn may_follow(
     let is_chart_of = |name: &ObjectName| layout::chart_path(current) == layout::bootstrap_repository(name);
     // A missing Target cannot have moved to another Registry: those charts are from another management cluster.
     let is_own = target.is_some_and(|target| {
-        is_chart_of(name) || target.spec.former_names.iter().any(|it| is_chart_of(&name.sibling(it.as_str())))
+        current == url
+            || is_chart_of(name)
+            || target.spec.former_names.iter().any(|it| is_chart_of(&name.sibling(it.as_str())))
     });
-    if target.is_none() && current == url {
+    if is_own {
+        return Ok(());
+    }
+    if current == url {
         return Err(format!(
             "the cluster follows Target {name}, which does not exist. A new one without its labels or bindings would \
              uninstall workloads: create the Target as it was, and run this again"
         ));
     }
-    if is_own || current == url {
-        return Ok(());
-    }
     Err(format!(
         "the cluster follows another Target: it pulls {current}. Connecting it would uninstall its workloads. \
          Check --cluster-context, or create Target {name} with the other one in spec.formerNames"
     ))
+}
+
+/// Decides whether a cluster that follows no Target may join the Target `name`, whose last report is `report`.
+///
+/// Fails if another cluster follows the Target and `still_reports`. Returns a warning if that cluster is silent, because it
+/// may have been replaced.
+pub(super) fn may_join(
+    name: &ObjectName,
+    report: &TargetReportSpec,
+    still_reports: bool,
+) -> Result<Option<String>, String> {
+    let (Some(time), Some(_)) = (&report.observed_at, &report.bootstrap_url) else { return Ok(None) };
+    let other = format!("another cluster has reported for Target {name} at {}", time.0);
+    if still_reports {
+        return Err(format!(
+            "{other}, and this one would install the same workloads. Check --cluster-context. If the other cluster is \
+             gone, run `kubectl delete targetreport {} -n {}`, and then this command again",
+            name.name, name.namespace
+        ));
+    }
+    Ok(Some(format!("{other}. Unless it is gone, both clusters will run the Target's workloads")))
 }
 
 /// Returns the name on the cluster for the pull Secret `name`, whose Docker configuration is `config`.
@@ -124,6 +147,25 @@ mod tests {
             let name = ObjectName::new("fleet", "a");
             let found = may_follow(&name, exists.then_some(&target), &url("here", "a"), &current);
             assert_eq!(found.is_ok(), is_allowed, "{exists} {current}");
+        }
+    }
+
+    #[test]
+    fn an_empty_cluster_cannot_join_a_target_whose_cluster_still_reports() {
+        let (time, url) = ("2026-01-01T00:00:00Z", "oci://here/fleet/bootstrap-a");
+        for (report, still_reports, expected) in [
+            (json!({}), false, "joins"),
+            (json!({ "observedAt": time }), true, "joins"),
+            (json!({ "observedAt": time, "bootstrapURL": url }), false, "warns"),
+            (json!({ "observedAt": time, "bootstrapURL": url }), true, "fails"),
+        ] {
+            let spec: TargetReportSpec = serde_json::from_value(report.clone()).unwrap();
+            let found = match may_join(&ObjectName::new("fleet", "a"), &spec, still_reports) {
+                Ok(None) => "joins",
+                Ok(Some(_)) => "warns",
+                Err(_) => "fails",
+            };
+            assert_eq!(found, expected, "{report} {still_reports}");
         }
     }
 

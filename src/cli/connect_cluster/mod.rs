@@ -173,6 +173,9 @@ impl Job<'_> {
             listed.map_err(|error| explain("Registries", &management.url, &error.into()))?.items;
         let stored = self.find::<Target>().await?;
         let target = self.wanted_target(stored.as_ref(), &registries)?;
+        if source.is_none() && release.is_none() && stored.is_some() {
+            self.check_other_cluster(&target).await?;
+        }
         let bootstrap_args = BootstrapArgs {
             target: args.target.clone(),
             flux_namespace: args.flux_namespace.clone(),
@@ -245,6 +248,17 @@ impl Job<'_> {
             is_signed,
             objects: copies.into_values().chain(objects).collect(),
         })
+    }
+
+    /// Checks whether `target` already has a cluster. The cluster to connect follows no Target.
+    async fn check_other_cluster(&self, target: &Target) -> Result<(), String> {
+        let Some(report) = self.find::<TargetReport>().await? else { return Ok(()) };
+        let still_reports =
+            standing(&CachedReport::from(&report), &CachedTarget::from(target), self.clock.wall()).is_ok();
+        if let Some(text) = checks::may_join(self.name, &report.spec, still_reports)? {
+            warning(&text);
+        }
+        Ok(())
     }
 
     fn wanted_target(&self, stored: Option<&Target>, registries: &[Registry]) -> Result<Target, String> {
