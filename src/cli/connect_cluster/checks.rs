@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde_json::Value;
 use solar_api::{Registry, Target, TargetReportSpec};
+use solar_core::host::split_repository;
 use solar_core::layout;
 use solar_core::object::ObjectName;
 
@@ -87,10 +88,7 @@ pub(super) fn may_join(
 
 /// Returns the name on the cluster for the pull Secret `name`, whose Docker configuration is `config`.
 pub(super) fn name_on_cluster(name: &str, config: &Value, registries: &[Registry]) -> Result<String, String> {
-    let host = |address: &str| {
-        let address = address.split_once("://").map_or(address, |(_, rest)| rest);
-        address.split('/').next().map(str::to_lowercase)
-    };
+    let host = |address: &str| split_repository(address).0;
     let logins = config["auths"].as_object().into_iter().flatten();
     let hosts: BTreeSet<_> = logins.map(|(address, _)| host(address)).collect();
     let named = registries.iter().filter_map(|it| Some((it, it.spec.target_pull_secret_name.as_deref()?)));
@@ -171,13 +169,20 @@ mod tests {
 
     #[test]
     fn a_pull_secret_gets_the_name_that_the_registry_of_its_host_expects() {
-        let registries = [("a.example/x", "a-pull"), ("b.example/x", "b-x"), ("b.example/y", "b-y")];
+        let registries = [
+            ("a.example/x", "a-pull"),
+            ("b.example/x", "b-x"),
+            ("b.example/y", "b-y"),
+            ("docker.io/x", "hub"),
+        ];
         let registries = registries.map(|(hostname, secret)| {
             let spec = json!({ "hostname": hostname, "targetPullSecretName": secret });
             Registry::new(secret, serde_json::from_value::<RegistrySpec>(spec).unwrap())
         });
         for (name, host, expected) in [
             ("login", "https://a.example/v1/", Some("a-pull")),
+            ("login", "a.example:443", Some("a-pull")),
+            ("login", "https://index.docker.io/v1/", Some("hub")),
             ("b-y", "b.example", Some("b-y")),
             ("login", "b.example", None),
             ("login", "c.example", None),
