@@ -13,7 +13,7 @@ use solar_core::pull_access::PullAccess;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::{CachedRegistryBinding, Targets};
-use solar_core::{condition, layout};
+use solar_core::{condition, host, layout};
 
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
 use crate::cli::agent::manifests::agent_manifests;
@@ -62,7 +62,14 @@ pub(super) fn interval(text: &str) -> Result<String, String> {
 /// address until the next chart is pushed.
 fn is_pushed(target: &Target, url: &str) -> bool {
     let pushed = target.status.as_ref().and_then(|status| Address::parse(status.chart_url.as_deref()?));
-    pushed.is_some_and(|pushed| format!("oci://{}/{}", pushed.host, pushed.repository) == url)
+    pushed.is_some_and(|pushed| {
+        (host::normalise(&pushed.host), pushed.repository) == host::split_repository(url)
+    })
+}
+
+/// Returns the address at which Flux finds `repository` of `registry`.
+fn flux_url(registry: &CachedRegistry, repository: &str) -> String {
+    format!("oci://{}/{repository}", host::for_flux(&registry.hostname.host, registry.plain_http))
 }
 
 /// Returns the hostnames for which the cluster needs each pull Secret.
@@ -276,7 +283,7 @@ pub(super) async fn objects(
     }
     let registry = CachedRegistry::from(&stored);
     let repository = registry.repository(&layout::bootstrap_repository(name));
-    let url = format!("oci://{}/{repository}", registry.hostname.host);
+    let url = flux_url(&registry, &repository);
     let (registry, source, bound, values) =
         match Mirror::read(connection, name, target, args.mirror.as_deref()).await? {
             None => {
@@ -355,4 +362,30 @@ async fn bound_registries(
         found.extend(registry.as_ref().map(CachedRegistry::from));
     }
     Ok(found)
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+    use solar_api::{TargetSpec, TargetStatus};
+
+    use super::*;
+
+    #[test]
+    fn a_host_without_a_dot_gets_a_port_so_that_flux_does_not_ask_docker_hub() {
+        for (hostname, plain_http, expected) in [
+            ("r.example", false, "oci://r.example/fleet/a"),
+            ("registry", false, "oci://registry:443/fleet/a"),
+            ("registry", true, "oci://registry:80/fleet/a"),
+            ("registry:5000", true, "oci://registry:5000/fleet/a"),
+        ] {
+            let spec = json!({ "hostname": hostname, "plainHTTP": plain_http });
+            let registry = Registry::new("charts", serde_json::from_value(spec).unwrap());
+            assert_eq!(flux_url(&CachedRegistry::from(&registry), "fleet/a"), expected);
+            let mut target = Target::new("a", TargetSpec::default());
+            let chart_url = Some(format!("oci://{hostname}/fleet/a:v0.0.1"));
+            target.status = Some(TargetStatus { chart_url, ..TargetStatus::default() });
+            assert!(is_pushed(&target, expected), "{expected}");
+        }
+    }
 }
