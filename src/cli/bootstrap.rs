@@ -281,6 +281,9 @@ pub(super) async fn objects(
     if stored.spec.signing_secret_ref.is_none() {
         trust::check_not_hidden(&connection.client, target).await?;
     }
+    if let Some(stale) = trust::stale_certificates(&connection.client, &stored, name, target).await {
+        crate::cli::warn(&solar_explain::escape::line(&format!("warning: {stale}")));
+    }
     let registry = CachedRegistry::from(&stored);
     let repository = registry.repository(&layout::bootstrap_repository(name));
     let url = flux_url(&registry, &repository);

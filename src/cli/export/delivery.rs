@@ -13,9 +13,9 @@ use solar_core::{condition, layout};
 
 use super::doubts::Doubts;
 use super::wanted::{Role, Wanted};
-use crate::cli::bootstrap;
 use crate::cli::connect::{Connection, explain};
 use crate::cli::mirror::Mirror;
+use crate::cli::{bootstrap, trust};
 
 /// The last bootstrap chart that was pushed for a Target.
 pub(super) struct Delivery {
@@ -68,6 +68,9 @@ impl Delivery {
         // A Registry that has just begun to sign is ahead of the status.
         let registry = ObjectName::referred(&target.spec.render_registry_ref, &name.namespace);
         let registry: Registry = bootstrap::get(connection, &registry).await?;
+        if let Some(stale) = trust::stale_certificates(&connection.client, &registry, name, &target).await {
+            doubts.raise(&stale);
+        }
         let mirror = Mirror::read(connection, name, &target, None).await?;
         let (repository, tag) =
             (format!("{}/{}", spec.base_url, spec.repository), format!("{}@{digest}", spec.tag));
