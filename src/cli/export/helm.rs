@@ -21,7 +21,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The newest and the oldest version of Kubernetes for which a chart is rendered if the site's is not known.
 const NEWEST_KUBERNETES: &str = "1.34.0";
-const OLDEST_KUBERNETES: &str = "1.31.0";
+pub(super) const OLDEST_KUBERNETES: &str = "1.31.0";
 
 /// The objects of a chart, with their hooks.
 pub(super) struct Rendered {
@@ -31,6 +31,8 @@ pub(super) struct Rendered {
     pub upgrade_failure: Option<String>,
     /// Those of an installation on an older cluster, if they differ and the site may have one.
     pub on_older_cluster: Vec<Value>,
+    /// Why those of the older cluster are missing.
+    pub older_failure: Option<String>,
 }
 
 /// How to run Helm.
@@ -79,15 +81,21 @@ impl Helm<'_> {
         let installed = with(&[]).await?;
         let upgraded = with(&["--is-upgrade"]).await;
         let older = match self.kube_version {
-            None => with(&["--kube-version", OLDEST_KUBERNETES]).await.ok(),
-            Some(_) => None,
+            None => with(&["--kube-version", OLDEST_KUBERNETES]).await.map(Some),
+            Some(_) => Ok(None),
         };
         let if_other = |output: Option<&Vec<u8>>| {
             output.filter(|it| **it != installed).map_or(Ok(Vec::new()), |it| parse(it))
         };
         let mut objects = parse(&installed)?;
         objects.extend(if_other(upgraded.as_ref().ok())?);
-        Ok(Rendered { objects, upgrade_failure: upgraded.err(), on_older_cluster: if_other(older.as_ref())? })
+        let on_older_cluster = if_other(older.as_ref().ok().and_then(Option::as_ref))?;
+        Ok(Rendered {
+            objects,
+            upgrade_failure: upgraded.err(),
+            on_older_cluster,
+            older_failure: older.err(),
+        })
     }
 
     async fn template(&self, folder: &Path, flags: &[&str], release_name: &str) -> Result<Vec<u8>, String> {

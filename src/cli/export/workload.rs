@@ -10,7 +10,7 @@ use solar_render::WorkloadContent;
 
 use super::delivery::Workload;
 use super::find::Search;
-use super::helm::{Installation, Rendered};
+use super::helm::{Installation, OLDEST_KUBERNETES, Rendered};
 use super::images::{self, Mentions, Need};
 use super::patches;
 use super::wanted::{Role, Wanted};
@@ -118,13 +118,19 @@ impl Search<'_> {
             values: content.values.iter().chain(&from_target).map(String::as_str).collect(),
             runs_tests: helm.test != Some(false),
         };
-        let Rendered { objects, upgrade_failure, on_older_cluster } = self.helm.render(&installation).await?;
+        let Rendered { objects, upgrade_failure, on_older_cluster, older_failure } =
+            self.helm.render(&installation).await?;
         let owner = workload.owner();
         if let Some(why) = upgrade_failure {
             self.ask_for_images(
                 workload,
                 &format!("cannot be rendered as an upgrade ({why}), so an upgrade"),
             );
+        }
+        if let Some(why) = older_failure {
+            self.doubts.raise(&format!(
+                "{owner} cannot be rendered for Kubernetes {OLDEST_KUBERNETES} ({why}): name the site's version with --kube-version"
+            ));
         }
         let images = |objects: Vec<Value>| {
             let patched =

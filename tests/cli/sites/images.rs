@@ -152,6 +152,11 @@ fn each_doubt_names_the_release_and_fails_a_strict_export() {
             json!({}),
             "--kube-version",
         ),
+        (
+            "{{ if ne .Capabilities.KubeVersion.Minor \"34\" }}{{ fail \"too old\" }}{{ end }}".to_owned(),
+            json!({}),
+            "cannot be rendered for Kubernetes 1.31.0",
+        ),
         (String::new(), secret, "has valuesFrom"),
     ];
     for (version, (template, release, says)) in (2..).zip(table) {
