@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use oci_registry::{Digest, signatures_tag};
+use solar_api::JsonObject;
 use solar_api::names::SKIP_IMAGES_ANNOTATION;
 use solar_core::host;
 use solar_explain::escape;
@@ -36,7 +37,7 @@ impl Search<'_> {
     pub async fn find_all(&self, delivery: &Delivery) -> Result<Found, String> {
         let (digest, package) = self.own_chart(&delivery.bootstrap).await?;
         let mut found = vec![(delivery.bootstrap.clone(), digest.clone())];
-        let from_target = solar_render::read_record(&package).unwrap_or_default().target_values;
+        let from_target = target_values(&delivery.bootstrap, &package)?;
         let needs =
             each(&delivery.workloads, async |it| self.needs(it, from_target.get(&it.unique_name)).await);
         let mut images = Vec::new();
@@ -148,6 +149,13 @@ impl Search<'_> {
     }
 }
 
+/// Returns the values that the workloads in a bootstrap chart take from the Target. These can name images.
+fn target_values(chart: &Wanted, package: &[u8]) -> Result<BTreeMap<String, JsonObject>, String> {
+    solar_render::read_record(package)
+        .map(|record| record.target_values)
+        .ok_or_else(|| format!("cannot read the values in {chart}: use `export` of the controller's version"))
+}
+
 /// Removes `skipped` from `images`. Fails if one is not among them, because a typo would export what should stay out.
 fn skip(mut images: Vec<(Wanted, Need)>, skipped: &[Wanted]) -> Result<Vec<(Wanted, Need)>, String> {
     let known: BTreeSet<_> = images.iter().map(|(image, _)| image.address.to_string()).collect();
@@ -173,4 +181,16 @@ fn distinct(mut images: Vec<(Wanted, Need)>) -> Vec<(Wanted, Need)> {
             .or_insert((image, need));
     }
     by_name.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_unreadable_bootstrap_chart_does_not_count_as_one_without_values() {
+        let chart = Wanted::chart(Role::BootstrapChart, "Target fleet/a", "r.example/a", "v0.0.1", false);
+        let error = target_values(&chart, b"no chart").unwrap_err();
+        assert!(error.contains("the bootstrap chart r.example/a:v0.0.1 of Target fleet/a"), "{error}");
+    }
 }
