@@ -23,8 +23,8 @@ pub(super) enum Login {
 
 /// Docker's configuration.
 pub(super) struct Logins {
-    /// Its path and its text.
-    config: Option<(PathBuf, String)>,
+    /// Its path and its text, or what to tell a user who needs credentials.
+    config: Result<(PathBuf, String), String>,
     /// Whether the user has named it. A fault in the default file must not stop a transfer that needs no credentials.
     is_named: bool,
     /// The answers of helpers, by host.
@@ -33,20 +33,17 @@ pub(super) struct Logins {
 
 impl Logins {
     pub fn read(named: Option<&Path>) -> Result<Self, String> {
-        let read = |path: &Path| match input::text(path) {
-            Ok(text) => Ok((path.to_owned(), text)),
-            Err(why) => Err(format!("cannot read {}: {why}", path.display())),
-        };
         let config = match named {
-            Some(path) => Some(read(path)?),
-            None => default_path().and_then(|path| read(&path).ok()),
+            Some(path) => Ok(read_config(path)?),
+            None => read_default(default_path()),
         };
         Ok(Self { config, is_named: named.is_some(), helped: Mutex::default() })
     }
 
     pub fn get(&self, host: &str, repository: &str) -> Result<Login, String> {
-        let Some((path, text)) = &self.config else {
-            return Ok(Login::Without("Pass credentials with --registry-config".to_owned()));
+        let (path, text) = match &self.config {
+            Ok(config) => config,
+            Err(advice) => return Ok(Login::Without(advice.clone())),
         };
         let path = path.display();
         let found = credential::of_docker_config(text, host, repository);
@@ -67,6 +64,18 @@ impl Logins {
             Err(_) => Ok(Login::Without(format!("{path} has no entry for {host}"))),
         }
     }
+}
+
+fn read_config(path: &Path) -> Result<(PathBuf, String), String> {
+    let text = input::text(path).map_err(|why| format!("cannot read {}: {why}", path.display()))?;
+    Ok((path.to_owned(), text))
+}
+
+/// Reads the file that the user has not named, and that may be missing.
+fn read_default(path: Option<PathBuf>) -> Result<(PathBuf, String), String> {
+    const ADVICE: &str = "Pass credentials with --registry-config";
+    let path = path.filter(|path| path.try_exists().unwrap_or(true)).ok_or(ADVICE)?;
+    read_config(&path).map_err(|why| format!("{ADVICE}, because this program {why}"))
 }
 
 fn default_path() -> Option<PathBuf> {
@@ -123,7 +132,7 @@ mod tests {
     use super::*;
 
     fn login(config: &str, is_named: bool) -> Result<Login, String> {
-        let config = Some(("c.json".into(), config.to_owned()));
+        let config = Ok(("c.json".into(), config.to_owned()));
         Logins { config, is_named, helped: Mutex::default() }.get("r.example", "a")
     }
 
@@ -161,5 +170,15 @@ mod tests {
             assert!(said.contains(says) && !said.contains("sesame"), "{said}");
         }
         assert!(matches!(login("{", false), Ok(Login::Without(why)) if why.contains("it is not JSON")));
+    }
+
+    #[test]
+    fn an_unreadable_default_file_is_named_and_a_missing_one_is_not() {
+        let folder = tempfile::tempdir().unwrap();
+        let file = folder.path().join("config.json");
+        assert_eq!(read_default(Some(file.clone())).unwrap_err(), "Pass credentials with --registry-config");
+        std::fs::write(&file, b"\xff").unwrap();
+        let advice = read_default(Some(file)).unwrap_err();
+        assert!(advice.contains("config.json: it is not Unicode text"), "{advice}");
     }
 }
