@@ -191,3 +191,21 @@ fn one_release_binds_by_labels_with_plain_names_and_leaves_nothing_behind() {
         assert_eq!(left, [1, 0, 1, 1]);
     });
 }
+
+#[test]
+fn a_new_release_whose_selector_matches_nothing_says_so_until_a_target_matches() {
+    on_paused_time(|| async {
+        let sim = fleet(&TARGETS).await;
+        let spec = json!({
+            "componentVersionRef": { "name": "web-1" }, "uniqueName": "shop", "targetNamespace": "sales",
+            "targetSelector": { "matchLabels": { "shop": "yes" } },
+        });
+        sim.server.install(object("Release", "fleet", "shop", spec)).unwrap();
+        pass(MOMENT).await;
+        let said = || sim.condition("Release", "fleet", "shop", "TargetsBound").unwrap().2;
+        assert!(said().starts_with("No Target is bound"), "{}", said());
+        label(&sim, "c-1", "shop", "yes").await;
+        pass(MOMENT).await;
+        assert_eq!(said(), "The selected Targets are bound");
+    });
+}

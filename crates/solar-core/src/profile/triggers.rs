@@ -22,7 +22,7 @@ impl Triggers for CachedProfile {
         protect(to, Protected::Release, old, new, |profile| Some(profile.release.clone()));
         let Some(profile) = new.or(old) else { return };
         if profile.is_generated() {
-            let seen = |it: &Self| (it.meta.generation, it.status.get().conditions);
+            let seen = |it: &Self| (it.meta.generation, it.status.get().conditions, has_counted(it));
             if old.map(seen) != new.map(seen) {
                 add(to, crate::release::RELEASE, &profile.release);
             }

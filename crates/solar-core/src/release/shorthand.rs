@@ -171,7 +171,13 @@ pub(super) fn targets_bound(cache: &Cache, release: &CachedRelease) -> Option<Wa
         [profile_ready::INVALID_SELECTOR, profile_ready::NO_TARGET_SELECTED, profile_ready::BINDING_REFUSED];
     Some(match ready {
         Some(ready) if ready.reason == profile_ready::BOUND => {
-            Wanted::yes(TYPE, profile_ready::BOUND, "The selected Targets are bound")
+            // It stays True, because a Release may be applied before its Targets exist.
+            let message = if stored.is_some_and(|it| it.status.get().matched_targets > 0) {
+                "The selected Targets are bound"
+            } else {
+                "No Target is bound yet. If that lasts, compare spec.targetSelector with the labels of the Targets"
+            };
+            Wanted::yes(TYPE, profile_ready::BOUND, message)
         }
         Some(ready) if let Some(reason) = problems.iter().find(|it| **it == ready.reason) => {
             Wanted::no(TYPE, reason, ready.message)
