@@ -72,7 +72,7 @@ impl Pod {
             ready: (false, now),
             is_node_down: false,
         };
-        pod.start(now);
+        pod.run(now, now);
         pod
     }
 
@@ -163,13 +163,9 @@ impl Pod {
         }
     }
 
-    fn start(&mut self, now: Timestamp) {
-        self.run(now, now);
-    }
-
     fn restart(&mut self, now: Timestamp) {
         self.restarts += 1;
-        self.start(now);
+        self.run(now, now);
     }
 
     /// Lets the container that started at `since` follow its program from `now` on.
