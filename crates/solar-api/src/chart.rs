@@ -12,7 +12,7 @@ use crate::shared::LocalReference;
 #[serde(rename_all = "camelCase")]
 pub struct ChartSource {
     /// `oci://HOST/PATH/NAME`, or `https://HOST/PATH` of a Helm repository. A Registry in this namespace must match it.
-    #[schemars(length(max = 1024), regex(pattern = r"^(oci|https?)://[^@?#\s]+$"))]
+    #[schemars(length(max = 1024), regex(pattern = crate::forms::CHART_URL))]
     pub url: String,
     /// Name of the chart in a Helm repository.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -68,7 +68,7 @@ pub struct WithdrawnVersion {
 #[serde(rename_all = "camelCase")]
 pub struct HelmRepository {
     /// Address of the repository, without `/index.yaml`.
-    #[schemars(length(max = 1024), regex(pattern = r"^https?://[^@?#\s]+$"))]
+    #[schemars(length(max = 1024), regex(pattern = crate::forms::REPOSITORY_URL))]
     pub url: String,
     /// Name of the chart.
     #[schemars(length(min = 1, max = 250))]

@@ -11,6 +11,7 @@ mod chart;
 mod component;
 mod component_version;
 mod discovery;
+mod forms;
 mod package_revision;
 mod package_revision_resources;
 mod profile;
@@ -44,6 +45,7 @@ pub use component_version::{
     ResourceAccess,
 };
 pub use discovery::{DiscoveryFilter, DiscoveryStatus, SkippedVersion};
+pub use forms::malformed_text;
 pub use package_revision::{
     GitLock, GitPackage, Lifecycle, PackageCondition, PackageInit, PackageLocator, PackageMetadata,
     PackageRevision, PackageRevisionSpec, PackageRevisionStatus, PackageSource, PackageUpgrade,
@@ -100,7 +102,15 @@ pub const VERSION: &str = "v1alpha1";
 ///
 /// The folder `crds/` of the repository contains the same documents as YAML.
 pub fn crds() -> Vec<CustomResourceDefinition> {
-    let mut crds = vec![
+    let mut crds = derived_crds();
+    crds.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
+    crds.iter_mut().for_each(complete);
+    crds
+}
+
+/// Returns the CRDs as the derive macro writes them.
+fn derived_crds() -> Vec<CustomResourceDefinition> {
+    vec![
         Component::crd(),
         ComponentVersion::crd(),
         Profile::crd(),
@@ -116,10 +126,7 @@ pub fn crds() -> Vec<CustomResourceDefinition> {
         RolloutCheck::crd(),
         Target::crd(),
         TargetReport::crd(),
-    ];
-    crds.sort_by(|a, b| a.metadata.name.cmp(&b.metadata.name));
-    crds.iter_mut().for_each(complete);
-    crds
+    ]
 }
 
 /// Adds what all kinds need, and the derive macro does not write.
@@ -128,6 +135,7 @@ fn complete(crd: &mut CustomResourceDefinition) {
     for schema in schemas.filter_map(|schema| schema.open_api_v3_schema.as_mut()) {
         mark_unobserved(schema);
         schema::bound_integers(schema);
+        forms::explain(&crd.spec.names.kind, schema);
     }
 }
 

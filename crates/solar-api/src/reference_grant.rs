@@ -59,7 +59,7 @@ pub struct GrantLimits {
 #[serde(rename_all = "camelCase")]
 pub struct GrantCheck {
     /// Name of the check.
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 63), regex(pattern = crate::forms::LABEL))]
     pub name: String,
     /// Selects the Targets that need it; all by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -90,7 +90,7 @@ pub struct RegistrySpec {
     pub target_proxy_secret_name: Option<String>,
     /// Cloud provider for workload identity on the target clusters: `aws`, `azure` or `gcp`. `generic` means none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(regex(pattern = r"^(generic|aws|azure|gcp)?$"))]
+    #[schemars(regex(pattern = crate::forms::PROVIDER))]
     pub target_provider: Option<String>,
     /// Name of a ServiceAccount on the target clusters, whose image pull secrets or cloud identity are used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -112,7 +112,7 @@ pub struct RegistrySpec {
     pub discovery: Option<DiscoveryFilter>,
     /// Interval between scans for OCM components, as a Go duration such as `30m`. Needs the flag `--discovery`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 64), regex(pattern = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$"))]
+    #[schemars(length(max = 64), regex(pattern = crate::forms::GO_DURATION))]
     #[x_kube(
         validation = Rule::new("duration(self) > duration('0s')")
             .message("spec.scanInterval must be longer than zero: use a duration such as 30m, or remove the field")

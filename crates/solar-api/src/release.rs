@@ -70,7 +70,7 @@ pub struct ReleaseSpec {
     pub target_namespace: Option<String>,
     /// A Target installs only one Release with the same unique name. Defaults to the name of the component, or of `chart`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 63), regex(pattern = crate::forms::LABEL))]
     #[x_kube(
         validation = Rule::new("self == oldSelf")
             .message("spec.uniqueName cannot be changed once set: set it back, or create another Release")

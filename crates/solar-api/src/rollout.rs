@@ -31,7 +31,7 @@ pub struct Rollout {
     pub skips: Vec<TargetSkip>,
     /// Withdraws a revision once failures have stalled it this long, such as `5m`; never by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
+    #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
     pub undo_after: Option<String>,
     /// How the first revision reaches the Targets: `AtOnce`, the default, or `Staged`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -73,7 +73,7 @@ pub enum Approval {
 #[serde(rename_all = "camelCase")]
 pub struct Stage {
     /// Name of the stage.
-    #[schemars(length(max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    #[schemars(length(max = 63), regex(pattern = crate::forms::LABEL))]
     pub name: String,
     /// Selects the Targets by their labels. Without it, the stage has all remaining Targets.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -86,7 +86,7 @@ pub struct Stage {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(
         length(max = 16),
-        inner(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))
+        inner(length(min = 1, max = 63), regex(pattern = crate::forms::LABEL))
     )]
     pub checks: Vec<String>,
     /// How many Targets get the change together, such as `5` or `10%`; all by default.
@@ -103,11 +103,11 @@ pub struct Stage {
     pub max_silent: Option<IntOrString>,
     /// A Target that is not done this long after the start of its batch counts as failed; no limit by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
+    #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
     pub deadline: Option<String>,
     /// How long to watch the finished stage before going on, such as `30m` or `2d`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
+    #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
     pub soak: Option<String>,
     /// When a Target of this stage is done, if that differs from `spec.rollout.gate`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -118,7 +118,7 @@ pub struct Stage {
     pub min_targets: Option<i32>,
     /// The shortest time between the starts of two batches, such as `15m`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
+    #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
     pub batch_interval: Option<String>,
     /// When batches may start; at any time by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]

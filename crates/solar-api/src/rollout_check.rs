@@ -37,13 +37,13 @@ pub struct RolloutCheckSpec {
     /// The Release. It may be in another namespace if a ReferenceGrant in this one requires the check.
     pub release_ref: ObjectReference,
     /// The revision.
-    #[schemars(length(max = 10), regex(pattern = r"^r[0-9a-f]{9}$"))]
+    #[schemars(length(max = 10), regex(pattern = crate::forms::REVISION))]
     pub revision: String,
     /// The stage that needs the check; `all` for a Release without stages.
     #[schemars(length(min = 1, max = 63))]
     pub stage: String,
     /// Name of the check.
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 63), regex(pattern = crate::forms::LABEL))]
     pub name: String,
     /// For a check of a ReferenceGrant: its `scope` in `status.openChecks` of the Release. `Passed` only counts with it.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -57,7 +57,7 @@ pub struct RolloutCheckSpec {
     pub message: Option<String>,
     /// The address of a page with details.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 512), regex(pattern = r"^https?://[!-~]+$"))]
+    #[schemars(length(max = 512), regex(pattern = crate::forms::LINK))]
     pub link: Option<String>,
     /// The user who has created it. Only the admission policy makes that more than a claim.
     #[schemars(length(min = 1, max = 512))]

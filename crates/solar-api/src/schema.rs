@@ -86,7 +86,7 @@ pub(crate) fn named_list<T: schemars::JsonSchema>(generator: &mut SchemaGenerato
 
 /// An optional count or percentage.
 pub(crate) fn optional_share(_: &mut SchemaGenerator) -> Schema {
-    nullable(json_schema!({ "x-kubernetes-int-or-string": true, "pattern": "^(100|[1-9]?[0-9])%$" }))
+    nullable(json_schema!({ "x-kubernetes-int-or-string": true, "pattern": crate::forms::SHARE }))
 }
 
 fn nullable(mut schema: Schema) -> Schema {

@@ -72,14 +72,14 @@ pub struct TargetSpec {
         length(max = 20),
         inner(
             length(max = 253),
-            regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$")
+            regex(pattern = crate::forms::NAME)
         )
     )]
     pub former_names: Vec<String>,
     /// How often the cluster reports, such as `30s`, `12h` or `7d`; `5m` by default. After three intervals without a
     /// report it counts as silent.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 32), regex(pattern = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$"))]
+    #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
     pub report_interval: Option<String>,
 }
 

@@ -43,7 +43,7 @@ impl WorkloadSettings {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 pub struct Dependency {
     /// Its unique name.
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 63), regex(pattern = crate::forms::LABEL))]
     pub name: String,
 }
 
@@ -58,11 +58,11 @@ pub struct ValuesReference {
     pub name: String,
     /// The key in the object's data; `values.yaml` by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 253), regex(pattern = r"^[-._a-zA-Z0-9]+$"))]
+    #[schemars(length(min = 1, max = 253), regex(pattern = crate::forms::DATA_KEY))]
     pub values_key: Option<String>,
     /// The path of a single value, such as `auth.password`. The key's text is then read as by `helm --set`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 250), regex(pattern = r"^([-a-zA-Z0-9_.\\/]|\[[0-9]{1,5}\])+$"))]
+    #[schemars(length(min = 1, max = 250), regex(pattern = crate::forms::VALUE_PATH))]
     pub target_path: Option<String>,
     /// Whether the object may be missing. A missing key is always a failure.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -99,17 +99,17 @@ pub struct HelmSettings {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(
         length(min = 1, max = 53),
-        regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$")
+        regex(pattern = crate::forms::NAME)
     )]
     pub release_name: Option<String>,
     /// Namespace in which Helm stores the release; by default that of Flux, or with `chart` the target namespace. A change is held back while the workload
     /// runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 63), regex(pattern = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$"))]
+    #[schemars(length(min = 1, max = 63), regex(pattern = crate::forms::LABEL))]
     pub storage_namespace: Option<String>,
     /// How long each hook and the wait for Pods may take, such as `20m` or `1h30m`; `5m` by default, and at most `24h`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(max = 32), regex(pattern = r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$"))]
+    #[schemars(length(max = 32), regex(pattern = crate::forms::FLUX_DURATION))]
     pub timeout: Option<String>,
     /// Whether the chart's tests run after each installation and upgrade; true by default, and false with `chart`.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -117,6 +117,9 @@ fn manifest(file: &str, mut object: Value, namespace: &str) -> Result<Option<Man
     if let Some(field) = unknown(&object["spec"], &schema["properties"]["spec"]) {
         return Err(format!("{kind} {name}: the field spec{field} is unknown"));
     }
+    if let Some(sentence) = solar_api::malformed_text(kind, &object["spec"]) {
+        return Err(format!("{kind} {name}: {sentence}"));
+    }
     Ok(Some(Manifest { file: file.to_owned(), kind, name, object }))
 }
 

@@ -261,6 +261,10 @@ fn files_as_people_save_them_give_one_plan_or_name_their_fault() {
                 format!("{clean}  rollout: {{stages: [{{name: a, paused: false}}]}}"),
                 "spec.rollout.stages[0].paused is unknown",
             ),
+            (
+                format!("{clean}  rollout: {{stages: [{{name: a, soak: 5min}}]}}"),
+                "Release fleet/web: spec.rollout.stages[0].soak must be a duration",
+            ),
             (format!("{clean}  priority: high"), "Release fleet/web: spec.priority: "),
             (clean.replace("kind: Release", "kind: Relase"), "the kind Relase is unknown"),
             (format!("{clean}  rollout: {{stages: [{{name: a, batchSize: 0}}]}}"), "batchSize is zero"),

@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use crate::changes::on_change;
+use crate::forms::forms;
 use crate::full::{Full, full};
 use crate::rules::rules;
 use crate::support::{Api, definition, definitions, object, refusal, run};
@@ -42,17 +43,25 @@ struct Trial {
     is_alone: bool,
 }
 
+/// Returns the pattern of a field, or the rule that stands for it.
+fn pattern_of(schema: &Value) -> Option<&str> {
+    let mut rules = schema["x-kubernetes-validations"].as_array().into_iter().flatten();
+    let in_rule =
+        rules.find_map(|it| it["rule"].as_str().filter(|rule| rule.starts_with("self.matches(r'^")));
+    schema["pattern"].as_str().or(in_rule)
+}
+
 /// Returns a text of this length that matches the patterns in the schemas.
 fn text(length: u64, schema: &Value) -> Value {
     let length = usize::try_from(length).unwrap();
-    match schema["pattern"].as_str() {
+    match pattern_of(schema) {
         // A duration that is short enough for a number.
         Some(pattern) if pattern.contains("ms|s|m|h") => json!(format!("{:0>length$}", "1s")),
         Some(pattern) if pattern.contains("[smhd]") => {
             json!(format!("{}d{}", "1".repeat(1 + length % 2), "1s".repeat(length / 2 - 1)))
         }
         Some(pattern) if pattern.contains("https?") => json!(format!("{:a<length$}", "http://")),
-        Some(pattern) if pattern.starts_with("^r[") => json!(format!("{:a<length$}", "r")),
+        Some(pattern) if pattern.contains("^r[") => json!(format!("{:a<length$}", "r")),
         _ => json!("a".repeat(length)),
     }
 }
@@ -61,7 +70,7 @@ fn text(length: u64, schema: &Value) -> Value {
 fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &Value) -> Vec<Trial> {
     let field = &place.field;
     let trial = |bad, fault, good| {
-        let is_alone = schema.get("pattern").is_none();
+        let is_alone = pattern_of(schema).is_none();
         vec![Trial { place: place.clone(), rule: rule.to_owned(), bad, fault, good, is_alone }]
     };
     let number = limit.as_u64();
@@ -317,11 +326,13 @@ fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
     let rows = rules().into_iter().map(|(kind, _, _, _, fault)| (kind, fault));
     let changes = on_change().into_iter().map(|(kind, _, _, fault)| (kind, fault.to_owned()));
     let rows: Vec<(&str, String)> = rows.chain(changes).collect();
-    let mut count = 0;
+    let (forms, mut count) = (forms(), 0);
     for crd in definitions() {
         let kind = crd.spec.names.kind.as_str();
         let mut all = Vec::new();
         validations(&root_schema(kind), "", &mut all);
+        // One case stands for all fields with the same form.
+        all.retain(|(_, message)| !forms.iter().any(|(.., wanted)| message.ends_with(*wanted)));
         for (field, message) in all {
             let begin = format!("{field}: Invalid value: ");
             let mut own = rows.iter().filter(|(of, _)| *of == kind);

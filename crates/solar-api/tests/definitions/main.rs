@@ -4,6 +4,7 @@ mod bounds;
 mod changes;
 mod fields;
 mod files;
+mod forms;
 mod full;
 mod rules;
 mod shape;

@@ -24,8 +24,8 @@ fn wrong_type(field: &str, found: &str, wanted: &str) -> String {
 /// The error for a text that is not a DNS label.
 fn no_label(text: &str) -> String {
     format!(
-        "spec.uniqueName: Invalid value: \"{text}\": spec.uniqueName in body should match \
-         '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'"
+        "spec.uniqueName: Invalid value: \"{text}\": uniqueName must be lower-case letters, digits and inner \
+         hyphens, such as web-1"
     )
 }
 

@@ -1,0 +1,197 @@
+//! The forms that texts must have, and the sentence that answers a wrong one.
+//!
+//! The types give a field the `pattern` of its form. The API server answers a mismatch with the regular expression, so
+//! [`explain`] turns the patterns into CEL rules with messages.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
+    JSONSchemaProps, JSONSchemaPropsOrArray, ValidationRule,
+};
+use regex::Regex;
+use serde_json::Value;
+
+pub(crate) const LABEL: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?$";
+pub(crate) const NAME: &str = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$";
+pub(crate) const DURATION: &str = r"^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$";
+pub(crate) const FLUX_DURATION: &str = r"^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$";
+pub(crate) const GO_DURATION: &str = r"^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$";
+pub(crate) const SHARE: &str = r"^(100|[1-9]?[0-9])%$";
+pub(crate) const CHART_URL: &str = r"^(oci|https?)://[^@?#\s]+$";
+pub(crate) const REPOSITORY_URL: &str = r"^https?://[^@?#\s]+$";
+pub(crate) const LINK: &str = r"^https?://[!-~]+$";
+pub(crate) const DATA_KEY: &str = r"^[-._a-zA-Z0-9]+$";
+pub(crate) const VALUE_PATH: &str = r"^([-a-zA-Z0-9_.\\/]|\[[0-9]{1,5}\])+$";
+pub(crate) const PROVIDER: &str = r"^(generic|aws|azure|gcp)?$";
+pub(crate) const REVISION: &str = r"^r[0-9a-f]{9}$";
+
+/// Each pattern, with the words that follow "must be".
+const FORMS: [(&str, &str); 13] = [
+    (LABEL, "lower-case letters, digits and inner hyphens, such as web-1"),
+    (NAME, "lower-case letters, digits, and inner hyphens and dots, such as web-1.eu"),
+    (DURATION, "a duration above zero in whole s, m, h or d, such as 5m, 1h30m or 2d"),
+    (FLUX_DURATION, "a duration in ms, s, m or h, such as 5m or 1h30m"),
+    (GO_DURATION, "a duration in s, m or h, such as 30m or 24h"),
+    (SHARE, "a number without quotes, or a whole percentage up to 100%, such as 5 or 10%"),
+    (
+        CHART_URL,
+        "an address without a user or a query, such as oci://registry.example/charts/web or https://charts.example",
+    ),
+    (REPOSITORY_URL, "an http or https address without a user or a query, such as https://charts.example"),
+    (LINK, "an http or https address in ASCII without spaces, such as https://ci.example/runs/7"),
+    (DATA_KEY, "letters, digits, hyphens, underscores and dots, such as values.yaml"),
+    (VALUE_PATH, "a path as for helm --set, such as auth.password or hosts[0].name"),
+    (PROVIDER, "generic, or a cloud provider such as aws, azure or gcp"),
+    (REVISION, "a revision as rollout history lists it, such as r3f9a01c2e"),
+];
+
+/// Programs write these kinds, and often. They keep their patterns, which cost less than rules.
+const GENERATED: [&str; 3] = ["ReleaseRevision", "RenderTask", "TargetReport"];
+
+/// How many entries of a list without `maxItems` get a sentence. The controller accepts no more stages.
+const EXPLAINED_ENTRIES: usize = 20;
+
+/// Returns the sentence for `subject`, which does not match `pattern`.
+fn sentence(subject: &str, pattern: &str) -> Option<String> {
+    let (_, wanted) = FORMS.iter().find(|(known, _)| *known == pattern)?;
+    Some(format!("{subject} must be {wanted}"))
+}
+
+fn item(list: &JSONSchemaProps) -> Option<&JSONSchemaProps> {
+    match list.items.as_ref()? {
+        JSONSchemaPropsOrArray::Schema(item) => Some(item),
+        JSONSchemaPropsOrArray::Schemas(_) => None,
+    }
+}
+
+/// Adds a rule with a sentence for each pattern in `schema`, the root schema of `kind`. It accepts the same objects afterwards.
+pub(crate) fn explain(kind: &str, schema: &mut JSONSchemaProps) {
+    if !GENERATED.contains(&kind) {
+        replace_patterns(kind, schema);
+    }
+}
+
+fn replace_patterns(subject: &str, schema: &mut JSONSchemaProps) {
+    let mut rules = Vec::new();
+    if let Some(pattern) = schema.pattern.clone()
+        && let Some(message) = sentence(subject, &pattern)
+    {
+        let or_number = if pattern == SHARE { format!("{} || ", is_number("self")) } else { String::new() };
+        rules.push((format!("{or_number}self.matches(r'{pattern}')"), message));
+        schema.pattern = None;
+    }
+    for (name, field) in schema.properties.iter_mut().flatten() {
+        replace_patterns(name, field);
+    }
+    if let Some(JSONSchemaPropsOrArray::Schema(entry)) = &mut schema.items {
+        if schema.max_items.is_some() {
+            replace_patterns(&format!("each entry of {subject}"), entry);
+        } else {
+            let fields = entry.properties.iter().flatten();
+            rules.extend(fields.filter_map(|(name, field)| rule_for_first_entries(name, field)));
+        }
+    }
+    for (rule, message) in rules {
+        let rule = ValidationRule { rule, message: Some(message), ..ValidationRule::default() };
+        schema.x_kubernetes_validations.get_or_insert_default().push(rule);
+    }
+}
+
+/// Returns a rule and its message for the field `name` in the entries of a list without `maxItems`.
+///
+/// kube-apiserver refuses a rule for all entries because of its cost. So the field keeps its pattern, which decides, and the
+/// rule only adds the sentence. It never refuses what the pattern accepts.
+fn rule_for_first_entries(name: &str, field: &JSONSchemaProps) -> Option<(String, String)> {
+    let value = format!("self[i].{name}");
+    let (test, message) = match field.pattern.as_deref() {
+        // It has no `maxLength`, so a regular expression would cost too much.
+        Some(SHARE) => (
+            format!(
+                "{} || {value} == '100%' || {value}.size() <= 3 && {value}.endsWith('%')",
+                is_number(&value)
+            ),
+            sentence(name, SHARE)?,
+        ),
+        Some(pattern) => (format!("{value}.matches(r'{pattern}')"), sentence(name, pattern)?),
+        // The embedded API server would overestimate the cost of a second loop.
+        None => {
+            let pattern = item(field)?.pattern.as_deref()?;
+            let word = pattern.trim_start_matches('^').trim_end_matches('$');
+            (
+                format!("{value}.join(' ').matches(r'^({word}( |$))*$')"),
+                sentence(&format!("each entry of {name}"), pattern)?,
+            )
+        }
+    };
+    let indexes: Vec<usize> = (0..EXPLAINED_ENTRIES).collect();
+    Some((format!("{indexes:?}.all(i, i >= self.size() || !has({value}) || {test})"), message))
+}
+
+/// Returns a CEL expression for whether an int-or-string is a number. The embedded API server lacks `type`, and
+/// kube-apiserver charges little for comparing lists, but much for strings of unknown length.
+fn is_number(value: &str) -> String {
+    format!("[string({value})] != [{value}]")
+}
+
+/// Returns a sentence about the first text in `spec` that the CRD of `kind` refuses because of its form. It does not quote
+/// the text, which may contain a password.
+pub fn malformed_text(kind: &str, spec: &Value) -> Option<String> {
+    static SPECS: LazyLock<BTreeMap<String, JSONSchemaProps>> = LazyLock::new(|| {
+        let specs = crate::derived_crds().into_iter().filter_map(|crd| {
+            let schema = crd.spec.versions.into_iter().next()?.schema?.open_api_v3_schema?;
+            Some((crd.spec.names.kind, schema.properties?.remove("spec")?))
+        });
+        specs.collect()
+    });
+    first_malformed("spec", spec, SPECS.get(kind)?)
+}
+
+fn first_malformed(path: &str, value: &Value, schema: &JSONSchemaProps) -> Option<String> {
+    static COMPILED: LazyLock<BTreeMap<&str, Regex>> = LazyLock::new(|| {
+        FORMS.iter().filter_map(|&(pattern, _)| Some((pattern, Regex::new(pattern).ok()?))).collect()
+    });
+    match value {
+        Value::String(text) => {
+            let pattern = schema.pattern.as_deref()?;
+            if COMPILED.get(pattern)?.is_match(text) { None } else { sentence(path, pattern) }
+        }
+        Value::Object(fields) => fields.iter().find_map(|(name, field)| {
+            first_malformed(&format!("{path}.{name}"), field, schema.properties.as_ref()?.get(name)?)
+        }),
+        Value::Array(entries) => entries
+            .iter()
+            .enumerate()
+            .find_map(|(at, entry)| first_malformed(&format!("{path}[{at}]"), entry, item(schema)?)),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Adds the patterns below `schema` that neither a rule of its own nor one of its list explains.
+    fn unexplained(name: &str, schema: &JSONSchemaProps, above: &str, found: &mut Vec<String>) {
+        if schema.pattern.is_some() && !above.contains(&format!("{name} must be ")) {
+            found.push(name.to_owned());
+        }
+        for (name, field) in schema.properties.iter().flatten() {
+            unexplained(name, field, above, found);
+        }
+        if let Some(entry) = item(schema) {
+            unexplained(name, entry, &format!("{above} {:?}", schema.x_kubernetes_validations), found);
+        }
+    }
+
+    #[test]
+    fn every_pattern_that_people_meet_has_a_sentence() {
+        let crds = crate::crds().into_iter().chain(crate::package_crds());
+        for crd in crds.filter(|crd| !GENERATED.contains(&crd.spec.names.kind.as_str())) {
+            let schema = crd.spec.versions[0].schema.as_ref().unwrap().open_api_v3_schema.as_ref().unwrap();
+            let mut found = Vec::new();
+            unexplained("", schema, "", &mut found);
+            assert!(found.is_empty(), "{}: {found:?}", crd.spec.names.kind);
+        }
+    }
+}
