@@ -107,6 +107,8 @@ pub struct Snapshot {
     pub unwritten: BTreeMap<Object, Unwritten>,
     /// Says that no controller is working, or that the API server does not respond.
     pub warning: Option<String>,
+    /// When the API server last stored a status of the objects that were read.
+    pub status_written_at: Option<Timestamp>,
     /// The causes that lie in no object.
     pub notices: Vec<Notice>,
     /// The only namespace whose objects are listed.

@@ -51,8 +51,8 @@ impl Source {
         let silence = renewal
             .is_err()
             .then(|| "the API server does not respond, so this may be out of date".to_owned());
-        let renewal = renewal.ok().flatten();
         self.change(|snapshot| {
+            let renewal = renewal.ok().flatten().filter(|it| !it.is_left_over(snapshot.status_written_at));
             snapshot.warning = silence.or_else(|| renewal.as_ref()?.expired(now));
             snapshot.notices =
                 renewal.and_then(|renewal| renewal.wrong_clock()).into_iter().chain(crds).collect();
@@ -102,6 +102,13 @@ fn stored_at(meta: &ObjectMeta, pointer: &str) -> Option<Timestamp> {
     writes.filter_map(|write| Some(write.time.as_ref()?.0)).max()
 }
 
+/// Returns when the API server has last stored the status of an object, if it tracks that.
+pub(crate) fn status_written_at(meta: &ObjectMeta) -> Option<Timestamp> {
+    let writes = meta.managed_fields.iter().flatten();
+    let writes = writes.filter(|it| it.subresource.as_deref() == Some("status"));
+    writes.filter_map(|write| Some(write.time.as_ref()?.0)).max()
+}
+
 /// The last renewal of a Lease.
 struct Renewal {
     lease: ObjectName,
@@ -124,10 +131,19 @@ impl Renewal {
         Some(Self { lease: Meta::of(&lease.metadata).name, claimed, stored })
     }
 
+    /// Returns whether a controller has worked without this Lease, because a status was `written` after it had expired.
+    fn is_left_over(&self, written: Option<Timestamp>) -> bool {
+        written.is_some_and(|written| written.duration_since(self.stored) > PATIENCE)
+    }
+
     fn expired(&self, now: Timestamp) -> Option<String> {
         let Self { lease, stored, .. } = self;
-        (now.duration_since(*stored) > PATIENCE)
-            .then(|| format!("no controller is working. The Lease {lease} was last renewed at {stored:.0}"))
+        (now.duration_since(*stored) > PATIENCE).then(|| {
+            format!(
+                "no controller is working with the Lease {lease}, which was last renewed at {stored:.0}. If yours runs \
+                 without leader election, delete that Lease"
+            )
+        })
     }
 
     fn wrong_clock(&self) -> Option<Notice> {
@@ -253,6 +269,21 @@ mod tests {
             assert_eq!(renewal.expired(at(10_000)).is_some(), is_expired, "{claimed} {stored:?}");
             let said = renewal.wrong_clock().map(|it| it.message);
             assert_eq!(said.as_deref().and_then(|it| it.split(',').next()), notice);
+        }
+    }
+
+    #[test]
+    fn a_lease_does_not_count_once_a_status_was_written_without_it() {
+        let renewal = Renewal { lease: ObjectName::new("a", LEASE), claimed: at(100), stored: at(100) };
+        for (subresource, time, expected) in [
+            (Some("status"), 90, false),
+            (Some("status"), 110, false),
+            (Some("status"), 200, true),
+            (None, 200, false),
+        ] {
+            let meta = json!({ "managedFields": [{ "subresource": subresource, "time": at(time) }] });
+            let written = status_written_at(&serde_json::from_value(meta).unwrap());
+            assert_eq!(renewal.is_left_over(written), expected, "{subresource:?} {time}");
         }
     }
 

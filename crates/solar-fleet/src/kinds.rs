@@ -12,6 +12,7 @@ use solar_core::{
 use solar_explain::fleet::State;
 use solar_explain::{Object, Snapshot};
 
+use crate::health::status_written_at;
 use crate::{Namespaced, Raw};
 
 /// The kinds that decide what each Target installs, and how far it has come.
@@ -97,6 +98,8 @@ fn put<K: Namespaced, R: HasTable>(
     to.cache.unreadable.remove(R::KIND, name);
     let parsed = raw.map(Raw::parse::<K>);
     let object = parsed.and_then(|it| it.map_err(|why| to.cache.unreadable.insert(R::KIND, *why)).ok());
+    let written = object.as_ref().and_then(|it| status_written_at(kube::Resource::meta(it)));
+    to.status_written_at = to.status_written_at.max(written);
     match &object {
         Some(object) => to.cache.insert(cached(object)),
         None => to.cache.remove::<R>(name),

@@ -89,6 +89,10 @@ impl Source {
             let answer = ask(&fresh.snapshot());
             let wanted = fresh.snapshot().take_wanted();
             if wanted.is_empty() {
+                let written = fresh.snapshot().status_written_at;
+                if written > self.snapshot().status_written_at {
+                    self.change(|it| it.status_written_at = written);
+                }
                 return answer;
             }
             fresh.read_all(wanted).await;

@@ -126,6 +126,10 @@ pub async fn show(args: &TraceArgs, client: &Client, url: &str, clock: &Clock) -
     let read = async || {
         source.check(clock.wall()).await;
         let tree = source.fetch(|snapshot| snapshot.tree(&object, args.all)).await;
+        // The objects may show that a controller works without the Lease.
+        if tree.is_ok() && source.snapshot().warning.is_some() {
+            source.check(clock.wall()).await;
+        }
         Ok((tree.map_err(|why| format!("{why} (API server {url})"))?, source.snapshot().warnings()))
     };
     let first = read().await?;
