@@ -9,7 +9,7 @@ use solar_api::conditions::{
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::object::ObjectName;
 
-use crate::cause::{Cause, Explanation, Object};
+use crate::cause::{Cause, Detail, Explanation, Object};
 use crate::escape::word;
 
 /// The command that prints the manual. A page follows it.
@@ -176,7 +176,12 @@ pub fn of(explanation: &Explanation) -> Advice {
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
         (_, deliverable::AWAITING_CHECK | deliverable::CHECK_FAILED) => return rollout(name, reason),
-        _ if type_ == rolled_out::TYPE => return rollout(name, reason),
+        _ if type_ == rolled_out::TYPE => {
+            return match &explanation.detail {
+                Some(Detail::Revision(revision)) => rollout_of(name, reason, Some(revision.as_str())),
+                _ => rollout(name, reason),
+            };
+        }
         _ if type_ == render_task::JOB_FAILED => (
             "Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.",
             annotate(kind, name, &format!("--overwrite {RENDER_REQUEST_ANNOTATION}=\"$(date)\"")),
@@ -193,6 +198,11 @@ pub fn of(explanation: &Explanation) -> Advice {
 
 /// For the rollout of `release`, whose condition `RolledOut` has this reason.
 pub fn rollout(release: &ObjectName, reason: &str) -> Advice {
+    rollout_of(release, reason, None)
+}
+
+/// Like [`rollout`], but an approval names `revision`, so that a copied command cannot approve a later one.
+pub fn rollout_of(release: &ObjectName, reason: &str, revision: Option<&str>) -> Advice {
     let (stalled, waits) = ("troubleshoot#a-rollout-has-stalled", "release#rolledout");
     let (fix, verb, page) = match reason {
         rolled_out::BUDGET_EXCEEDED => (
@@ -221,7 +231,9 @@ pub fn rollout(release: &ObjectName, reason: &str) -> Advice {
         rolled_out::PAUSED => ("Resume the rollout.", "resume", waits),
         _ => ("Follow the rollout.", "status", waits),
     };
-    Advice::new(fix, format!("solar-controller rollout {verb} {}", word(&release.to_string())), page)
+    let revision = revision.filter(|_| reason == rolled_out::AWAITING_APPROVAL);
+    let flag = revision.map(|it| format!(" --revision {}", word(it))).unwrap_or_default();
+    Advice::new(fix, format!("solar-controller rollout {verb} {}{flag}", word(&release.to_string())), page)
 }
 
 /// Returns the page and the section about a condition.

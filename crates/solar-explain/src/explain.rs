@@ -17,7 +17,7 @@ use solar_core::summary::observed_generation;
 use solar_core::table::{CachedObject, IndexKey};
 use solar_core::target::CachedTarget;
 
-use crate::cause::{Cause, Explanation, Object, Step};
+use crate::cause::{Cause, Detail, Explanation, Object, Step};
 use crate::fleet::Phase;
 use crate::references::{discoverers, needs, registry_bindings};
 
@@ -90,7 +90,7 @@ pub(crate) fn is_unprocessed(cache: &Cache, Object { kind, name }: &Object) -> b
 /// Returns an explanation that ends at `object`.
 pub(crate) fn ends_at(object: &Object, state: &str, cause: Cause, message: impl Into<String>) -> Explanation {
     let step = Step { object: object.clone(), state: state.to_owned(), since: None };
-    Explanation { path: vec![step], cause, message: message.into(), condition: None }
+    Explanation { path: vec![step], cause, message: message.into(), condition: None, detail: None }
 }
 
 /// Returns an explanation that ends at the `condition` of `object`.
@@ -379,7 +379,10 @@ impl<'a> Facts<'a> {
             Cause::Condition => self.lack(object).or_else(|| self.stored(object)).unwrap_or(Cause::Condition),
             cause => cause,
         };
-        let own = reported(object, &format!("is not ready: {}", ready.reason), cause, ready);
+        let mut own = reported(object, &format!("is not ready: {}", ready.reason), cause, ready);
+        let release = self.cache.releases.get(&object.name).filter(|_| object.kind == "Release");
+        own.detail =
+            release.and_then(|it| it.rollout_state()).map(|it| Detail::Revision(it.revision.clone()));
         if let Some(unreadable) = self.unreadable_among([object.clone()]) {
             return Some(own.then(Some(unreadable)));
         }

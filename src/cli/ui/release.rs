@@ -46,19 +46,15 @@ fn phase_of(rollout: &Condition) -> Phase {
 /// What a rollout waits for, and a bar for each stage. If its failure `is_told` elsewhere on the page, one word is enough.
 pub(super) fn progress(release: &CachedRelease, is_told: bool, now: Timestamp) -> Markup {
     let stages = release.status.get().rollout.map(|it| it.stages).unwrap_or_default();
-    // A copied command must not approve a revision that comes later.
-    let state = release.rollout.as_ref().and_then(|it| it.state.as_ref());
+    let revision = release.rollout_state().map(|it| it.revision.as_str());
     html! {
         @if let Some(rollout) = rollout(release).filter(|it| is_told && phase_of(it).is_broken()) {
             p { b { (badge(phase_of(&rollout), &rollout.reason)) } }
         } @else if let Some(rollout) = rollout(release) {
             p { b { (badge(phase_of(&rollout), &rollout.reason)) } br; (parts::prose(&rollout.message, now)) }
             @if phase_of(&rollout).is_broken() || phase_of(&rollout) == Phase::Idle {
-                @let Advice { fix, command, .. } = advice::rollout(&release.meta.name, &rollout.reason);
-                p { (parts::prose(&fix, now)) " " code {
-                    (as_typed(&command))
-                    @if let Some(state) = state.filter(|_| rollout.reason == rolled_out::AWAITING_APPROVAL) { " --revision " (text(&state.revision)) }
-                } }
+                @let Advice { fix, command, .. } = advice::rollout_of(&release.meta.name, &rollout.reason, revision);
+                p { (parts::prose(&fix, now)) " " code { (text(&as_typed(&command))) } }
             }
         }
         div.stages { @for stage in &stages { (self::stage(stage)) } }
