@@ -117,6 +117,11 @@ pub fn of(explanation: &Explanation) -> Advice {
             report(),
             "troubleshoot#a-workload-is-unhealthy",
         ),
+        (Cause::ClusterFails, _) if explanation.detail == Some(Detail::MaybeUnverified) => (
+            "If Flux refuses the signature, run `connect` or apply `bootstrap` again, or look for a foreign tag. Otherwise check that the cluster can pull from the registry.",
+            report(),
+            "troubleshoot#flux-refuses-a-signature",
+        ),
         (Cause::ClusterFails, _) => (
             "Correct the Release, or what the message names on the cluster. Flux tries again by itself.",
             report(),

@@ -39,6 +39,8 @@ pub struct Explanation {
 pub enum Detail {
     /// The Release rolls out this revision.
     Revision(String),
+    /// The cluster verifies signatures, and cannot fetch its bootstrap chart.
+    MaybeUnverified,
 }
 
 impl Explanation {

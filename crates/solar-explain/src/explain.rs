@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api::ChartState;
 use solar_api::conditions::{
     STALLED, chart_available, deletion_blocked, discovered, following, installed, oci_cleanup,
     registry_resolved, releases_rendered, removing, render_task as task_reason, report_problem, summary,
@@ -16,6 +17,7 @@ use solar_core::render_task::{self, CachedRenderTask};
 use solar_core::summary::observed_generation;
 use solar_core::table::{CachedObject, IndexKey};
 use solar_core::target::CachedTarget;
+use solar_core::target_report::trust::Trust;
 
 use crate::cause::{Cause, Detail, Explanation, Object, Step};
 use crate::fleet::Phase;
@@ -288,6 +290,10 @@ impl<'a> Facts<'a> {
             own.condition = Some(problem.clone());
         }
         let observation = report.and_then(|report| report.observation.as_ref());
+        let may_refuse = observation.is_some_and(|it| {
+            it.bootstrap.state == ChartState::FetchFailed && matches!(it.trust, Trust::Keys(_))
+        });
+        own.detail = may_refuse.then_some(Detail::MaybeUnverified);
         if let Some(observation) = observation.filter(|_| own.is_broken()) {
             let object = Object::new("TargetReport", &target.name);
             own.path.push(Step { object, state: "was observed".to_owned(), since: Some(observation.time()) });

@@ -261,3 +261,26 @@ fn an_approval_names_its_revision() {
         assert_eq!(advice::of(&found).command, format!("solar-controller rollout {expected}"));
     }
 }
+
+#[test]
+fn a_cluster_that_verifies_and_cannot_fetch_its_bootstrap_chart_gets_advice_on_signatures() {
+    for (verifies, state, expected) in [
+        (true, "FetchFailed", "If Flux refuses the signature"),
+        (false, "FetchFailed", "Correct the Release"),
+        (true, "Failed", "Correct the Release"),
+    ] {
+        let conditions = [["Ready", "True", "Ready", ""], ["Installed", "False", "Failed", ""]];
+        let target =
+            object("Target", "edge", json!({ "renderRegistryRef": { "name": "charts" } }), &conditions);
+        let bootstrap = json!({ "name": "bootstrap", "state": state });
+        let spec =
+            json!({ "observedAt": "2026-01-01T12:00:00Z", "verifies": verifies, "bootstrap": bootstrap });
+        let report = object("TargetReport", "edge", spec, &[]);
+        let mut cache = Cache::default();
+        cache.insert(CachedTarget::from(&serde_json::from_value::<api::Target>(target).unwrap()));
+        cache.insert(CachedReport::from(&serde_json::from_value::<api::TargetReport>(report).unwrap()));
+        let facts = Facts { cache: &cache, is_missing: &|_| true, unwritten: &BTreeMap::new() };
+        let found = explain(facts, &Object::new("Target", &ObjectName::new("fleet", "edge"))).unwrap();
+        assert!(advice::of(&found).fix.starts_with(expected), "{found:?}");
+    }
+}
