@@ -6,7 +6,7 @@ use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use jiff::Timestamp;
 use solar_api::conditions::releases_resolved::NO_RELEASE_BINDINGS;
-use solar_api::conditions::{deliverable, removing};
+use solar_api::conditions::{chart_available, deliverable, removing};
 use solar_core::cache::Cache;
 use solar_core::condition;
 use solar_core::object::ObjectName;
@@ -193,6 +193,12 @@ impl Snapshot {
             let found = names.into_iter().map(|name| Object::new(kind, name));
             objects.extend(found.filter(|it| !crate::references::is_generated(&self.cache, it)));
         }
+        // A version with a lost copy is ready, and so are its Releases, until a cluster has to fetch the chart.
+        let lost = self.cache.component_versions.by(&IndexKey::Problem).filter(|it| {
+            condition::find(&it.status.get().conditions, chart_available::TYPE).is_some()
+                && self.cache.releases.count(&IndexKey::ComponentVersion(it.meta.name.clone())) > 0
+        });
+        objects.extend(lost.map(|it| Object::new("ComponentVersion", &it.meta.name)));
         // Without reports, a person has to confirm a removal.
         let unconfirmed = self
             .states

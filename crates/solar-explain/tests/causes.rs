@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use solar_api as api;
 use solar_core::cache::Cache;
+use solar_core::component_version::CachedComponentVersion;
 use solar_core::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 use solar_core::release::CachedRelease;
@@ -13,7 +14,7 @@ use solar_core::render_artifact::CachedRenderArtifact;
 use solar_core::render_task::CachedRenderTask;
 use solar_core::target::CachedTarget;
 use solar_core::target_report::CachedReport;
-use solar_explain::{Facts, Object, Unwritten, advice, explain};
+use solar_explain::{Facts, Object, Snapshot, Unwritten, advice, explain};
 
 /// Returns an object of the namespace `fleet`. Each condition is a type, a status, a reason and a message.
 fn object(kind: &str, name: &str, spec: Value, conditions: &[[&str; 4]]) -> Value {
@@ -283,4 +284,26 @@ fn a_cluster_that_verifies_and_cannot_fetch_its_bootstrap_chart_gets_advice_on_s
         let found = explain(facts, &Object::new("Target", &ObjectName::new("fleet", "edge"))).unwrap();
         assert!(advice::of(&found).fix.starts_with(expected), "{found:?}");
     }
+}
+
+#[test]
+fn the_lost_copy_of_a_version_in_use_is_an_obstacle() {
+    let mut snapshot = Snapshot::default();
+    let ready = ["Ready", "True", "Ready", ""];
+    for name in ["web-1", "unused"] {
+        let spec = json!({
+            "componentRef": { "name": "web" },
+            "tag": "1",
+            "resources": { "chart": { "repository": "r.example/web", "tag": "1.0.0" } },
+            "entrypoint": { "type": "helm", "resourceName": "chart" },
+        });
+        let version =
+            object("ComponentVersion", name, spec, &[ready, ["ChartAvailable", "False", "CopyLost", ""]]);
+        let version: api::ComponentVersion = serde_json::from_value(version).unwrap();
+        snapshot.cache.insert(CachedComponentVersion::from(&version));
+    }
+    let release = object("Release", "web", json!({ "componentVersionRef": { "name": "web-1" } }), &[ready]);
+    snapshot.cache.insert(CachedRelease::from(&serde_json::from_value::<api::Release>(release).unwrap()));
+    let subjects: Vec<_> = snapshot.obstacles().iter().map(solar_explain::Explanation::subject).collect();
+    assert_eq!(subjects, ["ComponentVersion fleet/web-1"]);
 }
