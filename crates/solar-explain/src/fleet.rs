@@ -231,6 +231,9 @@ pub struct Summary {
     /// The Releases that Targets hold.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub held: Vec<crate::releases::Held>,
+    /// The Releases whose rollout has ended without some Targets.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub behind: Vec<crate::releases::Behind>,
     /// The selectors and stages that match no Target, one sentence each.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unmatched: Vec<String>,

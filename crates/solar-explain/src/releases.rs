@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::Serialize;
+use solar_api::RolloutPhase;
 use solar_api::conditions::profile_ready;
 use solar_core::cache::Cache;
 use solar_core::release::{CachedRelease, ReleaseState};
@@ -42,6 +43,36 @@ pub fn held(cache: &Cache) -> Vec<Held> {
         targets,
     })
     .collect()
+}
+
+/// A Release whose rollout has ended without some Targets, such as those that have missed their window. These are ready,
+/// because they run the charts that they have.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Behind {
+    /// Its namespace and name.
+    pub release: String,
+    /// The revision that they lack.
+    pub revision: String,
+    /// The number of these Targets.
+    pub targets: usize,
+}
+
+/// Returns the Releases in `cache` whose rollout has ended without some Targets.
+pub fn behind(cache: &Cache) -> Vec<Behind> {
+    let of_release = |release: &Arc<CachedRelease>| {
+        let state = release.status.get().rollout.filter(|it| it.phase == RolloutPhase::Complete)?;
+        let others = state.revisions.iter().filter(|it| it.revision != state.revision);
+        let targets: usize = others.map(|it| usize::try_from(it.targets).unwrap_or_default()).sum();
+        (targets > 0).then(|| Behind {
+            release: release.meta.name.to_string(),
+            revision: state.revision,
+            targets,
+        })
+    };
+    let mut found: Vec<_> = cache.releases.iter().filter_map(of_release).collect();
+    found.sort_by(|a, b| a.release.cmp(&b.release));
+    found.truncate(MOST);
+    found
 }
 
 /// A Release whose Targets a reader does not see. Its own status still says how it does there.

@@ -307,3 +307,20 @@ fn the_lost_copy_of_a_version_in_use_is_an_obstacle() {
     let subjects: Vec<_> = snapshot.obstacles().iter().map(solar_explain::Explanation::subject).collect();
     assert_eq!(subjects, ["ComponentVersion fleet/web-1"]);
 }
+
+#[test]
+fn targets_with_another_revision_are_behind_once_the_rollout_is_complete() {
+    for (phase, other, expected) in
+        [("Complete", "r0", vec![2]), ("Complete", "r1", vec![]), ("Staged", "r0", vec![])]
+    {
+        let spec = json!({ "componentVersionRef": { "name": "web-1" }, "rollout": {} });
+        let mut release = object("Release", "web", spec, &[]);
+        let revisions = json!([{ "revision": "r1", "targets": 5 }, { "revision": other, "targets": 2 }]);
+        release["status"]["rollout"] =
+            json!({ "phase": phase, "revision": "r1", "stable": "r1", "revisions": revisions });
+        let mut cache = Cache::default();
+        cache.insert(CachedRelease::from(&serde_json::from_value::<api::Release>(release).unwrap()));
+        let counts: Vec<_> = solar_explain::releases::behind(&cache).iter().map(|it| it.targets).collect();
+        assert_eq!(counts, expected, "{phase} {other}");
+    }
+}

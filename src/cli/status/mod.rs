@@ -176,7 +176,8 @@ fn summary(snapshot: &Snapshot, explained: &[Explanation], now: Timestamp) -> Su
     (summary.held, summary.unmatched) =
         (releases::held(&snapshot.cache), releases::unmatched(&snapshot.cache));
     (summary.grants, summary.elsewhere) = (limits::warnings(&snapshot.cache), releases::elsewhere(snapshot));
-    summary.unverified = trust::warnings(&snapshot.cache);
+    (summary.unverified, summary.behind) =
+        (trust::warnings(&snapshot.cache), releases::behind(&snapshot.cache));
     Summary { unchecked: OBSTACLES.into_iter().chain(["Target"]).filter_map(gap).collect(), ..summary }
 }
 

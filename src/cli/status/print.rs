@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::escape;
 use solar_explain::fleet::{Group, NOT_RECONCILED, Namespace, Phase, SampledCause, Summary};
-use solar_explain::releases::{Elsewhere, Held};
+use solar_explain::releases::{Behind, Elsewhere, Held};
 
 use crate::cli::{as_typed, program_name};
 use crate::terminal::{Cell, Color, Terminal, age, counted, grouped, table};
@@ -33,6 +33,12 @@ pub(super) fn text(summary: &Summary, terminal: Terminal, now: Timestamp, shows_
             escape::line(release),
             counted(*targets, "Target")
         );
+    }
+    for Behind { release, revision, targets } in &summary.behind {
+        let (word, on) = (terminal.paint(Color::Waiting, "Behind:"), counted(*targets, "Target"));
+        let sentence = format!("revision {revision} of Release {release} has not reached {on}");
+        let command = format!("{} rollout status {}", program_name(), escape::word(release));
+        let _ = writeln!(text, "\n{word} {}\n  {command}", escape::line(&sentence));
     }
     for (word, color, causes) in
         [("Cause:", Color::Bad, &summary.causes), ("Waiting:", Color::Waiting, &summary.waiting)]
