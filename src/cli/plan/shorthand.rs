@@ -7,10 +7,11 @@ use solar_api as api;
 use solar_core::cache::Cache;
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::delivery::Roster;
+use solar_core::hostname::Hostname;
 use solar_core::object::ObjectName;
-use solar_core::profile;
 use solar_core::release::shorthand::{self, Chart};
 use solar_core::release::{self, CachedRelease, Lookup, versions};
+use solar_core::{host, profile, registry};
 
 /// Refuses a spec that the API server or the controller would refuse.
 pub(super) fn check(name: &ObjectName, spec: &api::ReleaseSpec) -> Result<(), String> {
@@ -103,4 +104,51 @@ fn assume(cache: &mut Cache, chart: &Chart) -> ObjectName {
 pub(super) fn mistake(cache: &Cache, release: &CachedRelease) -> Option<String> {
     let stuck = shorthand::stored_profile(cache, &release.meta.name).filter(|it| !profile::unbinds(it))?;
     stuck.status.get().conditions.into_iter().find(|it| it.type_ == "Ready").map(|it| it.message)
+}
+
+/// Returns a sentence if no Registry serves the chart of the Release `name`. The controller looks up no version without one.
+pub(super) fn unserved(cache: &Cache, name: &ObjectName, source: &api::ChartSource) -> Option<String> {
+    let spec = Chart::new(name, source).component_spec().ok()?;
+    let (namespace, address) = (&name.namespace, Hostname::parse(&spec.registry).host);
+    let repository = match spec.helm_repository {
+        Some(index) => host::split_repository(&index.url).1.to_lowercase(),
+        None => spec.repository,
+    };
+    registry::serving(cache, namespace, &address, &repository).is_none().then(|| {
+        format!(
+            "Release {name}: no Registry in namespace {namespace} serves spec.chart.url: create one with the hostname \
+             {address}"
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn an_address_needs_a_registry_in_the_namespace_of_its_release() {
+        let stored = json!({
+            "metadata": { "namespace": "fleet", "name": "charts" },
+            "spec": { "hostname": "r.example/charts" },
+        });
+        let mut cache = Cache::default();
+        cache.insert(registry::CachedRegistry::from(
+            &serde_json::from_value::<api::Registry>(stored).unwrap(),
+        ));
+        for (namespace, url, chart, is_served) in [
+            ("fleet", "oci://r.example/charts/web", None, true),
+            ("fleet", "https://r.example/charts", Some("web"), true),
+            ("fleet", "oci://r.example/other/web", None, false),
+            ("fleet", "https://other.example/charts", Some("web"), false),
+            ("shop", "oci://r.example/charts/web", None, false),
+        ] {
+            let source =
+                serde_json::from_value(json!({ "url": url, "name": chart, "version": "1.x" })).unwrap();
+            let said = unserved(&cache, &ObjectName::new(namespace, "web"), &source);
+            assert_eq!(said.is_none(), is_served, "{namespace} {url}: {said:?}");
+        }
+    }
 }

@@ -266,6 +266,11 @@ impl World {
         if let Some(problem) = cached.and_then(|it| super::shorthand::mistake(&self.snapshot.cache, it)) {
             return vec![format!("Release {name}: {problem}")];
         }
+        let chart = release.spec.chart.as_ref();
+        if let Some(problem) = chart.and_then(|it| super::shorthand::unserved(&self.snapshot.cache, name, it))
+        {
+            return vec![problem];
+        }
         let accepts = |it: &&TargetOutcome| it.wanted.iter().any(|it| it.release == *name);
         let labels: Vec<_> = outcome.targets.values().filter(accepts).map(|it| &it.target.labels).collect();
         if labels.is_empty() {
