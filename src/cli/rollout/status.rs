@@ -50,18 +50,8 @@ pub(super) async fn follow(
             subject.release.status = None;
         }
         let hold = hold(&subject).map(|it| &*it.reason);
-        let code = match subject.condition() {
-            Some(condition) if condition.status == "True" && hold.is_none() => Some(COMPLETE),
-            Some(condition) if condition.status == "True" && hold == Some(deliverable::HELD) => {
-                Some(HAS_STALLED)
-            }
-            Some(condition)
-                if STALLED.contains(&&*condition.reason) || hold == Some(deliverable::CHECK_FAILED) =>
-            {
-                Some(HAS_STALLED)
-            }
-            _ => is_over.then_some(UNFINISHED),
-        };
+        let code = subject.condition().and_then(|it| ending(it.status == "True", &it.reason, hold));
+        let code = code.or(is_over.then_some(UNFINISHED));
         let text = text(&subject, terminal, terminal.is_screen || code.is_some()) + &remark;
         if output == Output::Json {
             if code.is_some() {
@@ -85,6 +75,15 @@ pub(super) async fn follow(
             Err(_) if failures < MAX_FAILURES => failures += 1,
             Err(message) => return Err(message),
         }
+    }
+}
+
+/// Returns the exit code if there is nothing left to wait for. `hold` is the reason of a [`hold`].
+fn ending(is_rolled_out: bool, reason: &str, hold: Option<&str>) -> Option<u8> {
+    match (is_rolled_out, hold) {
+        (true, None) => Some(COMPLETE),
+        (true, Some(deliverable::HELD)) | (_, Some(deliverable::CHECK_FAILED)) => Some(HAS_STALLED),
+        _ => STALLED.contains(&reason).then_some(HAS_STALLED),
     }
 }
 
@@ -139,4 +138,24 @@ fn row(stage: &StageStatus) -> [Cell; 6] {
         failed,
         silent,
     ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_revision_that_targets_hold_is_not_complete() {
+        for (is_rolled_out, reason, hold, expected) in [
+            (true, rolled_out::COMPLETE, None, Some(0)),
+            (true, rolled_out::COMPLETE, Some(deliverable::HELD), Some(1)),
+            (true, rolled_out::COMPLETE, Some(deliverable::CHECK_FAILED), Some(1)),
+            (true, rolled_out::COMPLETE, Some(deliverable::AWAITING_CHECK), None),
+            (false, rolled_out::PROGRESSING, Some(deliverable::HELD), None),
+            (false, rolled_out::PROGRESSING, Some(deliverable::CHECK_FAILED), Some(1)),
+            (false, rolled_out::BUDGET_EXCEEDED, None, Some(1)),
+        ] {
+            assert_eq!(ending(is_rolled_out, reason, hold), expected, "{reason} {hold:?}");
+        }
+    }
 }
