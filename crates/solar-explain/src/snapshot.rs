@@ -255,6 +255,18 @@ impl Snapshot {
             .count()
     }
 
+    /// Like [`Self::without_pods`], for the Targets that are bound to `release`. It asks for the objects that it needs.
+    pub fn without_pods_for(&self, release: &ObjectName) -> usize {
+        self.ask(Query::all("ReleaseBinding", Some(release.namespace.clone())));
+        let bindings = self.cache.release_bindings.by(&IndexKey::Release(release.clone()));
+        let targets: BTreeSet<_> = bindings.map(|it| &it.target).collect();
+        let reports = targets.into_iter().filter_map(|target| {
+            self.ask(Query::one(&Object::new("TargetReport", target)));
+            self.cache.reports.get(target)?.observation.as_ref()
+        });
+        reports.filter(|it| it.without_pods).count()
+    }
+
     /// Returns each workload whose objects others have changed, as `UNIQUENAME on NAMESPACE/TARGET`.
     pub fn drifted(&self) -> Vec<String> {
         let reports =

@@ -324,3 +324,19 @@ fn targets_with_another_revision_are_behind_once_the_rollout_is_complete() {
         assert_eq!(counts, expected, "{phase} {other}");
     }
 }
+
+#[test]
+fn only_the_targets_of_a_release_count_for_its_unchecked_pods() {
+    let mut snapshot = Snapshot::default();
+    let bound: api::ReleaseBinding = serde_json::from_value(binding()).unwrap();
+    snapshot.cache.insert(CachedReleaseBinding::from(&bound));
+    for name in ["edge", "unbound"] {
+        let spec = json!({ "observedAt": "2026-01-01T12:00:00Z", "withoutPods": true });
+        let report: api::TargetReport =
+            serde_json::from_value(object("TargetReport", name, spec, &[])).unwrap();
+        snapshot.cache.insert(CachedReport::from(&report));
+    }
+    for (release, expected) in [("web", 1), ("other", 0)] {
+        assert_eq!(snapshot.without_pods_for(&ObjectName::new("fleet", release)), expected, "{release}");
+    }
+}

@@ -8,11 +8,12 @@ use solar_api::StageStatus;
 use solar_api::conditions::{STALLED, deliverable, rolled_out};
 use solar_core::condition;
 use solar_explain::escape;
+use solar_fleet::Source;
 use tokio::time::Instant;
 
 use super::list::Progress;
 use super::{Subject, as_json, staged};
-use crate::terminal::{Cell, Color, Output, Terminal, table};
+use crate::terminal::{Cell, Color, Output, Terminal, counted, table};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Width of a progress bar.
@@ -34,9 +35,20 @@ pub(super) async fn follow(
 ) -> Result<u8, String> {
     let (began, mut shown, mut failures) = (Instant::now(), String::new(), 0);
     let clock = solar_fleet::wrong_clock(subject.client).await;
-    let remark = clock
+    let mut remark = clock
         .map(|it| format!("\nThese times follow the {}: {}", it.subject, it.message))
         .unwrap_or_default();
+    if output == Output::Text {
+        let source = Source::new(subject.client.clone(), None);
+        let count = source.fetch(|snapshot| snapshot.without_pods_for(&subject.name)).await;
+        if count > 0 {
+            let _ = write!(
+                remark,
+                "\nPods are not checked for {}: run `connect` again",
+                counted(count, "Target")
+            );
+        }
+    }
     loop {
         let terminal = Terminal::of_stdout();
         let is_over = timeout.is_some_and(|timeout| began.elapsed() >= timeout);
