@@ -13,7 +13,7 @@ use solar_explain::advice::CHECK_CONTROLLER;
 use tokio::time::{Instant, timeout};
 use url::Url;
 
-use crate::adapters::kubernetes::{Cluster, Problem};
+use crate::adapters::kubernetes::{Cluster, Problem, certificates};
 use crate::cli::connect::{self, ConnectArgs};
 use crate::cli::flags::more_than_zero;
 use crate::http::pages::VERSION_HEADER;
@@ -125,9 +125,10 @@ impl DebugArgs {
         let address =
             self.address.as_str().parse().map_err(|_| format!("{} is not an address", self.address))?;
         let mut config = Config::new(address);
-        // kube does not name a file that cannot be read.
-        self.ca_file.as_deref().map(read).transpose()?;
-        config.root_cert_file.clone_from(&self.ca_file);
+        if let Some(file) = &self.ca_file {
+            let unusable = |why| format!("cannot use {}: {why}", file.display());
+            config.root_cert = Some(certificates(read(file)?.as_bytes()).map_err(unusable)?);
+        }
         config.tls_server_name.clone_from(&self.tls_server_name);
         if let Some(file) = &self.token_file {
             config.auth_info.token = Some(read(file)?.trim().into());
@@ -199,7 +200,8 @@ fn is_refused(error: &(dyn Error + 'static)) -> bool {
 }
 
 fn read(file: &Path) -> Result<String, String> {
-    std::fs::read_to_string(file).map_err(|error| format!("cannot read {}: {error}", file.display()))
+    let bytes = std::fs::read(file).map_err(|error| format!("cannot read {}: {error}", file.display()))?;
+    Ok(oci_registry::pem::text(&bytes))
 }
 
 /// Parses `HOST:PORT`, or the URL of a debug page.

@@ -223,6 +223,148 @@ fn a_changed_release_stays_within_the_budget_and_needs_no_lists() {
     });
 }
 
+/// Returns the number of the controller's writes.
+fn writes(counted: &BTreeMap<String, usize>) -> usize {
+    let is_write = |what: &str| !["get", "list"].iter().any(|verb| what.starts_with(verb));
+    counted.iter().filter(|(what, _)| is_write(what)).map(|(_, count)| count).sum()
+}
+
+fn all_have_version(sim: &Simulation, version: u64) -> bool {
+    let mut targets = sim.server.objects("Target").filter(|it| is_of_the_fleet(&it["metadata"]["name"]));
+    sim.all_ready() && targets.all(|it| it["status"]["bootstrapVersion"] == version)
+}
+
+fn is_of_the_fleet(name: &serde_json::Value) -> bool {
+    name.as_str().is_some_and(|name| name.starts_with("target-"))
+}
+
+/// Returns what the Targets of the fleet show once their bookkeeping is done: the numbers of accepted ReleaseBindings, of
+/// RenderTasks, of marked RenderBindings and of the events `BootstrapReady`.
+fn books(sim: &Simulation) -> [usize; 4] {
+    let count = |kind, is_it: &dyn Fn(&serde_json::Value) -> bool| {
+        sim.server.objects(kind).filter(|it| is_it(it)).count()
+    };
+    [
+        count("ReleaseBinding", &|it| {
+            is_of_the_fleet(&it["metadata"]["name"]) && it["status"].to_string().contains("\"Accepted\"")
+        }),
+        count("RenderTask", &|it| is_of_the_fleet(&it["spec"]["ownerName"])),
+        count("RenderBinding", &|it| it["metadata"]["annotations"].to_string().contains("replaced")),
+        count("Event", &|it| it["reason"] == "BootstrapReady" && is_of_the_fleet(&it["regarding"]["name"])),
+    ]
+}
+
+/// Returns a controller that keeps replaced charts, behind an API server that takes 20 ms, with `targets` new Targets.
+async fn slow_fleet(targets: usize) -> Simulation {
+    let (server, store) = test_servers();
+    let mut sim = Simulation::over(server, store, keeping_charts());
+    sim.running.shut_down().await;
+    install_platform(&sim);
+    add_targets(&sim, targets);
+    sim.server.reset_requests();
+    sim.store.clear_log();
+    sim.server.add_fault(FaultRule::new(Fault::Delay(Duration::from_millis(20))).actor("controller"));
+    sim.running = start(&sim.server, &sim.store, keeping_charts(), "controller");
+    sim
+}
+
+fn keeping_charts() -> Options {
+    let mut options = options();
+    options.target.stale_grace = Duration::from_hours(1);
+    options
+}
+
+async fn change(sim: &Simulation, value: u64) {
+    sim.patch("releases", "fleet", "one", json!({ "spec": { "values": { "a": value } } })).await;
+}
+
+#[test]
+fn a_rollout_first_writes_what_clusters_need() {
+    let cost = |targets: usize| {
+        on_paused_time(move || async move {
+            let sim = slow_fleet(targets).await;
+            let mut cost = Vec::new();
+            for (version, expected) in [(1, [3, 4, 0, 1]), (2, [3, 4, 2, 2])] {
+                sim.until("all Targets are ready", |sim| all_have_version(sim, version)).await;
+                cost.push(writes(&requests(&sim)));
+                tokio::time::sleep(Duration::from_secs(60)).await;
+                assert_eq!(books(&sim), expected.map(|each| each * targets));
+                cost.push(writes(&requests(&sim)));
+                cost.push(
+                    sim.store.log().iter().filter(|it| it.repository.contains("bootstrap-target")).count(),
+                );
+                sim.server.reset_requests();
+                sim.store.clear_log();
+                change(&sim, version + 1).await;
+            }
+            sim.shut_down().await;
+            cost
+        })
+    };
+    let (small, large) = (cost(100), cost(200));
+    let each: Vec<_> = small.iter().zip(&large).map(|(small, large)| (large - small + 50) / 100).collect();
+    // Writes until all are ready, all writes, and requests to the registry: for new Targets, then for a changed Release.
+    assert_eq!(each, [16, 20, 6, 10, 15, 6], "{small:?} {large:?}");
+}
+
+#[test]
+fn bookkeeping_survives_a_restart() {
+    on_paused_time(|| async {
+        let mut sim = slow_fleet(60).await;
+        for (version, expected) in [(1, [3, 4, 0, 1]), (2, [3, 4, 2, 2])] {
+            let expected = expected.map(|each| each * 60);
+            sim.until("all Targets are ready", |sim| all_have_version(sim, version)).await;
+            assert!(books(&sim)[3] + 40 < expected[3], "most events are postponed: {:?}", books(&sim));
+            sim.running.app.actors.stop();
+            sim.running.shut_down().await;
+            sim.running = start(&sim.server, &sim.store, keeping_charts(), "controller");
+            tokio::time::sleep(Duration::from_secs(60)).await;
+            assert_eq!(books(&sim), expected);
+            change(&sim, version + 1).await;
+        }
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn bookkeeping_is_done_within_five_minutes_while_changes_never_stop() {
+    on_paused_time(|| async {
+        let sim = slow_fleet(40).await;
+        sim.server.add_fault(
+            FaultRule::new(Fault::Delay(Duration::from_millis(900)))
+                .actor("controller")
+                .resource("rendertasks"),
+        );
+        let began = Instant::now();
+        for value in 2.. {
+            change(&sim, value).await;
+            tokio::time::sleep(Duration::from_secs(2)).await;
+            if books(&sim)[0] == 3 * 40 {
+                break;
+            }
+            assert!(began.elapsed() < Duration::from_mins(6), "{:?}", books(&sim));
+        }
+        assert!(began.elapsed() > Duration::from_mins(5), "the Targets have had room: {:?}", began.elapsed());
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_small_change_does_its_bookkeeping_during_a_rollout() {
+    on_paused_time(|| async {
+        let sim = slow_fleet(200).await;
+        sim.until("the rollout has begun", |sim| sim.server.count("RenderTask") > 50).await;
+        sim.server.install(release("urgent", "podinfo-6.7.0")).unwrap();
+        sim.server.install(binding("solo", "urgent")).unwrap();
+        sim.server.install(target("solo")).unwrap();
+        let is_accepted =
+            |sim: &Simulation| sim.condition("ReleaseBinding", "fleet", "solo-urgent", "Accepted").is_some();
+        sim.until("its binding is accepted", is_accepted).await;
+        assert!(sim.server.count("RenderTask") < 400, "{}", sim.server.count("RenderTask"));
+        sim.shut_down().await;
+    });
+}
+
 /// Otherwise the tasks of all Targets would wait until everything is bound, and report that they wait.
 #[test]
 fn charts_that_were_begun_are_finished_before_others_are_begun() {

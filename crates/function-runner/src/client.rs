@@ -15,6 +15,7 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 use krm::{FunctionError, FunctionOutput, FunctionRequest, FunctionRunner};
+use oci_registry::pem::{self, InvalidPem};
 use prost::Message;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
@@ -238,14 +239,16 @@ fn too_large(bytes: usize) -> String {
 }
 
 fn read_ca(path: &Path) -> Result<RootCertStore, OptionsError> {
-    let refuse = |error| OptionsError(format!("cannot read the CA file {}: {error}", path.display()));
+    let name = path.display();
+    let refuse = |why: &dyn std::fmt::Display| OptionsError(format!("cannot read the CA file {name}: {why}"));
+    let bytes = std::fs::read(path).map_err(|error| refuse(&error))?;
+    let plain = pem::certificates(&bytes).map_err(|why| match why {
+        InvalidPem::Missing => OptionsError(format!("the CA file {name} has no certificate in PEM format")),
+        why => refuse(&why),
+    })?;
     let mut roots = RootCertStore::empty();
-    for certificate in CertificateDer::pem_file_iter(path).map_err(refuse)? {
-        roots.add(certificate.map_err(refuse)?)?;
-    }
-    if roots.is_empty() {
-        let path = path.display();
-        return Err(OptionsError(format!("the CA file {path} has no certificate in PEM format")));
+    for certificate in CertificateDer::pem_slice_iter(plain.as_bytes()) {
+        roots.add(certificate.map_err(|error| refuse(&error))?)?;
     }
     Ok(roots)
 }

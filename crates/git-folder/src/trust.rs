@@ -54,9 +54,12 @@ fn read(path: &Path) -> Result<Vec<u8>, Error> {
 
 fn build(ca_file: Option<(&Path, &[u8])>) -> Result<reqwest::Client, Error> {
     let parse = |(path, pem): (&Path, &[u8])| {
-        reqwest::Certificate::from_pem_bundle(pem).ok().filter(|all| !all.is_empty()).ok_or_else(|| {
+        let plain = oci_registry::pem::certificates(pem).map_err(|why| why.to_string());
+        let parsed =
+            plain.and_then(|it| reqwest::Certificate::from_pem_bundle(it.as_bytes()).map_err(cause_of));
+        parsed.map_err(|why| {
             ErrorKind::Invalid.because(format!(
-                "Git CA file `{}` contains no usable certificate. Give a bundle in PEM format.",
+                "Git CA file `{}` contains no usable certificates: {why}. Give a bundle in PEM format.",
                 path.display()
             ))
         })

@@ -150,7 +150,7 @@ fn start<R: Reconciler>(
         has_reconciled: false,
         position: None,
         place: None,
-        is_in_crowd: false,
+        company: Company::Alone,
         exclusive: Arc::default(),
         is_task_running: false,
         failures: 0,
@@ -181,6 +181,14 @@ enum Phase {
     Reconciling,
 }
 
+/// Whether other actors with the same cause were waiting when an actor's last work began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Company {
+    Alone,
+    /// The actor has no room for bookkeeping until its turn.
+    Crowd,
+}
+
 /// The result of a reconcile with the number of its writes, or its panic.
 type Ended<R> = Result<((Context<R>, Result<Action, <R as Reconciler>::Error>), u16), Died>;
 
@@ -206,8 +214,7 @@ struct ObjectActor<R: Reconciler> {
     position: Option<Position>,
     /// The place for its work, and when the actor loses it if nothing happens.
     place: Option<(Held, Instant)>,
-    /// Whether others with the same cause were waiting when its last work began.
-    is_in_crowd: bool,
+    company: Company,
     /// Locked by a reconcile until it has ended, or was aborted and dropped.
     exclusive: Arc<tokio::sync::Mutex<()>>,
     /// Whether the actor awaits the task of a reconcile.
@@ -410,11 +417,14 @@ impl<R: Reconciler> ObjectActor<R> {
             if place.flow.cause != ReconcileReason::Timer.cause() {
                 self.cell.inbox().last_change.clone_from(&place.flow.cause);
             }
-            self.is_in_crowd = self.actors.limiter().is_crowded(&place.flow);
+            let is_crowded = self.actors.limiter().is_crowded(&place.flow);
+            self.company = if is_crowded { Company::Crowd } else { Company::Alone };
             self.place = Some((place, Instant::now()));
         }
         let bookkeeping = self.actors.bookkeeping().standing(&self.key);
-        self.is_in_crowd &= bookkeeping != Standing::HasTurn;
+        if bookkeeping == Standing::HasTurn {
+            self.company = Company::Alone;
+        }
         let is_first = !std::mem::replace(&mut self.has_reconciled, true);
         let (reason, trace_parent) = {
             let mut inbox = self.cell.inbox();
@@ -437,7 +447,7 @@ impl<R: Reconciler> ObjectActor<R> {
             found: self.found.take(),
             is_background_running: self.is_background_running,
             rng: self.rng.fork(),
-            has_room: !self.is_in_crowd && bookkeeping != Standing::Waits,
+            has_room: self.company == Company::Alone && bookkeeping != Standing::Waits,
             actors: self.actors.clone(),
             cell: self.cell.clone(),
             background: Mutex::new(None),

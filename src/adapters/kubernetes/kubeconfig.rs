@@ -120,7 +120,7 @@ fn server(cluster: &Cluster, has_user: bool) -> Result<Uri, Unusable> {
 }
 
 /// Returns the certificates in a PEM file as DER.
-pub(super) fn certificates(file: &[u8]) -> Result<Vec<Vec<u8>>, InvalidPem> {
+pub(crate) fn certificates(file: &[u8]) -> Result<Vec<Vec<u8>>, InvalidPem> {
     let plain = pem::certificates(file)?;
     let read = CertificateDer::pem_slice_iter(plain.as_bytes()).zip(1..);
     read.map(|(der, number)| der.map(|der| der.to_vec()).map_err(|_| InvalidPem::Damaged(number))).collect()

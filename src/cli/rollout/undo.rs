@@ -52,6 +52,19 @@ fn destination<'a>(
     Ok(id)
 }
 
+/// Returns how many Targets a rollout of `id` changes, apart from those that leave the `withdrawn` revision at once. A Target may
+/// have no revision yet, as after a takeover.
+fn to_change(state: &RolloutStatus, id: &str, withdrawn: Option<&str>) -> i32 {
+    let with_revision: i32 = state.revisions.iter().map(|it| it.targets).sum();
+    let all = with_revision.max(state.stages.iter().map(|it| it.total).sum());
+    let unchanged = state.revisions.iter().map(|it| match &*it.revision {
+        revision if revision == id => it.targets - it.pending.unwrap_or_default(),
+        revision if Some(revision) == withdrawn => it.targets,
+        _ => 0,
+    });
+    all - unchanged.sum::<i32>()
+}
+
 fn targets(count: i32) -> String {
     match count {
         0 => "no Target".to_owned(),
@@ -139,7 +152,7 @@ impl Subject<'_> {
                 "They get revision {id} where it has passed their stage, and otherwise revision {stable}."
             ));
         }
-        let others = count(&|it| it != id && !(withdraws && is_proven && it == undone));
+        let others = targets(to_change(state, id, (withdraws && is_proven).then_some(undone)));
         said.push(match manager {
             Some(manager) => format!("{manager} applies Release {name}, so its content stays: revert the commit."),
             None if has_other_version && spec.chart == self.release.spec.chart && !now => {
@@ -234,6 +247,23 @@ mod tests {
                 json!({ "manager": "git", "operation": operation, "fieldsV1": { "f:spec": { field: {} } } });
             release.metadata.managed_fields = serde_json::from_value(json!([entry])).unwrap();
             assert_eq!(applier(&release), expected, "{operation} {field}");
+        }
+    }
+
+    #[test]
+    fn targets_without_a_revision_count_as_changed() {
+        for (revisions, withdrawn, expected) in [
+            (json!([]), None, 5),
+            (json!([{ "revision": "a", "targets": 1, "pending": 1 }]), None, 5),
+            (json!([{ "revision": "a", "targets": 2 }, { "revision": "b", "targets": 3 }]), None, 3),
+            (json!([{ "revision": "a", "targets": 2 }, { "revision": "b", "targets": 3 }]), Some("b"), 0),
+        ] {
+            let state = RolloutStatus {
+                revisions: serde_json::from_value(revisions).unwrap(),
+                stages: vec![solar_api::StageStatus { total: 5, ..Default::default() }],
+                ..RolloutStatus::default()
+            };
+            assert_eq!(to_change(&state, "a", withdrawn), expected, "{:?}", state.revisions);
         }
     }
 }

@@ -164,6 +164,8 @@ impl World {
         if self.command(&name, "undo", &arguments.collect::<Vec<_>>()).await {
             let range = self.release(CART).unwrap()["spec"]["chart"]["version"].take();
             self.judge_of_versions().has_range(CART, range.as_str().unwrap());
+            // The controller may act on that range, even if it is reverted before the next tick.
+            self.expect_delay(0);
             let pause = self.rng.choice([0, 30, 200]).unwrap();
             self.git.revert(&self.sim, "shop", &name).await;
             self.git.pause(pause);
