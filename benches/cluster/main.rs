@@ -96,16 +96,73 @@ fn all_idle(program: &Program) -> bool {
     let states = counted(program, "solar_actors{", &["state"]);
     let all: f64 = states.values().sum();
     let idle = states.get("idle").copied().unwrap_or_default();
-    total(program, "solar_reconciles_total{") > 0.5 && (idle - all).abs() < 0.5
+    total(program, "solar_reconciles_total{") > 0.5
+        && (idle - all).abs() < 0.5
+        && total(program, "solar_gate_postponed") < 0.5
 }
 
-/// Waits until all actors have been idle for a second.
-fn until_idle(cluster: &TestCluster, program: &Program) {
+/// Waits until all actors have been idle for a second, and returns when that second began.
+fn until_idle(cluster: &TestCluster, program: &Program) -> Instant {
     let mut idle_since = None;
-    while idle_since.is_none_or(|since: Instant| since.elapsed() < Duration::from_secs(1)) {
+    loop {
         cluster.pause(POLL);
         idle_since = if all_idle(program) { idle_since.or_else(|| Some(Instant::now())) } else { None };
+        if let Some(since) = idle_since.filter(|since| since.elapsed() >= Duration::from_secs(1)) {
+            return since;
+        }
     }
+}
+
+fn writes(program: &Program) -> f64 {
+    let mut verbs = counted(program, API, &["verb"]);
+    verbs.retain(|verb, _| !["get", "list", "watch"].contains(&verb.as_str()));
+    // An empty sum would be negative zero.
+    verbs.values().sum::<f64>() + 0.0
+}
+
+/// What the controller has sent so far.
+#[derive(Clone, Copy, Default)]
+struct Sent {
+    writes: f64,
+    to_registry: f64,
+    charts: f64,
+}
+
+impl Sent {
+    fn by(program: &Program) -> Self {
+        Self { writes: writes(program), to_registry: total(program, OCI), charts: total(program, PUSHES) }
+    }
+}
+
+/// The end of a rollout.
+struct AllReady {
+    at: Instant,
+    writes: f64,
+}
+
+/// Waits for the bookkeeping of a rollout that `took` this time, and prints what it has sent since `before`.
+fn say_writes(
+    cluster: &TestCluster,
+    program: &Program,
+    targets: usize,
+    (before, ready, took): (Sent, &AllReady, Duration),
+) {
+    let ended = until_idle(cluster, program) - ready.at + took;
+    let (after, each) = (Sent::by(program), |writes: f64| (writes - before.writes) / targets as f64);
+    say("  the bookkeeping has ended after, s", format!("{:.2}", ended.as_secs_f64()));
+    say(
+        "  writes per Target until all are ready, and in total",
+        format!("{:.2} {:.2}", each(ready.writes), each(after.writes)),
+    );
+    let per_chart = (after.to_registry - before.to_registry) / (after.charts - before.charts);
+    say("  requests to the registry per chart", format!("{per_chart:.2}"));
+}
+
+/// The most resident memory so far, in MiB.
+fn peak_memory(program: &Program) -> f64 {
+    let status = proc_file(program.id(), "status");
+    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap_or_default();
+    line.trim().trim_end_matches(" kB").parse::<f64>().unwrap_or_default() / 1024.0
 }
 
 /// CPU time in seconds and resident memory in MiB.
@@ -211,16 +268,17 @@ fn ready(cluster: &TestCluster, version: usize) -> usize {
 }
 
 /// Waits until all Targets are ready with this version, and returns when the controller first reported it.
-fn until_ready(cluster: &TestCluster, program: &Program, targets: usize, version: usize) -> Instant {
+fn until_ready(cluster: &TestCluster, program: &Program, targets: usize, version: usize) -> AllReady {
     // Lists would cost the API server as much as many writes. So the controller's metrics are polled first.
     loop {
         let now = Instant::now();
         let unpushed = ((targets * version) as f64 - total(program, PUSHES)).max(0.0);
         if unpushed < 0.5
             && total(program, "solar_targets{ready=\"True\"") >= targets as f64
+            && let writes = writes(program)
             && ready(cluster, version) == targets
         {
-            return now;
+            return AllReady { at: now, writes };
         }
         // No Target needs less than 2 ms, so the end is not missed.
         cluster.pause(POLL / 5 + Duration::from_millis(2).mul_f64(unpushed));
@@ -308,12 +366,12 @@ fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<
     // The tests delete replaced charts at once; users keep them.
     let alone = ["--leader-elect=false", "--stale-grace=1h", "--keep-bootstraps=3"];
     let start = |process| cluster.run_command(build(), &cluster.kubeconfig(process), &alone);
-    let mut program = None;
+    let (mut program, mut all_ready) = (None, None);
     let took = processes.measure("from the start of the process until all are ready", || {
-        until_ready(&cluster, program.insert(start("run")), targets, 1)
+        all_ready.insert(until_ready(&cluster, program.insert(start("run")), targets, 1)).at
     });
     let mut program = program.expect("the controller runs");
-    until_idle(&cluster, &program);
+    say_writes(&cluster, &program, targets, (Sent::default(), &all_ready.take().expect("the end"), took));
     let (cpu, memory) = spent(&program);
     let each = targets as f64;
     say("CPU of the process, s, and ms per Target", format!("{cpu:.2} {:.2}", cpu * 1e3 / each));
@@ -340,11 +398,12 @@ fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<
         (counted(&program, API, &["verb", "kind"]), counted(&program, OCI, &["operation", "code"]));
     let rendered = total(&program, "solar_renders_total{");
     let cpu = spent(&program).0;
+    let before = Sent::by(&program);
     let changed = processes.measure("one changed Release, until all are ready", || {
         cluster.patch(&cluster.fleet("releases/one"), &json!({ "spec": { "values": { "a": 2 } } }));
-        until_ready(&cluster, &program, targets, 2)
+        all_ready.insert(until_ready(&cluster, &program, targets, 2)).at
     });
-    until_idle(&cluster, &program);
+    say_writes(&cluster, &program, targets, (before, &all_ready.expect("the end"), changed));
     say("  CPU, s", format!("{:.2}", spent(&program).0 - cpu));
     say(
         "  renders, and different charts",
@@ -371,6 +430,7 @@ fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<
     say("  API requests", since(&counted(&program, API, &["verb", "kind"]), &api));
     say("  registry requests", since(&counted(&program, OCI, &["operation", "code"]), &oci));
 
+    say("peak memory of the process, MiB", format!("{:.0}", peak_memory(&program)));
     program.signal("-TERM");
     cluster.exit_code(&mut program);
     let began = Instant::now();
@@ -379,15 +439,6 @@ fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<
     say("a restart until idle, s", format!("{:.2}", began.elapsed().as_secs_f64()));
     say("  CPU, s, and resident, MiB", format!("{:.2} {:.0}", spent(&program).0, spent(&program).1));
     say("  API requests", since(&counted(&program, API, &["verb"]), &BTreeMap::new()));
-    let writes = |program: &Program| {
-        let verbs = counted(program, API, &["verb"]);
-        verbs
-            .iter()
-            .filter(|(verb, _)| !["get", "list", "watch"].contains(&verb.as_str()))
-            .map(|(_, n)| n)
-            .sum::<f64>()
-            + 0.0
-    };
     say("  of these, writes", format!("{:.0}", writes(&program)));
     let (api, cpu) = (counted(&program, API, &["verb"]), spent(&program).0);
     cluster.pause(IDLE_TIME);

@@ -134,6 +134,10 @@ kind: HelmRelease
 metadata:
   name: bootstrap
   namespace: {namespace}
+  # Deleting this object uninstalls all workloads, so no GitOps tool should prune it.
+  annotations:
+    argocd.argoproj.io/sync-options: Prune=false,Delete=false
+    kustomize.toolkit.fluxcd.io/prune: disabled
 spec:
   interval: 10m
   chartRef:

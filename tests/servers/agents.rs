@@ -217,6 +217,15 @@ fn connect_installs_an_agent_that_reports_and_renews_its_token_until_it_is_revok
     assert!(cluster.is_gone(&cluster.fleet("targets/new")));
     assert_fails("new", "has no Pod");
     assert_eq!(cluster.get(&cluster.fleet("targets/new")).unwrap()["metadata"]["labels"]["ring"], "canary");
+    let agent = format!("/apis/apps/v1/namespaces/{namespace}/deployments/solar-agent");
+    let is_read_only = || cluster.get(&agent).unwrap().to_string().contains("--read-only");
+    assert!(!is_read_only());
+    connect("new", &["--timeout=1s", "--read-only"]);
+    assert_fails("new", "has no Pod");
+    assert!(is_read_only(), "a repair gives the agent no further permissions");
+    cluster.delete(&agent, "Background");
+    assert_fails("new", "has no Pod");
+    assert!(!is_read_only());
     assert_fails("other", "follows another Target");
     assert!(cluster.is_gone(&cluster.fleet("targets/other")));
 

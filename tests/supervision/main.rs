@@ -1,4 +1,4 @@
-//! Lets every part of the controller panic or stop, at every stage, and checks that it recovers or that the process
+//! Lets the main parts of the controller panic or stop during a delivery, and checks that it recovers or that the process
 //! ends. The results are compared with the table in `tests/supervision/outcomes.md`, which this test can also write.
 
 #[path = "../support/mod.rs"]

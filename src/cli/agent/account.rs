@@ -246,6 +246,18 @@ impl<'a> Account<'a> {
         ))
     }
 
+    /// Returns whether `kubeconfig` has the token that never expires.
+    pub async fn is_permanent_token_in(&self, kubeconfig: &str) -> bool {
+        if kubeconfig.is_empty() || Token::of_kubeconfig(kubeconfig).is_some() {
+            return false;
+        }
+        let secrets = Api::<Secret>::namespaced(self.connection.client.clone(), &self.name.namespace);
+        // Users who may not read the Secret cannot use its token either.
+        let token = secrets.get(&self.name.name).await.ok().and_then(|it| it.data?.remove("token"));
+        token
+            .is_some_and(|it| str::from_utf8(&it.0).is_ok_and(|it| !it.is_empty() && kubeconfig.contains(it)))
+    }
+
     /// Returns the agent's kubeconfig.
     pub fn kubeconfig(&self, address: &kube::config::Cluster, token: &str) -> Result<String, String> {
         yaml(&json!({

@@ -128,6 +128,14 @@ impl TargetCluster<'_> {
         Ok(())
     }
 
+    /// Returns whether the cluster has an agent with `--read-only`. A repair must not give it more permissions.
+    pub async fn has_read_only_agent(&self) -> Result<bool, String> {
+        let pod = self.get::<Deployment>(NAME).await?.and_then(|it| it.spec.template.spec);
+        let mut flags =
+            pod.into_iter().flat_map(|pod| pod.containers).flat_map(|it| it.args.unwrap_or_default());
+        Ok(flags.any(|flag| flag == "--read-only"))
+    }
+
     /// Describes the agent's Pod, as the likely cause of a missing report.
     pub async fn agent_state(&self) -> String {
         let of_agent = ListParams::default().labels(&format!("app.kubernetes.io/name={NAME}"));

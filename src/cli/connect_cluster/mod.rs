@@ -182,7 +182,7 @@ impl Job<'_> {
             interval: args.interval.clone(),
             agent: true,
             agent_image: Some(args.agent_image.clone()),
-            read_only: args.read_only,
+            read_only: args.read_only || cluster.has_read_only_agent().await?,
             mirror: None,
             connect: args.connect.clone(),
         };
@@ -371,7 +371,8 @@ impl Job<'_> {
     async fn token(&self, account_uid: &str) -> Result<(String, bool), String> {
         let (secret, now) = (self.cluster.get::<Secret>(NAME).await?, self.clock.wall());
         let stored = secret.as_ref().and_then(token::kubeconfig_in);
-        if self.args.access.permanent {
+        if self.args.access.permanent || self.account.is_permanent_token_in(stored.unwrap_or_default()).await
+        {
             let token = self.account.permanent_token().await?;
             let has_worked = stored.is_some_and(|it| it.contains(&token));
             return Ok((token, has_worked));

@@ -64,10 +64,19 @@ pub fn component_repository(namespace: &str, component: &str) -> String {
 
 /// Returns the namespace of a [`component_repository`], below any path and in any layout.
 pub fn component_namespace(repository: &str) -> Option<String> {
+    parse_component_repository(repository).map(|(namespace, _)| namespace)
+}
+
+/// The same for the name of its Component.
+pub fn component_name(repository: &str) -> Option<String> {
+    parse_component_repository(repository).map(|(_, name)| name)
+}
+
+fn parse_component_repository(repository: &str) -> Option<(String, String)> {
     let path = chart_path(repository);
     let mut segments = path.rsplit('/');
-    let (chart, namespace) = (segments.next()?, segments.next()?);
-    (chart.starts_with("chart-") && segments.next()? == COMPONENTS).then(|| namespace.to_owned())
+    let (name, namespace) = (segments.next()?.strip_prefix("chart-")?, segments.next()?);
+    (segments.next()? == COMPONENTS).then(|| (namespace.to_owned(), name.to_owned()))
 }
 
 /// Returns the chart path of a repository below any path and in any layout. A repository that no Target would push to

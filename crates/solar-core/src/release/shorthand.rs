@@ -106,7 +106,18 @@ impl Chart {
 /// Returns the name of an object of `release`. The hash keeps it apart from the objects of users.
 fn owned_name(release: &ObjectName, subject: &str) -> ObjectName {
     let hash = hash8(&format!("{} {subject}", release.name));
-    release.sibling(format!("{}-{hash}", sanitize(&release.name, 32)))
+    release.sibling(format!("{}-{hash}", stem_of_release(release).name))
+}
+
+/// Returns how the names of the objects of `release` begin.
+pub(crate) fn stem_of_release(release: &ObjectName) -> ObjectName {
+    release.sibling(sanitize(&release.name, 32))
+}
+
+/// Returns that start of the name `owned`, if it can be an object of a Release.
+pub(crate) fn stem_of_owned(owned: &ObjectName) -> Option<ObjectName> {
+    let (stem, hash) = owned.name.rsplit_once('-')?;
+    is_hash8(hash).then(|| owned.sibling(stem))
 }
 
 /// Returns the name of the Profile for `spec.targetSelector` of `release`.

@@ -188,6 +188,7 @@ impl CachedObject for CachedRenderArtifact {
         let mut keys =
             vec![IndexKey::Repository(Box::new((namespace.clone(), shared))), IndexKey::tag(&path, tag)];
         keys.extend(layout::parse_release_repository(&path).map(IndexKey::Release));
+        keys.extend(super::copies::index(self));
         keys.extend(self.registry.clone().map(IndexKey::Registry));
         keys.extend(IndexKey::into_another(&self.meta.name, self.registry.as_ref()));
         if self.meta.terminating {

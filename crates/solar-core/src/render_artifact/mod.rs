@@ -7,6 +7,7 @@
 
 mod cached;
 mod cleanup;
+mod copies;
 mod earlier_versions;
 mod events;
 mod former_hosts;

@@ -201,6 +201,9 @@ fn plan_live(
     if cache.component_versions.count(&crate::table::IndexKey::Artifact(artifact.meta.name.clone())) > 0 {
         return ArtifactStep::Wait(None);
     }
+    if super::copies::is_left_in_use(cache, artifact) {
+        return ArtifactStep::Wait(None);
+    }
     if let Some(until) = wait_for_owner(cache, artifact, memory, now) {
         return ArtifactStep::Wait(Some(until));
     }

@@ -38,6 +38,9 @@ impl Triggers for CachedRenderArtifact {
         {
             add(to, RENDER_ARTIFACT, &other.meta.name);
         }
+        if let (Some(deleted), None) = (old, new) {
+            super::copies::wake(cache, deleted, to);
+        }
         let digest = |artifact: &Self| artifact.status.get().digest;
         if has_changed || old.and_then(digest) != new.and_then(digest) {
             for binding in cache.render_bindings.by(&IndexKey::Artifact(name.clone())) {

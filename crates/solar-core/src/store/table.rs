@@ -66,6 +66,10 @@ pub enum IndexKey {
     Repository(Box<(Arc<str>, Arc<str>)>),
     /// RenderArtifacts with this tag: the hash of the chart path and the tag.
     Tag(u64),
+    /// The RenderArtifacts of the release charts of a Release, by the start of the names of its objects.
+    ChartsOf(ObjectName),
+    /// The same for its copies from a Helm repository.
+    CopiesOf(ObjectName),
     /// ReleaseBindings that this Profile created.
     Profile(ObjectName),
     /// ReferenceGrants for objects of this namespace.
