@@ -250,12 +250,16 @@ fn books(sim: &Simulation) -> [usize; 4] {
         }),
         count("RenderTask", &|it| is_of_the_fleet(&it["spec"]["ownerName"])),
         count("RenderBinding", &|it| it["metadata"]["annotations"].to_string().contains("replaced")),
-        count("Event", &|it| it["reason"] == "BootstrapReady" && is_of_the_fleet(&it["regarding"]["name"])),
+        count("Event", &|it| {
+            it["reason"] == "BootstrapReady" && is_of_the_fleet(&it["involvedObject"]["name"])
+        }),
     ]
 }
 
-/// Returns a controller that keeps replaced charts, behind an API server that takes 20 ms, with `targets` new Targets.
-async fn slow_fleet(targets: usize) -> Simulation {
+const LATENCY: Duration = Duration::from_millis(20);
+
+/// Returns a controller that keeps replaced charts, behind an API server with this `latency`, with `targets` new Targets.
+async fn slow_fleet(targets: usize, latency: Duration) -> Simulation {
     let (server, store) = test_servers();
     let mut sim = Simulation::over(server, store, keeping_charts());
     sim.running.shut_down().await;
@@ -263,7 +267,7 @@ async fn slow_fleet(targets: usize) -> Simulation {
     add_targets(&sim, targets);
     sim.server.reset_requests();
     sim.store.clear_log();
-    sim.server.add_fault(FaultRule::new(Fault::Delay(Duration::from_millis(20))).actor("controller"));
+    sim.server.add_fault(FaultRule::new(Fault::Delay(latency)).actor("controller"));
     sim.running = start(&sim.server, &sim.store, keeping_charts(), "controller");
     sim
 }
@@ -282,7 +286,7 @@ async fn change(sim: &Simulation, value: u64) {
 fn a_rollout_first_writes_what_clusters_need() {
     let cost = |targets: usize| {
         on_paused_time(move || async move {
-            let sim = slow_fleet(targets).await;
+            let sim = slow_fleet(targets, LATENCY).await;
             let mut cost = Vec::new();
             for (version, expected) in [(1, [3, 4, 0, 1]), (2, [3, 4, 2, 2])] {
                 sim.until("all Targets are ready", |sim| all_have_version(sim, version)).await;
@@ -310,7 +314,7 @@ fn a_rollout_first_writes_what_clusters_need() {
 #[test]
 fn bookkeeping_survives_a_restart() {
     on_paused_time(|| async {
-        let mut sim = slow_fleet(60).await;
+        let mut sim = slow_fleet(60, LATENCY).await;
         for (version, expected) in [(1, [3, 4, 0, 1]), (2, [3, 4, 2, 2])] {
             let expected = expected.map(|each| each * 60);
             sim.until("all Targets are ready", |sim| all_have_version(sim, version)).await;
@@ -329,12 +333,7 @@ fn bookkeeping_survives_a_restart() {
 #[test]
 fn bookkeeping_is_done_within_five_minutes_while_changes_never_stop() {
     on_paused_time(|| async {
-        let sim = slow_fleet(40).await;
-        sim.server.add_fault(
-            FaultRule::new(Fault::Delay(Duration::from_millis(900)))
-                .actor("controller")
-                .resource("rendertasks"),
-        );
+        let sim = slow_fleet(40, LATENCY * 20).await;
         let began = Instant::now();
         for value in 2.. {
             change(&sim, value).await;
@@ -352,7 +351,7 @@ fn bookkeeping_is_done_within_five_minutes_while_changes_never_stop() {
 #[test]
 fn a_small_change_does_its_bookkeeping_during_a_rollout() {
     on_paused_time(|| async {
-        let sim = slow_fleet(200).await;
+        let sim = slow_fleet(200, LATENCY).await;
         sim.until("the rollout has begun", |sim| sim.server.count("RenderTask") > 50).await;
         sim.server.install(release("urgent", "podinfo-6.7.0")).unwrap();
         sim.server.install(binding("solo", "urgent")).unwrap();

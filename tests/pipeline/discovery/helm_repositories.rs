@@ -173,14 +173,18 @@ fn the_highest_version_is_checked_copied_restored_and_deleted_when_nothing_needs
             pass(Duration::from_hours(1)).await;
         }
         assert!((1..=2).contains(&copies()), "{} copies of 8 versions: {}", copies(), sim.describe());
-        let suspend = |on: bool| sim.patch("targets", "fleet", "edge", json!({ "spec": { "suspend": on } }));
-        suspend(true).await;
+        let suspend = |value: &str| {
+            let change =
+                json!({ "metadata": { "annotations": { solar_api::names::SUSPEND_ANNOTATION: value } } });
+            sim.patch("targets", "fleet", "edge", change)
+        };
+        suspend("true").await;
         sim.delete(&format!("{}/releasebindings/edge-web", crate::scene::HERE)).await;
         sim.delete(&format!("{}/releases/web", crate::scene::HERE)).await;
         pass(Duration::from_hours(1)).await;
         assert!(sim.server.get_object("Release", "fleet", "web").is_none());
-        assert!(copies() > 0, "the chart of the suspended Target names a copy");
-        suspend(false).await;
+        assert!(copies() > 0, "the chart of the suspended Target names a copy: {}", sim.describe());
+        suspend("false").await;
         pass(Duration::from_hours(1)).await;
         assert_eq!(copies(), 0);
     });

@@ -53,17 +53,19 @@ pub(super) fn preparations(cache: &Cache, release: &CachedRelease, resolved: &Re
     [component(cache, release), protection, profile(cache, release)].into_iter().flatten().collect()
 }
 
+/// A Release that is being deleted runs until it is unbound. So it still follows its range, but creates and adopts nothing.
 fn component(cache: &Cache, release: &CachedRelease) -> Option<Step> {
-    let chart = release.chart.as_deref().filter(|_| !release.meta.terminating)?;
+    let chart = release.chart.as_deref()?;
     // The condition of the Release names a wrong field.
     let spec = chart.component_spec().ok()?;
     let Some(stored) = cache.components.get(&chart.component) else {
-        return Some(Step::CreateComponent(Box::new(api::Component::new(&chart.component.name, spec))));
+        let component = api::Component::new(&chart.component.name, spec);
+        return (!release.meta.terminating).then(|| Step::CreateComponent(Box::new(component)));
     };
     let is_owned = stored.release.as_ref().is_some_and(|(_, uid)| *uid == release.meta.uid);
     let is_same = stored.semver.as_deref() == spec.semver.as_deref()
         && stored.helm_repository.as_deref() == spec.helm_repository.as_ref();
-    if stored.meta.terminating {
+    if stored.meta.terminating || release.meta.terminating && !is_owned {
         None
     } else if is_owned && is_same {
         let request = chart.request.clone().filter(|_| chart.request != stored.discovered.request)?;
