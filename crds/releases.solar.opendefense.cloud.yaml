@@ -115,8 +115,12 @@ spec:
                   url:
                     description: "`oci://HOST/PATH/NAME`, or `https://HOST/PATH` of a Helm repository. A Registry in this namespace must match it."
                     maxLength: 1024
-                    pattern: ^(oci|https?)://[^@?#\s]+$
                     type: string
+                    x-kubernetes-validations:
+                    - message: >-
+                        url must be an address without a user or a query, such as
+                        oci://registry.example/charts/web or https://charts.example
+                      rule: self.matches(r'^(oci|https?)://[^@?#\s]+$')
                   version:
                     description: A version, or a range such as `6.7.x`, which follows the highest match.
                     maxLength: 256
@@ -161,8 +165,10 @@ spec:
                       description: Its unique name.
                       maxLength: 63
                       minLength: 1
-                      pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                       type: string
+                      x-kubernetes-validations:
+                      - message: name must be lower-case letters, digits and inner hyphens, such as web-1
+                        rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                   required:
                   - name
                   type: object
@@ -371,8 +377,13 @@ spec:
                     maxLength: 53
                     minLength: 1
                     nullable: true
-                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                     type: string
+                    x-kubernetes-validations:
+                    - message: >-
+                        releaseName must be lower-case letters, digits, and inner hyphens and dots,
+                        such as web-1.eu
+                      rule: >-
+                        self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                   serviceAccountName:
                     description: The ServiceAccount in the namespace of Flux whose rights install the workload.
                     maxLength: 253
@@ -386,8 +397,12 @@ spec:
                     maxLength: 63
                     minLength: 1
                     nullable: true
-                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                     type: string
+                    x-kubernetes-validations:
+                    - message: >-
+                        storageNamespace must be lower-case letters, digits and inner hyphens, such as
+                        web-1
+                      rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                   takeOwnership:
                     description: Whether the workload may take existing objects from other owners.
                     type: boolean
@@ -403,16 +418,22 @@ spec:
                       `5m` by default, and at most `24h`.
                     maxLength: 32
                     nullable: true
-                    pattern: ^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$
                     type: string
+                    x-kubernetes-validations:
+                    - message: timeout must be a duration in ms, s, m or h, such as 5m or 1h30m
+                      rule: self.matches(r'^([0-9]+(\.[0-9]+)?(ms|s|m|h))+$')
                 type: object
               maxUninstalls:
                 description: |-
                   How many Targets may uninstall the workload within an hour, such as `2` or `10%`. If more would, they wait for
                   `solar-controller confirm-removal`. The default is `--max-uninstalls`, or no limit.
                 nullable: true
-                pattern: ^(100|[1-9]?[0-9])%$
                 x-kubernetes-int-or-string: true
+                x-kubernetes-validations:
+                - message: >-
+                    maxUninstalls must be a number without quotes, or a whole percentage up to
+                    100%, such as 5 or 10%
+                  rule: "[string(self)] != [self] || self.matches(r'^(100|[1-9]?[0-9])%$')"
               overrides:
                 description: Values for some Targets, merged over `values` in order.
                 items:
@@ -689,14 +710,49 @@ spec:
                     x-kubernetes-list-map-keys:
                     - name
                     x-kubernetes-list-type: map
+                    x-kubernetes-validations:
+                    - message: >-
+                        batchInterval must be a duration above zero in whole s, m, h or d, such as 5m,
+                        1h30m or 2d
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].batchInterval) || self[i].batchInterval.matches(r'^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$'))"
+                    - message: >-
+                        batchSize must be a number without quotes, or a whole percentage up to 100%,
+                        such as 5 or 10%
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].batchSize) || [string(self[i].batchSize)] != [self[i].batchSize] || self[i].batchSize == '100%' || self[i].batchSize.size() <= 3 && self[i].batchSize.endsWith('%'))"
+                    - message: >-
+                        each entry of checks must be lower-case letters, digits and inner hyphens, such
+                        as web-1
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].checks) || self[i].checks.join(' ').matches(r'^([a-z0-9]([-a-z0-9]*[a-z0-9])?( |$))*$'))"
+                    - message: >-
+                        deadline must be a duration above zero in whole s, m, h or d, such as 5m, 1h30m
+                        or 2d
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].deadline) || self[i].deadline.matches(r'^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$'))"
+                    - message: >-
+                        maxFailed must be a number without quotes, or a whole percentage up to 100%,
+                        such as 5 or 10%
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].maxFailed) || [string(self[i].maxFailed)] != [self[i].maxFailed] || self[i].maxFailed == '100%' || self[i].maxFailed.size() <= 3 && self[i].maxFailed.endsWith('%'))"
+                    - message: >-
+                        maxSilent must be a number without quotes, or a whole percentage up to 100%,
+                        such as 5 or 10%
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].maxSilent) || [string(self[i].maxSilent)] != [self[i].maxSilent] || self[i].maxSilent == '100%' || self[i].maxSilent.size() <= 3 && self[i].maxSilent.endsWith('%'))"
+                    - message: name must be lower-case letters, digits and inner hyphens, such as web-1
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].name) || self[i].name.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'))"
+                    - message: >-
+                        soak must be a duration above zero in whole s, m, h or d, such as 5m, 1h30m or
+                        2d
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].soak) || self[i].soak.matches(r'^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$'))"
                   undoAfter:
                     description: >-
                       Withdraws a revision once failures have stalled it this long, such as `5m`;
                       never by default.
                     maxLength: 32
                     nullable: true
-                    pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
                     type: string
+                    x-kubernetes-validations:
+                    - message: >-
+                        undoAfter must be a duration above zero in whole s, m, h or d, such as 5m,
+                        1h30m or 2d
+                      rule: self.matches(r'^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$')
                 type: object
               targetNamespace:
                 description: >-
@@ -745,11 +801,12 @@ spec:
                 maxLength: 63
                 minLength: 1
                 nullable: true
-                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                 type: string
                 x-kubernetes-validations:
                 - message: "spec.uniqueName cannot be changed once set: set it back, or create another Release"
                   rule: self == oldSelf
+                - message: uniqueName must be lower-case letters, digits and inner hyphens, such as web-1
+                  rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               values:
                 description: Helm values.
                 type: object
@@ -782,15 +839,23 @@ spec:
                       maxLength: 250
                       minLength: 1
                       nullable: true
-                      pattern: ^([-a-zA-Z0-9_.\\/]|\[[0-9]{1,5}\])+$
                       type: string
+                      x-kubernetes-validations:
+                      - message: >-
+                          targetPath must be a path as for helm --set, such as auth.password or
+                          hosts[0].name
+                        rule: self.matches(r'^([-a-zA-Z0-9_.\\/]|\[[0-9]{1,5}\])+$')
                     valuesKey:
                       description: The key in the object's data; `values.yaml` by default.
                       maxLength: 253
                       minLength: 1
                       nullable: true
-                      pattern: ^[-._a-zA-Z0-9]+$
                       type: string
+                      x-kubernetes-validations:
+                      - message: >-
+                          valuesKey must be letters, digits, hyphens, underscores and dots, such as
+                          values.yaml
+                        rule: self.matches(r'^[-._a-zA-Z0-9]+$')
                   required:
                   - kind
                   - name

@@ -62,8 +62,12 @@ spec:
                   url:
                     description: Address of the repository, without `/index.yaml`.
                     maxLength: 1024
-                    pattern: ^https?://[^@?#\s]+$
                     type: string
+                    x-kubernetes-validations:
+                    - message: >-
+                        url must be an http or https address without a user or a query, such as
+                        https://charts.example
+                      rule: self.matches(r'^https?://[^@?#\s]+$')
                 required:
                 - chart
                 - url

@@ -70,8 +70,10 @@ spec:
                           description: Name of the check.
                           maxLength: 63
                           minLength: 1
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                           type: string
+                          x-kubernetes-validations:
+                          - message: name must be lower-case letters, digits and inner hyphens, such as web-1
+                            rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
                         targetSelector:
                           description: Selects the Targets that need it; all by default.
                           nullable: true

@@ -106,11 +106,12 @@ spec:
                   Needs the flag `--discovery`.
                 maxLength: 64
                 nullable: true
-                pattern: ^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$
                 type: string
                 x-kubernetes-validations:
                 - message: "spec.scanInterval must be longer than zero: use a duration such as 30m, or remove the field"
                   rule: duration(self) > duration('0s')
+                - message: scanInterval must be a duration in s, m or h, such as 30m or 24h
+                  rule: self.matches(r'^([0-9]+(\.[0-9]+)?(ns|us|µs|ms|s|m|h))+$')
               signingSecretRef:
                 description: |-
                   Secret in this namespace with one or two entries of at least 32 random bytes. If it is set, the bootstrap charts of
@@ -151,8 +152,10 @@ spec:
               targetProvider:
                 description: "Cloud provider for workload identity on the target clusters: `aws`, `azure` or `gcp`. `generic` means none."
                 nullable: true
-                pattern: ^(generic|aws|azure|gcp)?$
                 type: string
+                x-kubernetes-validations:
+                - message: targetProvider must be generic, or a cloud provider such as aws, azure or gcp
+                  rule: self.matches(r'^(generic|aws|azure|gcp)?$')
               targetProxySecretName:
                 description: >-
                   Name of a Secret on the target clusters with the `address` of a proxy, and

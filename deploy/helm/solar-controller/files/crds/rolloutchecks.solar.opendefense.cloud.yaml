@@ -54,8 +54,12 @@ spec:
                 description: The address of a page with details.
                 maxLength: 512
                 nullable: true
-                pattern: ^https?://[!-~]+$
                 type: string
+                x-kubernetes-validations:
+                - message: >-
+                    link must be an http or https address in ASCII without spaces, such as
+                    https://ci.example/runs/7
+                  rule: self.matches(r'^https?://[!-~]+$')
               message:
                 description: What was found.
                 maxLength: 1024
@@ -65,8 +69,10 @@ spec:
                 description: Name of the check.
                 maxLength: 63
                 minLength: 1
-                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                 type: string
+                x-kubernetes-validations:
+                - message: name must be lower-case letters, digits and inner hyphens, such as web-1
+                  rule: self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?$')
               releaseRef:
                 description: >-
                   The Release. It may be in another namespace if a ReferenceGrant in this one
@@ -95,8 +101,10 @@ spec:
               revision:
                 description: The revision.
                 maxLength: 10
-                pattern: ^r[0-9a-f]{9}$
                 type: string
+                x-kubernetes-validations:
+                - message: revision must be a revision as rollout history lists it, such as r3f9a01c2e
+                  rule: self.matches(r'^r[0-9a-f]{9}$')
               scope:
                 description: "For a check of a ReferenceGrant: its `scope` in `status.openChecks` of the Release. `Passed` only counts with it."
                 maxLength: 64

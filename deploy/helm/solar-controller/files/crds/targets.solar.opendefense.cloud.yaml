@@ -55,8 +55,13 @@ spec:
                   replaces another one, and keep it: otherwise Flux would uninstall all workloads.
                 items:
                   maxLength: 253
-                  pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$
                   type: string
+                  x-kubernetes-validations:
+                  - message: >-
+                      each entry of formerNames must be lower-case letters, digits, and inner hyphens
+                      and dots, such as web-1.eu
+                    rule: >-
+                      self.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$')
                 maxItems: 20
                 type: array
               mirrorRef:
@@ -104,8 +109,12 @@ spec:
                   report it counts as silent.
                 maxLength: 32
                 nullable: true
-                pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
                 type: string
+                x-kubernetes-validations:
+                - message: >-
+                    reportInterval must be a duration above zero in whole s, m, h or d, such as 5m,
+                    1h30m or 2d
+                  rule: self.matches(r'^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$')
               userdata:
                 description: >-
                   Free-form data about the cluster. A workload gets the parts that its Release
