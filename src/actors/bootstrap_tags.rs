@@ -25,14 +25,14 @@ pub async fn versions(
     known: i64,
 ) -> Result<Versions, OciError> {
     let asked = app.now();
-    let refused = match app.registry.tags(endpoint, repository).await {
+    let refused = match app.registry.certain_tags(endpoint, repository).await {
         Ok(tags) => {
             // With a RenderArtifact, a push may be on its way.
-            if tags.is_empty() && known == 0 {
+            if tags.as_ref().is_some_and(Vec::is_empty) && known == 0 {
                 app.empty_repositories.insert(&endpoint.host, repository, asked);
             }
             let existing: BTreeSet<i64> =
-                tags.iter().filter_map(|tag| layout::parse_bootstrap_tag(tag)).collect();
+                tags.iter().flatten().filter_map(|tag| layout::parse_bootstrap_tag(tag)).collect();
             return Ok(Versions {
                 highest: existing.last().map_or(known, |last| known.max(*last)),
                 existing,

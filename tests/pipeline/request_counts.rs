@@ -1,10 +1,10 @@
 //! How many requests to the API server and the registry a Target needs until it is ready.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use kube_embedded::{Fault, FaultRule, Verb};
+use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use object_actors::Spawner;
 use oci_embedded::RegistryOperation;
 use serde_json::json;
@@ -349,6 +349,57 @@ fn bookkeeping_is_done_within_five_minutes_while_changes_never_stop() {
 }
 
 #[test]
+fn a_revert_does_not_use_a_task_whose_deletion_was_postponed() {
+    on_paused_time(|| async {
+        let sim = slow_fleet(60, LATENCY).await;
+        sim.until("all Targets are ready", |sim| all_have_version(sim, 1)).await;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        let tasks_of_one = |sim: &Simulation| -> BTreeSet<String> {
+            let tasks = sim.server.objects("RenderTask");
+            let tasks =
+                tasks.filter(|it| it["spec"]["repository"].as_str().unwrap().ends_with("release-one"));
+            tasks.map(|it| it["metadata"]["uid"].to_string()).collect()
+        };
+        let first = tasks_of_one(&sim);
+        change(&sim, 2).await;
+        sim.until("all Targets have the change", |sim| all_have_version(sim, 2)).await;
+        assert!(tasks_of_one(&sim).intersection(&first).count() > 40);
+        change(&sim, 1).await;
+        sim.until("all Targets have the revert", |sim| all_have_version(sim, 3)).await;
+        assert!(
+            tasks_of_one(&sim).is_disjoint(&first),
+            "the time of their push would make old reports count"
+        );
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        assert_eq!(books(&sim)[3], 3 * 60, "each version has its event");
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_quota_on_tasks_does_not_wait_for_postponed_deletions() {
+    on_paused_time(|| async {
+        let sim = slow_fleet(100, LATENCY).await;
+        sim.until("all Targets are ready", |sim| all_have_version(sim, 1)).await;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        let (server, quota) = (sim.server.clone(), sim.server.count("RenderTask") + 40);
+        sim.server.set_faults(FaultPlan::new().decide(move |request| {
+            let is_new_task = request.verb == Verb::Create && &*request.kind == "RenderTask";
+            if is_new_task && server.count("RenderTask") >= quota {
+                return Fault::status(403, "Forbidden", "exceeded quota: charts, requested: 1");
+            }
+            Fault::Delay(LATENCY)
+        }));
+        let began = Instant::now();
+        change(&sim, 2).await;
+        sim.until("all Targets have the change", |sim| all_have_version(sim, 2)).await;
+        assert!(began.elapsed() < Duration::from_secs(15), "{:?}", began.elapsed());
+        sim.server.set_faults(FaultPlan::new());
+        sim.shut_down().await;
+    });
+}
+
+#[test]
 fn a_small_change_does_its_bookkeeping_during_a_rollout() {
     on_paused_time(|| async {
         let sim = slow_fleet(200, LATENCY).await;
@@ -416,6 +467,30 @@ fn a_busy_api_server_gets_few_targets_at_a_time_and_stays_busy() {
         assert!(counted["patch targets status"] <= sim.server.count("Target") + 10, "{counted:#?}");
         let needed = latency * u32::try_from(counted.values().sum::<usize>()).unwrap() / 2;
         assert!(began.elapsed() < needed * 11 / 10, "{:?} instead of {needed:?}", began.elapsed());
+        sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_rollout_gives_way_to_a_small_change() {
+    on_paused_time(|| async {
+        let mut sim = Simulation::new();
+        sim.server.install(release("urgent", "podinfo-6.7.0")).unwrap();
+        sim.server.install(binding("solo", "urgent")).unwrap();
+        sim.server.install(target("solo")).unwrap();
+        restart_behind(&mut sim, 100, 2, Duration::from_millis(10)).await;
+        sim.until("all Targets are ready", Simulation::all_ready).await;
+        tokio::time::sleep(Duration::from_secs(60)).await;
+        change(&sim, 2).await;
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        let began = Instant::now();
+        sim.patch("releases", "fleet", "urgent", json!({ "spec": { "values": { "a": 2 } } })).await;
+        let has_arrived = |sim: &Simulation| {
+            let solo = sim.server.get_object("Target", "fleet", "solo").unwrap();
+            solo["status"]["chartURL"].as_str().unwrap().ends_with("v0.0.2")
+        };
+        sim.until("the small change has arrived", has_arrived).await;
+        assert!(began.elapsed() < Duration::from_millis(1), "{:?}", began.elapsed());
         sim.shut_down().await;
     });
 }

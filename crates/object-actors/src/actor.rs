@@ -499,7 +499,12 @@ impl<R: Reconciler> ObjectActor<R> {
         let is_unfinished = matches!(&ended, Ok(((_, Ok(action)), _)) if action.is_unfinished);
         match &mut self.place {
             Some((place, _)) if result != SUCCESS => place.progress = Progress::Failed,
-            Some((place, _)) if is_unfinished => place.progress = Progress::Continued,
+            Some((place, _)) if is_unfinished => {
+                if matches!(place.progress, Progress::Begun) && self.company == Company::Alone {
+                    self.actors.limiter().give_way();
+                }
+                place.progress = Progress::Continued;
+            }
             _ => {}
         }
         let action = ended.as_ref().ok().and_then(|((_, result), _)| result.as_ref().ok());

@@ -432,6 +432,11 @@ impl<A: Application> Actors<A> {
             || self.0.bookkeeping.standing(key) != Standing::NothingPostponed
     }
 
+    /// Says that work depends on postponed bookkeeping, so that none is postponed for long during the next `time`.
+    pub fn hurry_bookkeeping(&self, time: Duration) {
+        self.0.bookkeeping.hurry(time);
+    }
+
     /// Returns the number of actors that have [postponed](crate::Action::postponed) their bookkeeping.
     pub fn postponed(&self) -> usize {
         self.0.bookkeeping.len()

@@ -53,6 +53,8 @@ struct State<K> {
     turns: BTreeMap<K, Instant>,
     /// When an actor was last seen waiting to begin work.
     crowded_at: Option<Instant>,
+    /// Until then, other work depends on the bookkeeping.
+    needed_until: Option<Instant>,
 }
 
 impl<K> Default for Bookkeeping<K> {
@@ -62,6 +64,7 @@ impl<K> Default for Bookkeeping<K> {
             queue: BTreeSet::new(),
             turns: BTreeMap::new(),
             crowded_at: None,
+            needed_until: None,
         };
         Self { state: Mutex::new(state), changed: Notify::new() }
     }
@@ -115,6 +118,11 @@ impl<K: Clone + Ord> Bookkeeping<K> {
         }
     }
 
+    /// Gives all actors their turns without a pause, for some `time`.
+    pub fn hurry(&self, time: Duration) {
+        self.lock().needed_until = Some(Instant::now() + time);
+    }
+
     pub fn end_turn(&self, key: &K) {
         self.lock().turns.remove(key);
         self.changed.notify_one();
@@ -141,10 +149,11 @@ impl<K: Clone + Ord> Bookkeeping<K> {
             state.crowded_at = Some(now);
         }
         let calm = state.crowded_at.map_or(Duration::MAX, |at| now - at);
+        let is_needed = state.needed_until.is_some_and(|until| now < until);
         let taken = state.turns.values().filter(|given| now - **given < SLOW_TURN).count();
         let mut turns = Vec::new();
         while taken + turns.len() < TURNS
-            && state.queue.first().is_some_and(|(since, _)| is_due(now - *since, calm, load))
+            && state.queue.first().is_some_and(|(since, _)| is_needed || is_due(now - *since, calm, load))
             && let Some((_, key)) = state.queue.pop_first()
         {
             state.since.remove(&key);

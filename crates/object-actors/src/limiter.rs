@@ -17,6 +17,11 @@ use crate::bookkeeping::Load;
 /// Work that is finished within this time has waited for the network rather than for a busy server.
 const QUICK: Duration = Duration::from_millis(500);
 
+/// How long the actors that wait for places hold back for a small change, which then finds the servers less busy.
+const GIVE_WAY: Duration = Duration::from_secs(1);
+/// They do so only once in this time, so that frequent small changes cannot slow a large one down by much.
+const GIVE_WAY_EVERY: Duration = Duration::from_secs(6);
+
 /// How far the work with a place has come.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Progress {
@@ -145,6 +150,8 @@ struct State {
     last_number: u64,
     /// See [`extra_places`].
     extra_places: usize,
+    /// When the actors that wait for places last began to hold back.
+    gave_way_at: Option<Instant>,
 }
 
 impl State {
@@ -289,11 +296,22 @@ impl Limiter {
         self.lock().places.len_of(&flow.groups()) > 0
     }
 
+    /// Lets fewer of the waiting actors begin for a moment, because the work of a small change is under way.
+    pub fn give_way(&self) {
+        let mut state = self.lock();
+        if !state.places.is_empty() && state.gave_way_at.is_none_or(|at| at.elapsed() >= GIVE_WAY_EVERY) {
+            state.gave_way_at = Some(Instant::now());
+        }
+    }
+
     /// Gives free places and slots to the next actors. It may start actors, so the directory must not be locked.
     pub fn hand_out(self: &Arc<Self>) {
         loop {
             let mut state = self.lock();
-            let places = self.usual_places() + state.extra_places;
+            let places = match state.gave_way_at {
+                Some(at) if at.elapsed() < GIVE_WAY => self.usual_places().div_ceil(3),
+                _ => self.usual_places() + state.extra_places,
+            };
             while let Some(Entry { flow, number, value }) = state.places.take_next(places) {
                 state.slots.insert(&flow, number, value);
             }

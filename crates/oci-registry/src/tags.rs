@@ -9,6 +9,7 @@ use super::auth::Access;
 use super::call::{Call, Message};
 use super::client::RegistryClient;
 use super::error::{OciError, OciErrorKind, Operation};
+use super::response::ErrorBody;
 use super::types::Endpoint;
 
 const TAGS_PAGE: usize = 1000;
@@ -27,10 +28,20 @@ pub struct Catalog {
 impl RegistryClient {
     /// Returns all tags of a repository, sorted. Empty if the repository does not exist.
     pub async fn tags(&self, endpoint: &Endpoint, repository: &str) -> Result<Vec<String>, OciError> {
+        self.certain_tags(endpoint, repository).await.map(Option::unwrap_or_default)
+    }
+
+    /// Like [`Self::tags`], but `None` after a 404 that does not say that the repository is unknown. The registry, or a proxy
+    /// in front of it, may not list tags at all.
+    pub async fn certain_tags(
+        &self,
+        endpoint: &Endpoint,
+        repository: &str,
+    ) -> Result<Option<Vec<String>>, OciError> {
         let call = Call::new(Operation::Tags, Access::Pull, (endpoint, repository), TAGS_BODY);
         let mut tags = BTreeSet::new();
-        self.list(&call, call.url("tags/list")?, &mut tags).await?;
-        Ok(tags.into_iter().collect())
+        let is_certain = self.list(&call, call.url("tags/list")?, &mut tags).await?;
+        Ok(is_certain.then(|| tags.into_iter().collect()))
     }
 
     /// Returns up to 100,000 repositories. Fails if the registry has no catalog.
@@ -43,8 +54,8 @@ impl RegistryClient {
         }
     }
 
-    /// Adds the names on all pages of the list at `base` to `names`.
-    async fn list(&self, call: &Call<'_>, base: Url, names: &mut BTreeSet<String>) -> Result<(), OciError> {
+    /// Adds the names on all pages of the list at `base` to `names`. Returns whether there are certainly no others.
+    async fn list(&self, call: &Call<'_>, base: Url, names: &mut BTreeSet<String>) -> Result<bool, OciError> {
         let is_tags = call.operation == Operation::Tags;
         let mut url = base.clone();
         url.query_pairs_mut().append_pair("n", &TAGS_PAGE.to_string());
@@ -52,7 +63,9 @@ impl RegistryClient {
         for _ in 0..MAX_TAG_PAGES {
             let response = self.call(call, &Message::new(Method::GET, url.clone())).await?;
             match response.status().as_u16() {
-                404 if is_tags && bytes == 0 => return Ok(()),
+                404 if is_tags && bytes == 0 => {
+                    return Ok(ErrorBody::parse(response.body()).is_some_and(|it| it.code == "NAME_UNKNOWN"));
+                }
                 200..=299 => {}
                 _ => return Err(call.status_error(&response)),
             }
@@ -65,7 +78,7 @@ impl RegistryClient {
             let next = next_page(&base, response.headers(), &page);
             names.extend(page);
             match next {
-                None => return Ok(()),
+                None => return Ok(true),
                 Some(next) if next == url => {
                     return Err(call.protocol_error("the next page is the same page"));
                 }

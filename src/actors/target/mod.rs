@@ -21,9 +21,10 @@ use solar_core::release::RELEASE;
 use solar_core::release_binding::RELEASE_BINDING;
 use solar_core::render_artifact::RENDER_ARTIFACT;
 use solar_core::target::{
-    self, Acceptance, CachedTarget, HistoryLookUp, RecentAction, Room, TARGET, TargetPlan, TargetState,
-    TargetStep,
+    self, Acceptance, BindAnswer, CachedTarget, HistoryLookUp, RecentAction, Room, TARGET, TargetPlan,
+    TargetState, TargetStep,
 };
+use solar_core::{quota, retry};
 
 use self::artifacts::{bind, mark_replaced, unbind};
 use self::tasks::{adopt_task, create_bootstrap_task, create_release_task, delete_task, request_render};
@@ -163,11 +164,21 @@ fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> TargetPlan {
         if let TargetMessage::BindAnswered { registry, answer } = received.message
             && registry == target.registry
         {
+            if let BindAnswer::Refused { cause, .. } = &answer {
+                hurry_under_quota(&ctx.app, cause);
+            }
             state.answered(received.from.object.name.clone(), answer, ctx.app.clock.moment(received.at));
         }
     }
     let room = if ctx.has_room() { Room::Free } else { Room::Taken };
     state.plan(&cache, target, &ctx.app.options.target, room, now, wall)
+}
+
+/// If a quota is the `cause` of a refusal, the objects that other Targets have yet to delete take up its room.
+fn hurry_under_quota(app: &App, cause: &str) {
+    if quota::exceeded_in(cause).is_some() {
+        app.actors.hurry_bookkeeping(2 * retry::AFTER_REFUSAL);
+    }
 }
 
 /// Derives the certificates of a Target without a bootstrap chart, if `plan` needs them.

@@ -16,7 +16,7 @@ use solar_core::target::{
     self, CachedTarget, NewBootstrapTask, NewReleaseTask, OutdatedInput, RecentAction, StillBound,
 };
 
-use super::{Done, TargetKind, begin, questions};
+use super::{Done, TargetKind, begin, hurry_under_quota, questions};
 use crate::actors::app::App;
 use crate::actors::error::ReconcileError;
 use crate::actors::references::{adopt, controlled_by};
@@ -95,6 +95,7 @@ fn note_created(
     };
     state.failed(&RecentAction::Create(task.clone()));
     let Some(cause) = error.refusal() else { return Err(error) };
+    hurry_under_quota(&ctx.app, &cause);
     if state.refused(task, &cause, now) {
         tracing::warn!(owner = %ctx.key.object, %task, cause, "a RenderTask was refused");
     }

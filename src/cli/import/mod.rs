@@ -75,7 +75,7 @@ fn import(args: &ImportArgs) -> Result<(), String> {
     let (label, runtime) = (&newest.label, &site.registries.runtime);
     let report = args.report.as_deref().map(|path| prune::read_report(path, &label.target)).transpose()?;
 
-    let imported = Imported::of(label, &newest.file.inventory);
+    let imported = Imported::of(label, &newest.file.inventory, |digest| newest.config(digest));
     runtime.block_on(async {
         let (own, others) = check(&site, &newest, &imported).await?;
         spared(args, &imported, &others)?;
@@ -94,7 +94,7 @@ fn import(args: &ImportArgs) -> Result<(), String> {
         // Another import may have finished meanwhile.
         let (own, others) = check(&site, &newest, &imported).await?;
         let spared = spared(args, &imported, &others)?;
-        let record = own.with(imported);
+        let record = own.with(imported.relying_on(&spared));
         // It comes before the tags, so that the pruning of another Target spares them.
         let recorded = if record == own { Ok(()) } else { site.write(&record).await };
         newest.set_tags(&spared).await?;
@@ -172,7 +172,7 @@ fn spared(args: &ImportArgs, file: &Imported, others: &[Record]) -> Result<Vec<T
     for shared in shared::compare(file, others).into_iter().filter(|_| !args.replace_shared_tags) {
         match shared.outcome {
             Outcome::Moves => {}
-            Outcome::Stays => spared.push(shared.theirs.clone()),
+            Outcome::Stays => spared.extend(shared.their_tags().cloned()),
             Outcome::Lacks(_) => return Err(shared.describe()),
         }
     }

@@ -12,6 +12,8 @@ use super::record::{Tag, tagged};
 use super::site::Site;
 use crate::cli::transfer::{self, Label, Progress, damaged};
 
+const MAX_CONFIG: usize = 1 << 20;
+
 /// A file for a site.
 pub(super) struct Import<'a> {
     pub path: &'a Path,
@@ -35,6 +37,16 @@ impl<'a> Import<'a> {
             site.locate(&entry.path())?;
         }
         Ok(Self { path, file, label, site })
+    }
+
+    /// Returns the blob `digest` as JSON, if the file has it, and it is small enough for the configuration of an image.
+    pub fn config(&self, digest: &Digest) -> Option<serde_json::Value> {
+        let mut bytes = Vec::new();
+        for chunk in self.file.extents.get(digest)?.chunks(File::open(self.path).ok()?) {
+            // The upload names a damaged blob.
+            bytes.extend(chunk.ok().filter(|_| bytes.len() < MAX_CONFIG)?);
+        }
+        serde_json::from_slice(&bytes).ok()
     }
 
     fn entry(&self, part: &Part) -> &Entry {

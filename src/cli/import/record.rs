@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use oci_registry::Address;
 use oci_registry::image_layout::{Entry, Inventory};
+use oci_registry::{Address, Digest};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -42,21 +42,22 @@ pub(super) struct Tag {
     pub digest: String,
     /// See [`Label::needed_by`].
     pub reasons: BTreeSet<Reason>,
-    /// What an index lists, each like `linux/arm/v7`.
+    /// Its platforms, each like `linux/arm/v7`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub platforms: BTreeSet<String>,
 }
 
-/// Returns the platforms in `manifest`, if it is an index. Attestations have the platform `unknown/unknown`.
-fn platforms(manifest: &[u8]) -> BTreeSet<String> {
-    let index: Value = serde_json::from_slice(manifest).unwrap_or_default();
+/// Returns the platforms of an index or an image. `config` returns a blob. Attestations have the platform `unknown/unknown`.
+fn platforms(manifest: &[u8], config: impl Fn(&Digest) -> Option<Value>) -> BTreeSet<String> {
+    let manifest: Value = serde_json::from_slice(manifest).unwrap_or_default();
+    let own = manifest["config"]["digest"].as_str().and_then(|it| config(&it.parse().ok()?));
     let name = |platform: &Value| {
         let parts = ["os", "architecture", "variant"].into_iter().filter_map(|key| platform[key].as_str());
         // Images state this variant or leave it out.
         parts.collect::<Vec<_>>().join("/").replace("/arm64/v8", "/arm64")
     };
-    let listed = index["manifests"].as_array().into_iter().flatten().map(|it| name(&it["platform"]));
-    listed.filter(|name| !name.is_empty() && name != "unknown/unknown").collect()
+    let listed = manifest["manifests"].as_array().into_iter().flatten().map(|it| &it["platform"]);
+    listed.chain(&own).map(name).filter(|name| !name.is_empty() && name != "unknown/unknown").collect()
 }
 
 /// Returns all that gets a tag at the site, each with the entry that needs it. The manifests in an index get one, too, because
@@ -73,15 +74,29 @@ pub(super) fn tagged(inventory: &Inventory) -> Vec<(Entry, &Entry)> {
 }
 
 impl Imported {
-    pub fn of(label: &Label, inventory: &Inventory) -> Self {
+    /// `config` returns the configuration of an image by its digest.
+    pub fn of(label: &Label, inventory: &Inventory, config: impl Fn(&Digest) -> Option<Value>) -> Self {
         let tags = tagged(inventory).into_iter().map(|(it, entry)| Tag {
             path: it.path(),
             name: it.tag(),
             digest: it.manifest.to_string(),
             reasons: label.needed_by.get(entry.manifest.as_str()).cloned().unwrap_or_default(),
-            platforms: platforms(&inventory.manifest(&it.manifest).bytes),
+            platforms: platforms(&inventory.manifest(&it.manifest).bytes, &config),
         });
         Self { version: label.version, created: label.created, tags: tags.collect() }
+    }
+
+    /// Adds the tags of other Targets that this one now uses, too. Otherwise pruning could take the parts of a shared image.
+    pub fn relying_on(mut self, others: &[Tag]) -> Self {
+        for theirs in others {
+            let is_same_tag = |it: &Tag| (&it.path, &it.name) == (&theirs.path, &theirs.name);
+            if !self.tags.iter().any(is_same_tag) {
+                let ours = self.tags.iter().filter(|it| it.path == theirs.path);
+                let reasons = ours.flat_map(|it| it.reasons.clone()).collect();
+                self.tags.insert(0, Tag { reasons, ..theirs.clone() });
+            }
+        }
+        self
     }
 }
 
@@ -135,6 +150,26 @@ pub(super) mod tests {
         };
         let tags = format!("{tags} bootstrap:v{version}@b{version}").split_whitespace().map(tag).collect();
         Imported { version, created: created.map(|it| Timestamp::from_second(it).unwrap()), tags }
+    }
+
+    #[test]
+    fn an_index_and_a_single_image_name_their_platforms_alike() {
+        let arm = serde_json::json!({ "os": "linux", "architecture": "arm64", "variant": "v8" });
+        let unknown = serde_json::json!({ "os": "unknown", "architecture": "unknown" });
+        for manifest in [
+            serde_json::json!({ "manifests": [{ "platform": arm }, { "platform": unknown }] }),
+            serde_json::json!({ "config": { "digest": Digest::of(b"").as_str() } }),
+        ] {
+            let found = platforms(manifest.to_string().as_bytes(), |_| Some(arm.clone()));
+            assert_eq!(Vec::from_iter(found), ["linux/arm64"], "{manifest}");
+        }
+    }
+
+    #[test]
+    fn a_file_keeps_the_parts_of_a_tag_that_another_target_has_moved() {
+        let theirs = file(1, None, "web:pinned-b@b web:1@new");
+        let ours = file(1, None, "web:pinned-a@a web:1@old").relying_on(&theirs.tags);
+        assert_eq!(ours, file(1, None, "web:pinned-b@b web:pinned-a@a web:1@old"));
     }
 
     #[test]

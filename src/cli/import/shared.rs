@@ -7,8 +7,10 @@ use super::record::{Imported, Record, Tag};
 /// A tag of a file that has another content for another Target.
 #[derive(Debug, PartialEq)]
 pub(super) struct Shared<'a> {
-    /// The tag as the other Target's last file has it.
-    pub theirs: &'a Tag,
+    /// The tag as the other Target has it.
+    theirs: &'a Tag,
+    /// Its last file with that tag.
+    source: &'a Imported,
     /// That Target.
     pub target: &'a str,
     pub outcome: Outcome,
@@ -24,18 +26,18 @@ pub(super) enum Outcome {
     Lacks(String),
 }
 
-/// Returns what the import of `file` means for the tags in the last files of the `others`.
+/// Returns what the import of `file` means for the tags of the `others`.
 pub(super) fn compare<'a>(file: &Imported, others: &'a [Record]) -> Vec<Shared<'a>> {
     let mut shared = Vec::new();
-    for (target, last) in others.iter().filter_map(|it| Some((&*it.target, it.files.first()?))) {
-        for theirs in &last.tags {
-            let is_same_tag = |it: &&Tag| (&it.path, &it.name) == (&theirs.path, &theirs.name);
-            let Some(ours) = file.tags.iter().find(is_same_tag).filter(|it| it.digest != theirs.digest)
-            else {
-                continue;
-            };
-            let outcome = decide(&ours.platforms, &theirs.platforms, file.created < last.created);
-            shared.push(Shared { theirs, target, outcome });
+    for other in others {
+        for ours in &file.tags {
+            let is_same_tag = |it: &&Tag| (&it.path, &it.name) == (&ours.path, &ours.name);
+            // Its cluster may not have installed its last file yet, or keep the workload of an earlier one.
+            let found = other.files.iter().find_map(|it| Some((it, it.tags.iter().find(is_same_tag)?)));
+            if let Some((source, theirs)) = found.filter(|(_, theirs)| theirs.digest != ours.digest) {
+                let outcome = decide(&ours.platforms, &theirs.platforms, file.created < source.created);
+                shared.push(Shared { theirs, source, target: &other.target, outcome });
+            }
         }
     }
     shared
@@ -44,10 +46,20 @@ pub(super) fn compare<'a>(file: &Imported, others: &'a [Record]) -> Vec<Shared<'
 fn decide(ours: &BTreeSet<String>, theirs: &BTreeSet<String>, is_older: bool) -> Outcome {
     let (newer, older, outcome) =
         if is_older { (theirs, ours, Outcome::Stays) } else { (ours, theirs, Outcome::Moves) };
+    // The configuration of a single image may have come with an earlier file.
+    if newer.is_empty() && older.len() < 2 {
+        return outcome;
+    }
     older.difference(newer).next().map_or(outcome, |platform| Outcome::Lacks(platform.clone()))
 }
 
 impl Shared<'_> {
+    /// Returns the other Target's tag, and those that protect the manifests in its index.
+    pub fn their_tags(&self) -> impl Iterator<Item = &Tag> {
+        let is_part = |it: &&Tag| it.path == self.theirs.path && it.name.starts_with("pinned-");
+        self.source.tags.iter().filter(is_part).chain([self.theirs])
+    }
+
     /// Returns the warning or the refusal.
     pub fn describe(&self) -> String {
         let (tag, target) = (format!("{}:{}", self.theirs.path, self.theirs.name), self.target);
@@ -79,7 +91,8 @@ mod tests {
             ("amd", "amd arm", false, lacks("arm")),
             ("amd arm", "amd", true, lacks("arm")),
             ("arm", "amd", false, lacks("amd")),
-            ("", "amd", false, lacks("amd")),
+            ("", "amd", false, Outcome::Moves),
+            ("", "amd arm", false, lacks("amd")),
         ] {
             let set = |text: &str| text.split_whitespace().map(str::to_owned).collect();
             assert_eq!(decide(&set(ours), &set(theirs), is_older), expected, "{ours}; {theirs}; {is_older}");

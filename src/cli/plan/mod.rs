@@ -99,7 +99,7 @@ pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Pla
         format!("{subject}: {message}, so this plan may not come true. Run: {}", advice.command)
     };
     let mut warnings: Vec<_> = crds.into_iter().map(outdated).chain(world.unreadable()).collect();
-    let before = world.outcome(now);
+    let (before, weak_before) = (world.outcome(now), world.weak_grants());
     for manifest @ Manifest { file, kind, name, .. } in &manifests {
         let applied = world.apply(manifest, args.server_side, now);
         warnings.extend(applied.map_err(|why| format!("{file}: {kind} {name}: {why}"))?.iter().map(|path| {
@@ -108,6 +108,7 @@ pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Pla
     }
     let after = world.outcome(now);
     warnings.extend(manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)));
+    warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
     warnings.extend(after.open_rollouts(&before, &manifests));
     let groups = changes::between(&before, &after);
     let doubts: Vec<_> = manifests.iter().filter_map(|manifest| world.doubt(manifest)).collect();

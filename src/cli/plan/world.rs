@@ -246,13 +246,14 @@ impl World {
         hidden.or_else(|| super::shorthand::doubt(cache, release))
     }
 
+    /// Returns a sentence for each grant whose limits protect less than they seem to.
+    pub(super) fn weak_grants(&self) -> Vec<String> {
+        limits::warnings(&self.snapshot.cache)
+    }
+
     /// Returns what may be a mistake in a manifest, although it changes no workload.
     pub(super) fn mistakes(&self, manifest: &Manifest, outcome: &Outcome) -> Vec<String> {
         let Manifest { kind, name, .. } = manifest;
-        if *kind == "ReferenceGrant" {
-            let cache = &self.snapshot.cache;
-            return cache.grants.get(name).and_then(|it| limits::warning(cache, it)).into_iter().collect();
-        }
         if *kind == "Profile" {
             let stuck = self.snapshot.cache.profiles.get(name).filter(|profile| !profile::unbinds(profile));
             let ready =

@@ -67,8 +67,9 @@ pub(in crate::cli) fn known(status: &ReleaseStatus) -> BTreeSet<&CheckReference>
 fn choose(known: &BTreeSet<&CheckReference>, wanted: &CheckReference) -> Result<CheckReference, String> {
     let fits = |wanted: &String, found: &String| wanted.is_empty() || wanted == found;
     let describe = |it: &&CheckReference| {
+        let scope = if it.scope.is_empty() { String::new() } else { format!(" --scope {}", it.scope) };
         format!(
-            "{} --revision {} --stage {} --check-namespace {}",
+            "{} --revision {} --stage {} --check-namespace {}{scope}",
             it.name, it.revision, it.stage, it.namespace
         )
     };
@@ -94,6 +95,11 @@ fn choose(known: &BTreeSet<&CheckReference>, wanted: &CheckReference) -> Result<
     }
 }
 
+/// Returns whether the status of `release` describes an earlier spec.
+fn is_edited(release: &Release) -> bool {
+    release.status.as_ref().and_then(|it| it.observed_generation) < release.metadata.generation
+}
+
 pub(super) async fn run(args: &CheckArgs, client: &Client, now: Timestamp) -> Result<String, String> {
     let release = args.release.name(client.default_namespace())?;
     let wanted = CheckReference {
@@ -105,6 +111,11 @@ pub(super) async fn run(args: &CheckArgs, client: &Client, now: Timestamp) -> Re
     };
     let found = Api::<Release>::namespaced(client.clone(), &release.namespace).get(&release.name).await;
     let status = match found.map_err(Problem::from) {
+        Ok(found) if args.scope.is_some() && is_edited(&found) => {
+            return Err(format!(
+                "nothing was recorded, because the controller has not seen the last edit of Release {release} yet: try again"
+            ));
+        }
         Ok(found) => found.status.unwrap_or_default(),
         Err(Problem::NotFound) => return Err(format!("Release {release} does not exist")),
         Err(problem) => return Err(format!("cannot read Release {release}: {problem}")),

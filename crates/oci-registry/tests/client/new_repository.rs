@@ -93,3 +93,28 @@ async fn the_check_fails_if_the_read_before_a_push_fails() {
     let error = registry.check_push(endpoint, REPOSITORY).await.expect_err("reads are refused");
     assert_eq!(error.operation, oci_registry::Operation::Head);
 }
+
+/// A proxy that does not pass requests for lists of tags on.
+struct WithoutLists(Arc<dyn Transport>);
+
+#[async_trait]
+impl Transport for WithoutLists {
+    async fn send(
+        &self,
+        request: http::Request<Bytes>,
+        limit: usize,
+    ) -> Result<http::Response<Bytes>, TransportError> {
+        if request.uri().path().ends_with("/tags/list") {
+            return Ok(http::Response::builder().status(404).body(Bytes::new()).unwrap());
+        }
+        self.0.send(request, limit).await
+    }
+}
+
+#[tokio::test]
+async fn a_repository_is_only_certainly_empty_if_the_registry_says_so() {
+    let rig = with_actions(&["pull", "push"]).await;
+    assert_eq!(rig.registry.certain_tags(&rig.endpoint, REPOSITORY).await.unwrap(), Some(Vec::new()));
+    let client = rig.registry.clone().wrap_transport(|inner| Arc::new(WithoutLists(inner)));
+    assert_eq!(client.certain_tags(&rig.endpoint, REPOSITORY).await.ok().flatten(), None);
+}

@@ -154,8 +154,7 @@ pub fn warnings(cache: &Cache) -> Vec<String> {
     cache.grants.iter().filter_map(|grant| warning(cache, grant)).collect()
 }
 
-/// Returns why the limits of `grant` protect less than they seem to.
-pub fn warning(cache: &Cache, grant: &CachedGrant) -> Option<String> {
+fn warning(cache: &Cache, grant: &CachedGrant) -> Option<String> {
     let (limits, name) = (grant.limits.as_ref()?, &grant.meta.name);
     if let Some(why) = mistake(limits) {
         return Some(format!("ReferenceGrant {name} allows no Release, because {why}"));

@@ -28,6 +28,8 @@ pub const RELEASE: ActorKind = ActorKind("Release");
 pub struct CachedRelease {
     /// Metadata.
     pub meta: Meta,
+    /// When it was created, in seconds since 1970.
+    pub created: i64,
     /// Labels, for anti-affinity.
     pub labels: BTreeMap<String, String>,
     /// What it installs. Its ComponentVersion only counts if [`Self::version`] returns it.
@@ -112,6 +114,7 @@ impl From<&api::Release> for CachedRelease {
             Box::new(chart)
         });
         Self {
+            created: release.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
             labels: release.metadata.labels.clone().unwrap_or_default(),
             content,
             chart,

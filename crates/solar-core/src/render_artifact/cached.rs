@@ -29,6 +29,8 @@ pub const RENDER_ARTIFACT: ActorKind = ActorKind("RenderArtifact");
 pub struct CachedRenderArtifact {
     /// Metadata.
     pub meta: Meta,
+    /// When it was created, in seconds since 1970.
+    pub created: i64,
     /// Address of the chart.
     pub coordinates: Arc<Coordinates>,
     /// Name of the RenderTask that pushed first.
@@ -159,6 +161,7 @@ impl From<&api::RenderArtifact> for CachedRenderArtifact {
         let namespace: &Arc<str> = &meta.name.namespace;
         let coordinates = Coordinates::new(&spec.base_url, &spec.repository, &spec.tag);
         Self {
+            created: artifact.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
             coordinates: Arc::new(coordinates),
             render_task: spec.render_task_ref.as_str().into(),
             registry: spec.registry_ref.as_ref().map(|reference| ObjectName::referred(reference, namespace)),

@@ -27,11 +27,14 @@ pub(super) fn index(artifact: &CachedRenderArtifact) -> Option<IndexKey> {
     }
 }
 
-/// Returns whether `artifact` is a copy for a deleted Release that still has release charts.
+/// Returns whether `artifact` is a copy for a deleted Release that still has release charts. A new Release of that name does
+/// not know these.
 pub(super) fn is_left_in_use(cache: &Cache, artifact: &CachedRenderArtifact) -> bool {
     let Some(IndexKey::CopiesOf(stem)) = index(artifact) else { return false };
-    let is_gone = |release: ObjectName| cache.releases.get(&release).is_none_or(|it| it.meta.terminating);
-    cache.render_artifacts.by(&IndexKey::ChartsOf(stem)).filter_map(|chart| release(chart)).any(is_gone)
+    cache.render_artifacts.by(&IndexKey::ChartsOf(stem)).any(|chart| {
+        let release = release(chart).and_then(|name| cache.releases.get(&name));
+        release.is_none_or(|it| it.meta.terminating || it.created > chart.created)
+    })
 }
 
 /// Adds the copies that may have waited for the release chart `deleted`.

@@ -55,7 +55,12 @@ pub fn running(cache: &Cache, release: &CachedRelease, wanted: &str) -> Running 
         }
         let tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone()));
         let tasks = tasks.filter(|task| task.coordinates.chart_path() == repository);
-        let newest = tasks.max_by_key(|task| layout::parse_release_tag(&task.coordinates.tag).map(|it| it.0));
+        // After a revert, the task of the highest generation is about to be deleted.
+        let tag = entry.entry().tag;
+        let newest = tasks.max_by_key(|task| {
+            let own = &task.coordinates.tag;
+            (**own == *tag, layout::parse_release_tag(own).map(|it| it.0))
+        });
         if let Some(task) = newest {
             let wanted = release.content.values_for(&target.labels).0;
             let had_stages = entry.revision.is_some();

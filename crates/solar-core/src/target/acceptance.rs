@@ -25,6 +25,8 @@ pub struct Acceptance {
     pub is_current: bool,
     /// Whether the cached ReleaseBinding needs it, and has no such condition yet.
     pub is_first: bool,
+    /// When the binding was created, in seconds since 1970.
+    pub created: i64,
 }
 
 impl Acceptance {
@@ -33,7 +35,14 @@ impl Acceptance {
         let hash = condition::content_hash(&accepted.condition(binding.meta.generation, at));
         let is_current = hash == binding.accepted || binding.meta.terminating;
         let is_first = binding.accepted == 0 && !is_current;
-        Self { binding: binding.meta.name.clone(), accepted, hash, is_current, is_first }
+        Self {
+            binding: binding.meta.name.clone(),
+            accepted,
+            hash,
+            is_current,
+            is_first,
+            created: binding.created,
+        }
     }
 
     /// Returns the event about a release that is not installed.

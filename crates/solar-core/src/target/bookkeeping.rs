@@ -6,11 +6,12 @@
 use std::ops::Range;
 
 use solar_api::RenderTaskType;
-use solar_api::conditions::{bootstrap_ready, render_task};
+use solar_api::conditions::render_task;
 
 use super::acceptance::{Acceptance, SentAcceptances};
 use super::cached::CachedTarget;
-use super::condition_events::{BOOTSTRAP_READY, bootstrap_ready_event};
+use super::condition_events::bootstrap_ready_event;
+use super::installed::push_time;
 use super::plan::{TargetPlan, TargetStep};
 use crate::cache::Cache;
 use crate::condition::{self, Status};
@@ -30,13 +31,13 @@ pub enum Room {
 /// The write with which a postponed event is recorded.
 #[derive(Debug, PartialEq)]
 enum Carrier {
-    /// The first `Accepted` of all ReleaseBindings.
-    Verdicts,
+    /// The first `Accepted` of all ReleaseBindings, if they existed when the chart was pushed, in seconds since 1970.
+    Verdicts { pushed: i64 },
     /// The deletion of the task with this uid, which had the chart before.
     Deletion(Box<str>),
 }
 
-/// Takes the bookkeeping out of `plan` if there is no `room`. Otherwise adds the events that were postponed with it.
+/// Takes the bookkeeping out of `plan` if there is no `room`. Adds the postponed events whose writes are made now.
 pub(super) fn arrange(
     plan: &mut TargetPlan,
     cache: &Cache,
@@ -47,27 +48,29 @@ pub(super) fn arrange(
     let cleanup = std::mem::take(&mut plan.cleanup);
     // Only the first good news can wait. A Release that is not accepted needs a person.
     let can_wait = |it: &Acceptance| it.is_first && it.accepted.status == Status::True && !sent.has(it);
-    if cleanup.is_empty() && !plan.acceptances.iter().any(can_wait) {
+    let deletes = plan.steps.iter().any(|step| matches!(step, TargetStep::DeleteTask { .. }));
+    if cleanup.is_empty() && !deletes && !plan.acceptances.iter().any(can_wait) {
         return;
     }
     let accepted = || plan.acceptances.iter().filter(|it| it.accepted.status == Status::True);
-    let has_no_verdict = accepted().next().is_some() && accepted().all(can_wait);
+    let has_no_verdict = accepted().all(can_wait);
     let mut carried = announcements(cache, target);
     carried.retain(|(carrier, _)| match carrier {
-        Carrier::Verdicts => has_no_verdict,
-        Carrier::Deletion(_) => plan.steps[cleanup.clone()].iter().any(|step| carrier.is(step)),
+        Carrier::Verdicts { pushed } => has_no_verdict && accepted().any(|it| it.created <= *pushed),
+        Carrier::Deletion(_) => plan.steps.iter().any(|step| carrier.is(step)),
     });
-    match room {
-        Room::Free => add_events(plan, target, carried),
-        Room::Taken => {
-            let before = plan.steps.len() + plan.acceptances.len();
-            plan.acceptances.retain(|it| !can_wait(it));
-            remove_cleanup(plan, cleanup);
-            let is_carried = |event: &NewEvent| carried.iter().any(|(_, it)| it == event);
-            plan.steps.retain(|step| !matches!(step, TargetStep::Emit(event) if is_carried(event)));
-            plan.has_postponed = plan.steps.len() + plan.acceptances.len() < before;
-        }
+    if room == Room::Taken {
+        let before = plan.steps.len() + plan.acceptances.len();
+        plan.acceptances.retain(|it| !can_wait(it));
+        remove_cleanup(plan, cleanup);
+        let is_postponed =
+            |(carrier, _): &mut (Carrier, NewEvent)| !plan.steps.iter().any(|step| carrier.is(step));
+        let postponed: Vec<_> =
+            carried.extract_if(.., is_postponed).map(|(_, it)| TargetStep::Emit(it)).collect();
+        plan.steps.retain(|step| !postponed.contains(step));
+        plan.has_postponed = plan.steps.len() + plan.acceptances.len() < before;
     }
+    add_events(plan, carried);
 }
 
 impl Carrier {
@@ -81,17 +84,19 @@ fn announcements(cache: &Cache, target: &CachedTarget) -> Vec<(Carrier, NewEvent
     let tasks = cache.render_tasks.by(&IndexKey::Owner(target.meta.name.clone()));
     let pushed = tasks.filter(|task| task.type_ == RenderTaskType::Bootstrap).filter_map(|task| {
         let status = task.status.get();
-        let digest =
-            status.digest.filter(|_| condition::is_true(&status.conditions, render_task::JOB_SUCCEEDED))?;
-        Some((layout::parse_bootstrap_tag(&task.coordinates.tag)?, digest, task.meta.uid.clone()))
+        let at = push_time(&status)
+            .filter(|_| condition::is_true(&status.conditions, render_task::JOB_SUCCEEDED))?;
+        Some((layout::parse_bootstrap_tag(&task.coordinates.tag)?, status.digest?, at, task.meta.uid.clone()))
     });
     let mut pushed: Vec<_> = pushed.collect();
     pushed.sort();
-    let mut carrier = Carrier::Verdicts;
-    let announce = |(version, digest, uid): (i64, String, Box<str>)| {
-        (std::mem::replace(&mut carrier, Carrier::Deletion(uid)), bootstrap_ready_event(version, &digest))
-    };
-    pushed.into_iter().map(announce).collect()
+    let (mut events, mut before) = (Vec::new(), None);
+    for (version, digest, at, uid) in pushed {
+        let carrier =
+            before.replace(uid).map_or(Carrier::Verdicts { pushed: at.as_second() }, Carrier::Deletion);
+        events.push((carrier, bootstrap_ready_event(version, &digest)));
+    }
+    events
 }
 
 /// Removes the steps in `cleanup`, except the requests that keep the charts of held workloads.
@@ -101,14 +106,7 @@ fn remove_cleanup(plan: &mut TargetPlan, cleanup: Range<usize>) {
     plan.steps.splice(cleanup, binds);
 }
 
-fn add_events(plan: &mut TargetPlan, target: &CachedTarget, carried: Vec<(Carrier, NewEvent)>) {
-    let becomes_ready = plan
-        .steps
-        .iter()
-        .any(|step| matches!(step, TargetStep::Emit(event) if event.reason == BOOTSTRAP_READY));
-    if !becomes_ready && !condition::is_true(&target.status.get().conditions, bootstrap_ready::TYPE) {
-        return;
-    }
+fn add_events(plan: &mut TargetPlan, carried: Vec<(Carrier, NewEvent)>) {
     for (carrier, event) in carried {
         if plan.steps.contains(&TargetStep::Emit(event.clone())) {
             continue;

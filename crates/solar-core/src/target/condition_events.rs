@@ -12,7 +12,7 @@ use super::view::View;
 use crate::condition::{self, Status};
 use crate::event::NewEvent;
 
-pub(super) const BOOTSTRAP_READY: &str = "BootstrapReady";
+const BOOTSTRAP_READY: &str = "BootstrapReady";
 const BOOTSTRAP_MOVED: &str = "BootstrapMoved";
 const HELD_BACK: &str = "HeldBack";
 const INSTALL_FAILED: &str = "InstallFailed";

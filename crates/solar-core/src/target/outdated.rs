@@ -57,7 +57,10 @@ pub(super) fn plan(
     if current.is_none() && !never_installed {
         let wanted = bootstrap_chart.wanted().map(|bootstrap| &*bootstrap.state.chart.task);
         let mut steps = withdraw_removals(view, owned, releases, wanted);
-        steps.extend(make_room(view, owned, releases, release_charts));
+        steps.extend(left_over(owned));
+        for step in make_room(view, owned, releases, release_charts) {
+            steps.extend((!steps.contains(&step)).then_some(step));
+        }
         return Outdated { steps, due_in: None, is_urgent: true };
     }
     let charts = release_charts.charts.iter().map(|chart| &chart.state).filter(|_| current.is_some());
@@ -118,6 +121,28 @@ pub(super) fn plan(
         stale.steps.extend(bindings);
     }
     stale
+}
+
+/// Returns the steps that delete the tasks that the last pushed chart has replaced, if that was postponed. They must not outlast
+/// the next change: a revert would use its old task again, and a report from before the change would count for it.
+fn left_over(owned: &Owned) -> Vec<TargetStep> {
+    let (Some(last), pending) = owned.pushed_and_pending() else { return Vec::new() };
+    let is_earlier = |task: &&Arc<CachedRenderTask>| {
+        !task.meta.terminating && pending.iter().chain([&last]).all(|it| it.meta.uid != task.meta.uid)
+    };
+    let earlier: Vec<_> = owned.bootstraps().filter(is_earlier).collect();
+    if earlier.is_empty() {
+        return Vec::new();
+    }
+    let digests = |task: &CachedRenderTask| -> BTreeSet<String> {
+        task.installs.iter().map(|it| it.entry().digest).collect()
+    };
+    let replaced = &earlier.iter().flat_map(|task| digests(task)).collect::<BTreeSet<_>>() - &digests(last);
+    let releases = owned.tasks.iter().filter(|task| {
+        task.type_ == RenderTaskType::Release
+            && task.status.get().digest.is_some_and(|it| replaced.contains(&it))
+    });
+    releases.chain(earlier).filter_map(owned::delete_task).collect()
 }
 
 /// Returns the steps that delete replaced release tasks early, while a quota refuses a task. Otherwise all Targets could

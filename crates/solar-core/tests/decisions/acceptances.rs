@@ -15,6 +15,7 @@ fn verdict(binding: &str, hash: u64) -> Acceptance {
         hash,
         is_current: false,
         is_first: true,
+        created: 0,
     }
 }
 
