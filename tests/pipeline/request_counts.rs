@@ -475,10 +475,10 @@ fn a_busy_api_server_gets_few_targets_at_a_time_and_stays_busy() {
 fn a_rollout_gives_way_to_a_small_change() {
     on_paused_time(|| async {
         let mut sim = Simulation::new();
+        restart_behind(&mut sim, 100, 2, Duration::from_millis(10)).await;
         sim.server.install(release("urgent", "podinfo-6.7.0")).unwrap();
         sim.server.install(binding("solo", "urgent")).unwrap();
         sim.server.install(target("solo")).unwrap();
-        restart_behind(&mut sim, 100, 2, Duration::from_millis(10)).await;
         sim.until("all Targets are ready", Simulation::all_ready).await;
         tokio::time::sleep(Duration::from_secs(60)).await;
         change(&sim, 2).await;

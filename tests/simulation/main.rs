@@ -249,6 +249,11 @@ fn many_seeds() {
     assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n\n"));
 }
 
+/// Returns `--max-concurrent-reconciles` for `seed`. With few slots, even three Targets postpone their bookkeeping.
+fn slots(seed: u64) -> usize {
+    if seed % 4 == 1 { 4 } else { 50 }
+}
+
 #[allow(clippy::disallowed_methods, reason = "how long the seeds take is real time")]
 fn wall() -> Instant {
     Instant::now()

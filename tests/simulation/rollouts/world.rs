@@ -65,7 +65,7 @@ pub struct World {
 }
 
 fn options(seed: u64) -> Options {
-    let mut options = Options { seed, ..support::options() };
+    let mut options = Options { seed, max_concurrent_reconciles: crate::slots(seed), ..support::options() };
     options.target = Options::default().target;
     // Longer than the steps of a story, so that a Target keeps the Release while it is not bound.
     options.target.removal_delay = Duration::from_mins(15);

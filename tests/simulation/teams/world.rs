@@ -59,7 +59,8 @@ pub struct World {
 
 fn options(seed: u64) -> Options {
     let passivate_after = Duration::from_secs([1, 60, 60][(seed % 3) as usize]);
-    Options { seed, target: Options::default().target, passivate_after, ..support::options() }
+    let (target, max_concurrent_reconciles) = (Options::default().target, crate::slots(seed));
+    Options { seed, target, passivate_after, max_concurrent_reconciles, ..support::options() }
 }
 
 /// Starts a controller that also reaches the Helm repository.
