@@ -472,25 +472,29 @@ fn a_busy_api_server_gets_few_targets_at_a_time_and_stays_busy() {
 }
 
 #[test]
-fn a_rollout_gives_way_to_a_small_change() {
+fn a_rollout_gives_way_to_a_small_change_but_not_to_each() {
     on_paused_time(|| async {
         let mut sim = Simulation::new();
-        restart_behind(&mut sim, 100, 2, Duration::from_millis(10)).await;
+        restart_behind(&mut sim, 150, 2, Duration::from_millis(10)).await;
         sim.server.install(release("urgent", "podinfo-6.7.0")).unwrap();
         sim.server.install(binding("solo", "urgent")).unwrap();
         sim.server.install(target("solo")).unwrap();
         sim.until("all Targets are ready", Simulation::all_ready).await;
         tokio::time::sleep(Duration::from_secs(60)).await;
         change(&sim, 2).await;
-        tokio::time::sleep(Duration::from_secs(2)).await;
-        let began = Instant::now();
-        sim.patch("releases", "fleet", "urgent", json!({ "spec": { "values": { "a": 2 } } })).await;
-        let has_arrived = |sim: &Simulation| {
-            let solo = sim.server.get_object("Target", "fleet", "solo").unwrap();
-            solo["status"]["chartURL"].as_str().unwrap().ends_with("v0.0.2")
-        };
-        sim.until("the small change has arrived", has_arrived).await;
-        assert!(began.elapsed() < Duration::from_millis(1), "{:?}", began.elapsed());
+        let mut times = Vec::new();
+        for version in [2, 3] {
+            tokio::time::sleep(Duration::from_millis(1_500)).await;
+            let began = Instant::now();
+            sim.patch("releases", "fleet", "urgent", json!({ "spec": { "values": { "a": version } } })).await;
+            let has_arrived = |sim: &Simulation| {
+                let solo = sim.server.get_object("Target", "fleet", "solo").unwrap();
+                solo["status"]["chartURL"].as_str().unwrap().ends_with(&format!("v0.0.{version}"))
+            };
+            sim.until("the small change has arrived", has_arrived).await;
+            times.push(began.elapsed());
+        }
+        assert!(times[0] * 4 < times[1] * 3, "{times:?}");
         sim.shut_down().await;
     });
 }
