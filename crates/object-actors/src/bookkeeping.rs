@@ -1,7 +1,7 @@
 //! The actors that have postponed their bookkeeping, because others were waiting to begin work.
 //!
 //! Each gets a *turn*: a reconcile that has room for everything. The queue only holds keys, so the actors can be passivated
-//! meanwhile, and it is not stored: a reconcile finds out by itself what is left to do.
+//! meanwhile, and it is not stored: a reconcile finds the remaining writes by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};

@@ -9,8 +9,9 @@ use solar_api::conditions::{
 use solar_api::names::{RENDER_REQUEST_ANNOTATION, SUSPEND_ANNOTATION};
 use solar_core::object::ObjectName;
 
-use crate::cause::{Cause, Detail, Explanation, Object};
+use crate::cause::{Cause, Explanation, Object};
 use crate::escape::word;
+use crate::explain::LACKS_SIGNED_CHART;
 
 /// The command that prints the manual. A page follows it.
 pub const DOCS: &str = "solar-controller docs ";
@@ -117,7 +118,7 @@ pub fn of(explanation: &Explanation) -> Advice {
             report(),
             "troubleshoot#a-workload-is-unhealthy",
         ),
-        (Cause::ClusterFails, _) if explanation.detail == Some(Detail::MaybeUnverified) => (
+        (Cause::ClusterFails, _) if explanation.path.iter().any(|it| it.state == LACKS_SIGNED_CHART) => (
             "If Flux refuses the signature, run `connect` or apply `bootstrap` again, or look for a foreign tag. Otherwise check that the cluster can pull from the registry.",
             report(),
             "troubleshoot#flux-refuses-a-signature",
@@ -182,10 +183,9 @@ pub fn of(explanation: &Explanation) -> Advice {
         ),
         (_, deliverable::AWAITING_CHECK | deliverable::CHECK_FAILED) => return rollout(name, reason),
         _ if type_ == rolled_out::TYPE => {
-            return match &explanation.detail {
-                Some(Detail::Revision(revision)) => rollout_of(name, reason, Some(revision.as_str())),
-                _ => rollout(name, reason),
-            };
+            // The command is about the revision that the reader sees in the message.
+            let revision = explanation.message.strip_prefix("Revision ").and_then(|it| it.split(' ').next());
+            return rollout_of(name, reason, revision);
         }
         _ if type_ == render_task::JOB_FAILED => (
             "Correct the cause. Unless its input is wrong, the task is tried again, or at once with the command.",

@@ -29,18 +29,6 @@ pub struct Explanation {
     pub message: String,
     /// The condition that reports the cause, if there is one.
     pub condition: Option<Condition>,
-    /// What else the advice depends on.
-    pub detail: Option<Detail>,
-}
-
-/// A fact about a cause that neither its type nor its condition has.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub enum Detail {
-    /// The Release rolls out this revision.
-    Revision(String),
-    /// The cluster verifies signatures, and cannot fetch its bootstrap chart.
-    MaybeUnverified,
 }
 
 impl Explanation {

@@ -19,7 +19,7 @@ use solar_core::table::{CachedObject, IndexKey};
 use solar_core::target::CachedTarget;
 use solar_core::target_report::trust::Trust;
 
-use crate::cause::{Cause, Detail, Explanation, Object, Step};
+use crate::cause::{Cause, Explanation, Object, Step};
 use crate::fleet::Phase;
 use crate::references::{discoverers, needs, registry_bindings};
 
@@ -89,10 +89,13 @@ pub(crate) fn is_unprocessed(cache: &Cache, Object { kind, name }: &Object) -> b
         || observed.is_some_and(|observed| observed < cached.meta().generation)
 }
 
+/// The state of a report from a cluster that verifies signatures, and cannot fetch its bootstrap chart.
+pub(crate) const LACKS_SIGNED_CHART: &str = "was observed without its signed chart";
+
 /// Returns an explanation that ends at `object`.
 pub(crate) fn ends_at(object: &Object, state: &str, cause: Cause, message: impl Into<String>) -> Explanation {
     let step = Step { object: object.clone(), state: state.to_owned(), since: None };
-    Explanation { path: vec![step], cause, message: message.into(), condition: None, detail: None }
+    Explanation { path: vec![step], cause, message: message.into(), condition: None }
 }
 
 /// Returns an explanation that ends at the `condition` of `object`.
@@ -290,13 +293,12 @@ impl<'a> Facts<'a> {
             own.condition = Some(problem.clone());
         }
         let observation = report.and_then(|report| report.observation.as_ref());
-        let may_refuse = observation.is_some_and(|it| {
-            it.bootstrap.state == ChartState::FetchFailed && matches!(it.trust, Trust::Keys(_))
-        });
-        own.detail = may_refuse.then_some(Detail::MaybeUnverified);
         if let Some(observation) = observation.filter(|_| own.is_broken()) {
+            let may_refuse = observation.bootstrap.state == ChartState::FetchFailed
+                && matches!(observation.trust, Trust::Keys(_));
+            let state = if may_refuse { LACKS_SIGNED_CHART } else { "was observed" };
             let object = Object::new("TargetReport", &target.name);
-            own.path.push(Step { object, state: "was observed".to_owned(), since: Some(observation.time()) });
+            own.path.push(Step { object, state: state.to_owned(), since: Some(observation.time()) });
         }
         Some(own)
     }
@@ -385,10 +387,7 @@ impl<'a> Facts<'a> {
             Cause::Condition => self.lack(object).or_else(|| self.stored(object)).unwrap_or(Cause::Condition),
             cause => cause,
         };
-        let mut own = reported(object, &format!("is not ready: {}", ready.reason), cause, ready);
-        let release = self.cache.releases.get(&object.name).filter(|_| object.kind == "Release");
-        own.detail =
-            release.and_then(|it| it.rollout_state()).map(|it| Detail::Revision(it.revision.clone()));
+        let own = reported(object, &format!("is not ready: {}", ready.reason), cause, ready);
         if let Some(unreadable) = self.unreadable_among([object.clone()]) {
             return Some(own.then(Some(unreadable)));
         }

@@ -19,7 +19,7 @@ mod severity;
 mod snapshot;
 mod tree;
 
-pub use cause::{Cause, Detail, Explanation, Object, Step};
+pub use cause::{Cause, Explanation, Object, Step};
 pub use explain::{Facts, STATUS_NOT_WRITTEN, UNWRITTEN_FOR, Unwritten, explain};
 pub use finding::Finding;
 #[allow(deprecated, reason = "it stays public")]

@@ -45,7 +45,7 @@ pub fn held(cache: &Cache) -> Vec<Held> {
     .collect()
 }
 
-/// A Release whose rollout has ended without some Targets, such as those that have missed their window. These are ready,
+/// A Release whose rollout has ended without some Targets, for example because they have missed their window. These are ready,
 /// because they run the charts that they have.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Behind {

@@ -251,8 +251,12 @@ fn an_approval_names_its_revision() {
         [("AwaitingApproval", "approve fleet/web --revision r1"), ("OutsideWindow", "status fleet/web")]
     {
         let spec = json!({ "componentVersionRef": { "name": "web-1" }, "rollout": {} });
-        let mut release =
-            object("Release", "web", spec, &["RolledOut", "Ready"].map(|it| [it, "False", reason, ""]));
+        let mut release = object(
+            "Release",
+            "web",
+            spec,
+            &["RolledOut", "Ready"].map(|it| [it, "False", reason, "Revision r1 waits"]),
+        );
         release["status"]["rollout"] =
             json!({ "phase": "Staged", "revision": "r1", "stable": "r0", "releaseUID": "web" });
         let mut cache = Cache::default();

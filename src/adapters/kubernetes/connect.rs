@@ -54,7 +54,7 @@ pub enum ConnectError {
         from: String,
         /// The field with the certificate or the key.
         field: &'static str,
-        /// What is wrong with it.
+        /// Its fault.
         problem: InvalidPem,
     },
     /// The pod's service account is not usable.

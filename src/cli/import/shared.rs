@@ -54,7 +54,7 @@ fn decide(ours: &BTreeSet<String>, theirs: &BTreeSet<String>, is_older: bool) ->
 }
 
 impl Shared<'_> {
-    /// Returns the other Target's tag, and those that protect the manifests in its index.
+    /// Returns the other Target's tag, and the tags that protect the manifests in its index.
     pub fn their_tags(&self) -> impl Iterator<Item = &Tag> {
         let is_part = |it: &&Tag| it.path == self.theirs.path && it.name.starts_with("pinned-");
         self.source.tags.iter().filter(is_part).chain([self.theirs])

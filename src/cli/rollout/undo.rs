@@ -52,7 +52,7 @@ fn destination<'a>(
     Ok(id)
 }
 
-/// Returns how many Targets a rollout of `id` changes, apart from those that leave the `withdrawn` revision at once. A Target may
+/// Returns how many Targets a rollout of `id` changes, not counting a return from the `withdrawn` revision. A Target may
 /// have no revision yet, as after a takeover.
 fn to_change(state: &RolloutStatus, id: &str, withdrawn: Option<&str>) -> i32 {
     let with_revision: i32 = state.revisions.iter().map(|it| it.targets).sum();
