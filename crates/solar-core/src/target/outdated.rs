@@ -57,7 +57,7 @@ pub(super) fn plan(
     if current.is_none() && !never_installed {
         let wanted = bootstrap_chart.wanted().map(|bootstrap| &*bootstrap.state.chart.task);
         let mut steps = withdraw_removals(view, owned, releases, wanted);
-        steps.extend(left_over(owned));
+        steps.extend(left_over(owned, wanted));
         for step in make_room(view, owned, releases, release_charts) {
             steps.extend((!steps.contains(&step)).then_some(step));
         }
@@ -125,8 +125,10 @@ pub(super) fn plan(
 
 /// Returns the steps that delete the tasks that the last pushed chart has replaced, if that was postponed. They must not outlast
 /// the next change: a revert would use its old task again, and a report from before the change would count for it.
-fn left_over(owned: &Owned) -> Vec<TargetStep> {
-    let (Some(last), pending) = owned.pushed_and_pending() else { return Vec::new() };
+/// `next` is the task of the chart that is wanted now.
+fn left_over(owned: &Owned, next: Option<&str>) -> Vec<TargetStep> {
+    let (last, pending) = owned.pushed_and_pending();
+    let Some(last) = last.filter(|last| Some(&*last.meta.name.name) != next) else { return Vec::new() };
     let is_earlier = |task: &&Arc<CachedRenderTask>| {
         !task.meta.terminating && pending.iter().chain([&last]).all(|it| it.meta.uid != task.meta.uid)
     };
