@@ -59,7 +59,7 @@ const TEAM_SEEDS: &[u64] =
 /// The same for the story of versions.
 const VERSION_SEEDS: &[u64] = &[
     0, 1, 32, 119, 1168, 1289, 20039, 20220, 20454, 20688, 30381, 30760, 30962, 31279, 31435, 40270, 40711,
-    41662, 41680, 41811, 42314, 50623, 51192,
+    41662, 41680, 41811, 42314, 50623, 51192, 81275,
 ];
 /// The same for the story of limits.
 const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 1000];

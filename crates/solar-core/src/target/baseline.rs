@@ -57,12 +57,18 @@ pub(super) fn of(
             id == state.stable || rollout::find(view.cache, &rollout::name(name, id)).is_some()
         })
     };
+    // A revision may be stored without ever having been delivered. So only a withdrawal leads from it to an unproven one at once.
+    let would_skip_stages = || {
+        let id = entry.revision.as_ref().map(|it| rollout::id_in(&it.name));
+        state.phase != RolloutPhase::Staged
+            && id.is_some_and(|id| id != state.stable && rollout::withdrawal(state, id).is_none())
+    };
     let has_batch = state.phase == RolloutPhase::Staged
         && picked.is_some_and(|picked| rollout::id_in(&picked.name) == state.revision);
     let mut known = state.withdrawn_versions.clone();
     blame::merge(&mut known, &withdrawn_in(entry, name));
     Baseline {
-        awaits_stages: state.unproven && !has_batch && !is_own(),
+        awaits_stages: state.unproven && !has_batch && (!is_own() || would_skip_stages()),
         replaces: (state.stable.is_empty() && !is_own()).then(|| entry.entry().chart).flatten(),
         withdrawn: known.split_off(state.withdrawn_versions.len()),
     }
