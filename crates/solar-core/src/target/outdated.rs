@@ -37,7 +37,7 @@ pub(super) struct Outdated {
 
 /// Returns the steps for outdated tasks and charts.
 ///
-/// Nothing is deleted until the new bootstrap chart is ready. Then outdated tasks are deleted. An outdated
+/// The last chart and its tasks stay until the new bootstrap chart is ready. Then outdated tasks are deleted. An outdated
 /// chart is kept for the grace period after its replacement, because clusters check for a new bootstrap chart only now
 /// and then. It is also kept as long as one of the last bootstrap versions uses it, so that a cluster can be rolled
 /// back, and while the cluster reports that it needs the chart.
