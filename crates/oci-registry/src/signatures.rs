@@ -176,9 +176,21 @@ impl RegistryClient {
         repository: &str,
         digest: &Digest,
     ) -> Result<(), OciError> {
+        self.try_discard(endpoint, repository, digest).await.map(drop)
+    }
+
+    /// Deletes a manifest like [`Self::discard`], and returns the cause if the registry refuses.
+    pub async fn try_discard(
+        &self,
+        endpoint: &Endpoint,
+        repository: &str,
+        digest: &Digest,
+    ) -> Result<Option<String>, OciError> {
         match self.delete(endpoint, repository, &Reference::Digest(digest.clone())).await {
-            Err(error) if !error.is_unauthorized() => Err(error),
-            _ => Ok(()),
+            Ok(answer) if answer.accepted() || answer.status == 404 => Ok(None),
+            Ok(answer) => Ok(Some(format!("the registry answered {}", answer.status))),
+            Err(error) if error.is_unauthorized() => Ok(Some(error.to_string())),
+            Err(error) => Err(error),
         }
     }
 }

@@ -5,8 +5,8 @@
 //! the job or the process ends.
 
 use oci_registry::{
-    Artifact, Digest, Endpoint, MANIFEST_MEDIA_TYPE, OciError, Reference, Signatures, StoredSignatures,
-    UntagProgress, delete_signatures,
+    Artifact, Digest, Endpoint, MANIFEST_MEDIA_TYPE, Signatures, StoredSignatures, UntagProgress,
+    delete_signatures,
 };
 use solar_core::condition;
 use solar_core::event::NewEvent;
@@ -77,7 +77,7 @@ impl Push {
         if outdated.subject == wanted.subject {
             let (mut left, mut refusal) = (Vec::new(), None);
             for digest in outdated.manifests.iter().filter(|digest| !wanted.manifests.contains(digest)) {
-                if let Some(cause) = self.write(self.discard(endpoint, digest)).await? {
+                if let Some(cause) = self.write(registry.try_discard(endpoint, repository, digest)).await? {
                     left.push(digest.clone());
                     refusal = Some(cause);
                 }
@@ -98,17 +98,6 @@ impl Push {
             self.warn_of_leftovers(&outdated.manifests, &error.to_string());
         }
         Ok(())
-    }
-
-    /// Deletes a manifest without a tag. Returns the cause if the registry refuses.
-    async fn discard(&self, endpoint: &Endpoint, digest: &Digest) -> Result<Option<String>, OciError> {
-        let (repository, reference) = (&*self.task.coordinates.repository, Reference::Digest(digest.clone()));
-        match self.job.app.registry.delete(endpoint, repository, &reference).await {
-            Ok(answer) if answer.accepted() || answer.status == 404 => Ok(None),
-            Ok(answer) => Ok(Some(format!("the registry answered {}", answer.status))),
-            Err(error) if error.is_unauthorized() => Ok(Some(error.to_string())),
-            Err(error) => Err(error),
-        }
     }
 
     /// Names the `manifests` of old signatures that stay in the registry, in the log and in an event of the RenderArtifact.
