@@ -220,6 +220,11 @@ impl ControllerRef {
     }
 }
 
+/// Returns the creation time in seconds since the Unix epoch, or 0 if the object has none.
+pub(crate) fn creation_time(meta: &ObjectMeta) -> i64 {
+    meta.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second())
+}
+
 /// Returns the value of the annotation `name`.
 pub(crate) fn annotation(meta: &ObjectMeta, name: &str) -> Option<Box<str>> {
     meta.annotations.as_ref()?.get(name).map(|value| value.as_str().into())

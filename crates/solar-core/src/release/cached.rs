@@ -15,7 +15,7 @@ use crate::delivery::Content;
 use crate::fit::fit;
 use crate::hash::PayloadHash;
 use crate::interner::Interner;
-use crate::object::{Meta, ObjectName, annotation};
+use crate::object::{Meta, ObjectName, annotation, creation_time};
 use crate::packed::Packed;
 use crate::rollout::CachedRollout;
 use crate::table::{CachedObject, IndexKey};
@@ -114,7 +114,7 @@ impl From<&api::Release> for CachedRelease {
             Box::new(chart)
         });
         Self {
-            created: release.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
+            created: creation_time(&release.metadata),
             labels: release.metadata.labels.clone().unwrap_or_default(),
             content,
             chart,

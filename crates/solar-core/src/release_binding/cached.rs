@@ -9,7 +9,7 @@ use solar_api::conditions::{accepted, target_resolved};
 use crate::actor::ActorKind;
 use crate::condition::{self, Status};
 use crate::interner::Interner;
-use crate::object::{ControllerRef, Meta, ObjectName};
+use crate::object::{ControllerRef, Meta, ObjectName, creation_time};
 use crate::packed::Packed;
 use crate::table::{CachedObject, IndexKey};
 
@@ -53,7 +53,7 @@ impl From<&api::ReleaseBinding> for CachedReleaseBinding {
             ..condition.clone()
         };
         Self {
-            created: binding.metadata.creation_timestamp.as_ref().map_or(0, |at| at.0.as_second()),
+            created: creation_time(&binding.metadata),
             accepted: accepted.map_or(0, condition::content_hash),
             former_targets: Box::default(),
             release: meta.name.sibling(binding.spec.release_ref.name.as_str()),

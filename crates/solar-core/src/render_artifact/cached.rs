@@ -13,7 +13,7 @@ use crate::coordinates::Coordinates;
 use crate::discovery::{COPY_TAG_PREFIX, Location};
 use crate::interner::Interner;
 use crate::layout;
-use crate::object::{Meta, ObjectName};
+use crate::object::{Meta, ObjectName, creation_time};
 use crate::packed::Packed;
 use crate::summary::Summary;
 use crate::table::{CachedObject, IndexKey};
@@ -161,7 +161,7 @@ impl From<&api::RenderArtifact> for CachedRenderArtifact {
         let namespace: &Arc<str> = &meta.name.namespace;
         let coordinates = Coordinates::new(&spec.base_url, &spec.repository, &spec.tag);
         Self {
-            created: artifact.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
+            created: creation_time(&artifact.metadata),
             coordinates: Arc::new(coordinates),
             render_task: spec.render_task_ref.as_str().into(),
             registry: spec.registry_ref.as_ref().map(|reference| ObjectName::referred(reference, namespace)),

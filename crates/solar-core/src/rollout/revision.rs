@@ -11,7 +11,7 @@ use crate::component_version::CachedComponentVersion;
 use crate::condition::{MAX_NOTE, fit_text};
 use crate::delivery::Content;
 use crate::fit::fit;
-use crate::object::{Meta, ObjectName, annotation};
+use crate::object::{Meta, ObjectName, annotation, creation_time};
 use crate::protection::Protected;
 use crate::release::triggers::targets_of_release;
 use crate::release::{CachedRelease, RELEASE};
@@ -122,7 +122,7 @@ impl From<&api::ReleaseRevision> for CachedRevision {
         let content = Content::of(&release.spec, &meta.name.namespace);
         let version = CachedComponentVersion::from(&version);
         Self {
-            created: revision.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
+            created: creation_time(&revision.metadata),
             change_cause: change_cause(&revision.metadata),
             release: meta.name.sibling(revision.spec.release_ref.name.as_str()),
             id: content.id(&version),

@@ -12,7 +12,7 @@ use crate::actor::ActorKind;
 use crate::hash::{PayloadHash, hash8};
 use crate::interner::Interner;
 use crate::layout;
-use crate::object::{Meta, ObjectName, annotation};
+use crate::object::{Meta, ObjectName, annotation, creation_time};
 use crate::packed::Packed;
 use crate::payload::{Excess, Field};
 use crate::table::{CachedObject, IndexKey};
@@ -119,7 +119,7 @@ impl From<&api::Target> for CachedTarget {
                 .map(|(key, value)| ((**key).into(), Confirmation::parse(value)))
                 .collect(),
             holds,
-            created: target.metadata.creation_timestamp.as_ref().map_or(0, |time| time.0.as_second()),
+            created: creation_time(&target.metadata),
             former_names: target
                 .spec
                 .former_names
