@@ -17,7 +17,7 @@ use solar_explain::escape;
 
 use self::push::Import;
 use self::record::{Imported, Record, Tag};
-use self::shared::Outcome;
+use self::shared::{Outcome, Shared};
 use self::site::Site;
 use super::transfer::{self, Label, RegistryArgs, size, warning};
 use crate::terminal::counted;
@@ -78,11 +78,9 @@ fn import(args: &ImportArgs) -> Result<(), String> {
     let imported = Imported::of(label, &newest.file.inventory, |digest| newest.config(digest));
     runtime.block_on(async {
         let (own, others) = check(&site, &newest, &imported).await?;
-        spared(args, &imported, &others)?;
-        shared::compare(&imported, &others)
-            .iter()
-            .filter(|_| !args.replace_shared_tags)
-            .for_each(|it| warning(&it.describe()));
+        for shared in shared_tags(args, &imported, &others)? {
+            warning(&shared.describe());
+        }
         warn_of_other_site(&site, label, &own, &others).await
     })?;
     // Earlier files only bring the blobs that the newest one leaves out.
@@ -93,7 +91,7 @@ fn import(args: &ImportArgs) -> Result<(), String> {
         newest.push_manifests().await?;
         // Another import may have finished meanwhile.
         let (own, others) = check(&site, &newest, &imported).await?;
-        let spared = spared(args, &imported, &others)?;
+        let spared = spared(&shared_tags(args, &imported, &others)?);
         let record = own.with(imported.relying_on(&spared));
         // It comes before the tags, so that the pruning of another Target spares them.
         let recorded = if record == own { Ok(()) } else { site.write(&record).await };
@@ -166,17 +164,25 @@ async fn check(site: &Site, file: &Import<'_>, imported: &Imported) -> Result<(R
     Ok((own, others))
 }
 
-/// Returns the tags that other Targets have in a newer version than `file`, or refuses the file.
-fn spared(args: &ImportArgs, file: &Imported, others: &[Record]) -> Result<Vec<Tag>, String> {
-    let mut spared = Vec::new();
-    for shared in shared::compare(file, others).into_iter().filter(|_| !args.replace_shared_tags) {
-        match shared.outcome {
-            Outcome::Moves => {}
-            Outcome::Stays => spared.extend(shared.their_tags().cloned()),
-            Outcome::Lacks(_) => return Err(shared.describe()),
-        }
+/// Returns the tags of `file` that have another content for other Targets. Refuses the file if a tag would lose a platform.
+fn shared_tags<'a>(
+    args: &ImportArgs,
+    file: &Imported,
+    others: &'a [Record],
+) -> Result<Vec<Shared<'a>>, String> {
+    if args.replace_shared_tags {
+        return Ok(Vec::new());
     }
-    Ok(spared)
+    let shared = shared::compare(file, others);
+    match shared.iter().find(|it| matches!(it.outcome, Outcome::Lacks(_))) {
+        Some(refused) => Err(refused.describe()),
+        None => Ok(shared),
+    }
+}
+
+/// Returns the tags that other Targets have in a newer version than the file.
+fn spared(shared: &[Shared<'_>]) -> Vec<Tag> {
+    shared.iter().filter(|it| it.outcome == Outcome::Stays).flat_map(Shared::their_tags).cloned().collect()
 }
 
 /// Warns if the file seems to be meant for another site.
