@@ -50,16 +50,15 @@ pub(super) fn of(
         return Baseline::default();
     };
     let name = &release.meta.name;
+    let id = entry.revision.as_ref().map(|it| rollout::id_in(&it.name));
     // The entry has a revision of this Release, or of an earlier one with the same content.
     let is_own = || {
-        let id = entry.revision.as_ref().map(|it| rollout::id_in(&it.name));
         id.is_some_and(|id| {
             id == state.stable || rollout::find(view.cache, &rollout::name(name, id)).is_some()
         })
     };
     // A revision may be stored without ever having been delivered. So only a withdrawal leads from it to an unproven one at once.
     let would_skip_stages = || {
-        let id = entry.revision.as_ref().map(|it| rollout::id_in(&it.name));
         state.phase != RolloutPhase::Staged
             && id.is_some_and(|id| id != state.stable && rollout::withdrawal(state, id).is_none())
     };
