@@ -86,6 +86,12 @@ impl Budget {
         Allowance::new(self.0[2].bytes, ADVICE).check(bytes)
     }
 
+    /// Waits for the `bytes` that values of an object in `namespace` take. Refuses them if no share is large enough.
+    pub async fn reserve_values(&self, namespace: &Arc<str>, bytes: usize) -> Result<Reservation, Exceeded> {
+        self.admit(bytes)?;
+        Ok(self.reserve(&[namespace.clone(), "values".into()], Need::Bytes(bytes)).await)
+    }
+
     /// Waits for the smallest share that meets `need`, or else for the large one.
     pub async fn reserve(&self, flow: &Flow, need: Need) -> Reservation {
         let [smaller @ .., large] = &self.0;

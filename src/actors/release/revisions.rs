@@ -9,7 +9,7 @@ use crate::actors::app::App;
 use crate::actors::error::ReconcileError;
 use crate::actors::references::owned_by;
 use crate::adapters::kubernetes::{ApiError, Problem};
-use crate::adapters::memory::{Need, Reservation};
+use crate::adapters::memory::Reservation;
 
 /// Why a revision was not stored.
 #[derive(Debug)]
@@ -86,10 +86,8 @@ async fn recover(
 
 /// Waits for the memory that the values of `release` take.
 async fn reserve(app: &App, release: &CachedRelease) -> Result<Reservation, Failure> {
-    let memory = release.content.memory;
     let too_large = |exceeded| Failure::Halt(Halt::Invalid(format!("The Release is too large: {exceeded}")));
-    app.memory.admit(memory).map_err(too_large)?;
-    Ok(app.memory.reserve(&[release.meta.name.namespace.clone(), "values".into()], Need::Bytes(memory)).await)
+    app.memory.reserve_values(&release.meta.name.namespace, release.content.memory).await.map_err(too_large)
 }
 
 /// Returns the revision of the current specs.

@@ -21,7 +21,7 @@ use crate::actors::app::App;
 use crate::actors::error::ReconcileError;
 use crate::actors::references::{adopt, controlled_by};
 use crate::adapters::kubernetes::{ApiError, Expect, Problem};
-use crate::adapters::memory::{Need, Reservation};
+use crate::adapters::memory::Reservation;
 use crate::adapters::traces;
 
 pub(super) async fn create_release_task(
@@ -62,8 +62,7 @@ async fn reserve(
     let (budget, target) = (&ctx.app.memory, &ctx.key.object);
     let too_large =
         |exceeded| invalid_task(target.sibling(task.clone()), format!("its input is too large: {exceeded}"));
-    budget.admit(memory).map_err(too_large)?;
-    Ok(budget.reserve(&[target.namespace.clone(), "values".into()], Need::Bytes(memory)).await)
+    budget.reserve_values(&target.namespace, memory).await.map_err(too_large)
 }
 
 /// Returns the objects with the values and the resources of a new task.
