@@ -25,9 +25,21 @@ const MADE: [&str; 3] = ["rendertasks", "renderbindings", "renderartifacts"];
 fn ready(kind: ServerKind, case: &str) -> Option<(TestCluster, Program)> {
     let cluster = TestCluster::new(kind, case)?;
     cluster.install_examples();
+    bind_profiles(&cluster);
     let program = cluster.run("run", &[]);
     until_settled(&cluster, &program.log);
     Some((cluster, program))
+}
+
+/// Creates the bindings of the Profile first. Otherwise a Target may become ready without them, and then get a second chart.
+fn bind_profiles(cluster: &TestCluster) {
+    let mut program = cluster.run("profiles", &["--controllers", "Profile"]);
+    cluster.until("the Profile has bound both its Targets", Some(&program.log), || {
+        let bindings = cluster.list("releasebindings");
+        bindings.iter().filter(|it| it["spec"]["releaseRef"]["name"] == "probe").count() == 2
+    });
+    program.signal("-TERM");
+    assert_eq!(cluster.exit_code(&mut program), Some(0));
 }
 
 /// Waits until all Targets are ready and every cleanup is done.
@@ -108,11 +120,6 @@ pub fn changed_values_reach_only_targets_with_that_release(kind: ServerKind) {
 
 pub fn a_shared_tag_is_deleted_with_the_last_target_that_uses_it(kind: ServerKind) {
     let Some((cluster, program)) = ready(kind, "shared") else { return };
-    // A Target may have pushed a first chart before the Profile has bound it.
-    cluster.until("each Target has one bootstrap chart", Some(&program.log), || {
-        cluster.tags().iter().filter(|tag| tag.contains("/bootstrap-")).count()
-            == cluster.list("targets").len()
-    });
     let tags = cluster.tags();
     cluster.delete(&cluster.fleet("targets/edge-1"), "Background");
     cluster.until("one tag is gone", Some(&program.log), || {
