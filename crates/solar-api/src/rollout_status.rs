@@ -64,7 +64,7 @@ pub struct RolloutStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub soak_time: Option<Time>,
-    /// Since when the soak has been paused, because a Target is unhealthy or degraded.
+    /// Since when the soak has been paused, because a Target lacks the revision or its Pods.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub soak_pause_time: Option<Time>,

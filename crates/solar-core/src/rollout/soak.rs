@@ -9,7 +9,6 @@ use super::advance::{Flow, Run, SKIP};
 use super::members::Position;
 use super::pick::position;
 use super::tally::Tally;
-use crate::delivery::State;
 use crate::object::ObjectName;
 use crate::target_report::Restarts;
 
@@ -30,22 +29,22 @@ impl<'a> Run<'a> {
             .max_by_key(|it| it.1.last())
     }
 
-    /// Pauses the running soak while Pods are missing, and begins it again after a crash or an outage of unknown length.
+    /// Pauses the running soak while the stage waits for a Target, for example because it lacks Pods or runs another revision.
+    /// Begins it again after a crash or an outage of unknown length.
     pub(super) fn watch_soak(&mut self) {
         let paused = self.state.soak_pause_time.take();
         let current =
             position(self.stages, &self.state).filter(|at| self.records[*at].phase != StagePhase::Passed);
         let Some((at, Time(began))) = current.zip(self.state.soak_time.clone()) else { return };
         let Some(soak) = self.stages.list[at].soak else { return };
-        let lacks_pods = |name: &&ObjectName| {
-            matches!(self.find(name), Some(Position::Open(State::Unhealthy(_) | State::Degraded(_), _)))
-        };
+        // After a restart of the controller, the reports still cover the time until a Target is heard of.
+        let interrupts = |name: &&ObjectName| self.find(name) != Some(&Position::Unheard);
         let repeats = self.state.soak_repeats.unwrap_or_default();
         let quiet = if repeats == 0 { SignedDuration::ZERO } else { soak / TOGETHER };
         let recoveries = self.members[at].recoveries.iter().filter(|(name, _)| !self.skipped.contains(name));
         let last = self.last_crash(at).map(|(_, it)| it.last()).max(recoveries.map(|(_, at)| *at).max());
         let was_broken = last.is_some_and(|last| last.duration_since(began) > quiet);
-        if self.tally(at).pending.iter().any(lacks_pods) {
+        if self.tally(at).pending.iter().any(interrupts) {
             self.state.soak_pause_time = paused.or(Some(Time(self.now)));
         } else if was_broken && repeats < MAX_REPEATS {
             (self.state.soak_time, self.state.soak_repeats) = (Some(Time(self.now)), Some(repeats + 1));

@@ -1271,7 +1271,7 @@ spec:
                       type: object
                     type: array
                   soakPauseTime:
-                    description: Since when the soak has been paused, because a Target is unhealthy or degraded.
+                    description: Since when the soak has been paused, because a Target lacks the revision or its Pods.
                     format: date-time
                     nullable: true
                     type: string
