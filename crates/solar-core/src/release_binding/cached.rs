@@ -26,6 +26,8 @@ pub struct CachedReleaseBinding {
     /// The Targets that the binding named before it was edited, as far as the watch has shown them. Empty once the current
     /// Target was found.
     pub former_targets: Box<[ObjectName]>,
+    /// Whether it was edited before the watch showed it, and has not found its Target since. It may have named any other one.
+    pub has_unseen_edit: bool,
     /// The Release, in the binding's namespace.
     pub release: ObjectName,
     /// The controller among the owner references. It is a Profile if one created the binding.
@@ -56,6 +58,7 @@ impl From<&api::ReleaseBinding> for CachedReleaseBinding {
             created: creation_time(&binding.metadata),
             accepted: accepted.map_or(0, condition::content_hash),
             former_targets: Box::default(),
+            has_unseen_edit: false,
             release: meta.name.sibling(binding.spec.release_ref.name.as_str()),
             controller: ControllerRef::of(&binding.metadata).map(Arc::new),
             shared_conditions: Packed::of(&conditions.map(without_target).collect()),
@@ -83,6 +86,11 @@ impl CachedReleaseBinding {
     pub fn profile(&self) -> Option<(ObjectName, &str)> {
         let owner = self.controller.as_ref().filter(|owner| *owner.kind == *"Profile")?;
         Some((self.meta.name.sibling(&*owner.name), &owner.uid))
+    }
+
+    /// Returns whether an edit may have taken the binding away from `target`.
+    pub(crate) fn may_have_left(&self, target: &ObjectName) -> bool {
+        self.has_unseen_edit || self.former_targets.contains(target)
     }
 
     /// Returns whether the Target has been found since the last edit, according to the stored conditions.

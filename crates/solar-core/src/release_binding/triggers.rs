@@ -65,14 +65,19 @@ impl Triggers for CachedReleaseBinding {
     }
 
     fn before_insert(&mut self, old: Option<&Self>, _: bool) {
-        let Some(old) = old.filter(|old| old.meta.uid == self.meta.uid) else { return };
-        self.former_targets = old.former_targets.clone();
-        if old.target != self.target && !self.former_targets.contains(&old.target) {
-            self.former_targets = [&*self.former_targets, std::slice::from_ref(&old.target)].concat().into();
+        if let Some(old) = old.filter(|old| old.meta.uid == self.meta.uid) {
+            (self.former_targets, self.has_unseen_edit) = (old.former_targets.clone(), old.has_unseen_edit);
+            if old.target != self.target && !self.former_targets.contains(&old.target) {
+                self.former_targets =
+                    [&*self.former_targets, std::slice::from_ref(&old.target)].concat().into();
+            }
+        } else {
+            // A Profile never gives its bindings another Target.
+            self.has_unseen_edit = self.meta.generation > 1 && self.profile().is_none();
         }
         // The edit was no typo, even if that Target is deleted later.
-        if !self.former_targets.is_empty() && self.has_found_target() {
-            self.former_targets = Box::default();
+        if (self.has_unseen_edit || !self.former_targets.is_empty()) && self.has_found_target() {
+            (self.former_targets, self.has_unseen_edit) = (Box::default(), false);
         }
     }
 }

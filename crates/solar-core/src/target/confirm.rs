@@ -106,7 +106,7 @@ pub(super) fn replaced(cache: &Cache, target: &ObjectName) -> Option<StillBound>
     Some(StillBound::Replaced(successor.meta.name.clone()))
 }
 
-/// Looks for a ReleaseBinding that has left `target` for a Target that does not exist. `charts` are the chart paths that
+/// Looks for a ReleaseBinding that may have left `target` for a Target that does not exist. `charts` are the chart paths that
 /// `target` uses.
 pub fn to_missing_target<'a>(
     cache: &Cache,
@@ -119,7 +119,7 @@ pub fn to_missing_target<'a>(
     let unbound = charts.filter_map(layout::parse_release_repository).filter(|it| !bound.contains(it));
     let mut others = unbound.flat_map(|release| cache.release_bindings.by(&IndexKey::Release(release)));
     let edited = others.find(|binding| {
-        binding.former_targets.contains(target)
+        binding.may_have_left(target)
             && is_watched(&binding.target)
             && cache.targets.get(&binding.target).is_none()
     })?;

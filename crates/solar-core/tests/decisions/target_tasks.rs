@@ -145,6 +145,30 @@ fn a_release_is_not_uninstalled_while_its_edited_binding_names_a_missing_target(
 }
 
 #[test]
+fn after_a_restart_any_edited_binding_with_a_missing_target_keeps_the_workload() {
+    let mut model = Model::scene();
+    crate::model::put(&mut model.targets, support::target("edge", "bonn", "reg"));
+    model.settle();
+    for (case, generation, target, keeps) in [
+        ("an edit with a typo", 2, "edge/belrin", true),
+        ("an edit that names another Target", 2, "edge/bonn", false),
+        ("a binding that waits for its Target", 1, "edge/paris", false),
+    ] {
+        let mut binding = model.release_bindings[&name("edge/berlin-web")].clone();
+        (binding.metadata.generation, binding.spec.target_ref) = (Some(generation), name(target).reference());
+        binding.status = None;
+        let mut listed = CachedReleaseBinding::from(&binding);
+        listed.before_insert(None, false);
+        let mut updated = CachedReleaseBinding::from(&binding);
+        updated.before_insert(Some(&listed), true);
+        let mut cache = model.cache();
+        cache.insert(updated);
+        let found = to_missing_target(&cache, &name(BERLIN), ["edge/edge/release-web"].into_iter(), |_| true);
+        assert_eq!(found.is_some(), keeps, "{case}");
+    }
+}
+
+#[test]
 fn only_a_registry_binding_that_is_not_watched_may_still_define_a_secret() {
     let binding = |namespace: &str, target: &str| support::registry_binding(namespace, "b", target, "ghcr");
     let cases = [
