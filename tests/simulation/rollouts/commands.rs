@@ -154,6 +154,13 @@ impl World {
             }
         }
         backup.restore(&self.sim.server, usize::MAX);
+        // The backup may bring back a Target that was being deleted. Its user deletes it again.
+        for target in self.sim.server.objects("Target") {
+            let name = target["metadata"]["name"].as_str().unwrap();
+            if name != COPY && !self.sites.contains_key(name) {
+                self.sim.delete(&format!("{HERE}/targets/{name}")).await;
+            }
+        }
         self.judge.is_stalled.set(false, self.now);
         self.delay_after_restart = AFTER_RESTORE;
     }

@@ -51,16 +51,14 @@ pub(super) fn of(
     };
     let name = &release.meta.name;
     let id = entry.revision.as_ref().map(|it| rollout::id_in(&it.name));
+    let created = |id: &str| rollout::find(view.cache, &rollout::name(name, id)).map(|it| it.created);
     // The entry has a revision of this Release, or of an earlier one with the same content.
-    let is_own = || {
-        id.is_some_and(|id| {
-            id == state.stable || rollout::find(view.cache, &rollout::name(name, id)).is_some()
-        })
-    };
-    // A revision may be stored without ever having been delivered. So only a withdrawal leads from it to an unproven one at once.
+    let is_own = || id.is_some_and(|id| id == state.stable || created(id).is_some());
+    // A revision that was stored before the first one has never been rolled out, so an earlier Release has delivered it.
+    // Leaving a later or a withdrawn revision is a return to the stable one.
     let would_skip_stages = || {
-        state.phase != RolloutPhase::Staged
-            && id.is_some_and(|id| id != state.stable && rollout::withdrawal(state, id).is_none())
+        let is_return = |id| created(id) > created(&state.stable) || rollout::withdrawal(state, id).is_some();
+        state.phase != RolloutPhase::Staged && id.is_some_and(|id| id != state.stable && !is_return(id))
     };
     let has_batch = state.phase == RolloutPhase::Staged
         && picked.is_some_and(|picked| rollout::id_in(&picked.name) == state.revision);
