@@ -97,19 +97,22 @@ impl World {
         }
     }
 
-    /// A Release that was deleted and added again is kept by its new bindings, and has no rollouts any more. A person deletes
-    /// them, as its condition says, and git creates everything again.
-    async fn finish_deletion(&mut self) {
-        let name = self.apps[CART].release_name();
-        let release = self.sim.server.get_object("Release", "shop", &name).unwrap_or_default();
-        if release["metadata"]["deletionTimestamp"].is_null() {
+    /// A Release that was deleted and added again is kept by its new bindings. It has no rollouts any more, and after a restore
+    /// no lookups. A person deletes the bindings, as its condition says, and git creates everything again.
+    async fn finish_deletion(&mut self, chart: &str) {
+        let (team, name) = (self.apps[chart].team(), self.apps[chart].release_name());
+        let release = self.sim.server.get_object("Release", team, &name).unwrap_or_default();
+        let resolved = self.sim.condition("Release", team, &name, "ComponentVersionResolved");
+        let is_stuck =
+            chart == CART || resolved.is_some_and(|(.., message)| message.contains("being deleted"));
+        if release["metadata"]["deletionTimestamp"].is_null() || !is_stuck {
             return;
         }
         for kind in ["Profile", "ReleaseBinding"] {
             let users = self.sim.server.objects(kind).filter(|it| it["spec"]["releaseRef"]["name"] == name);
             for user in users.collect::<Vec<_>>() {
                 let name = user["metadata"]["name"].as_str().unwrap();
-                self.sim.delete(&path(&[kind, "shop", name].map(str::to_owned))).await;
+                self.sim.delete(&path(&[kind, team, name].map(str::to_owned))).await;
             }
         }
         self.git.pause(15);
@@ -119,8 +122,12 @@ impl World {
     /// If the last values have failed together with a bad version, no later version gets them. The team commits again, as
     /// the condition says.
     fn commit_again_if_asked(&mut self) {
-        let following = self.sim.condition("Release", "shop", &self.apps[CART].release_name(), "Following");
-        if following.is_some_and(|(.., message)| message.contains("settings that were undone")) {
+        // A copy of the Release may be the one that has the workload.
+        let asks = |name: &String| {
+            let following = self.sim.condition("Release", "shop", name, "Following");
+            following.is_some_and(|(.., message)| message.contains("settings that were undone"))
+        };
+        if [self.apps[CART].release_name(), format!("{CART}-copy")].iter().any(asks) {
             self.commit(&[CART], "the Release asks for a change");
         }
     }
@@ -141,7 +148,9 @@ impl World {
             self.record_checks("--pass").await;
             self.commit_again_if_asked();
             self.delete_orphans().await;
-            self.finish_deletion().await;
+            for chart in ALL {
+                self.finish_deletion(chart).await;
+            }
         }
         self.require(self.difference());
         self.require(self.ready_is_true());

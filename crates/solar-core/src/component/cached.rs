@@ -39,6 +39,11 @@ impl CachedComponent {
     pub fn repository_on_host(&self) -> String {
         self.registry.repository(self.repository.trim_matches('/'))
     }
+
+    /// Returns whether the Release `owner` has created or adopted it for its `spec.chart`.
+    pub(crate) fn belongs_to(&self, owner: &Meta) -> bool {
+        self.release.as_ref().is_some_and(|(_, uid)| *uid == owner.uid)
+    }
 }
 
 impl From<&api::Component> for CachedComponent {

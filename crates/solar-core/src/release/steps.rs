@@ -62,7 +62,7 @@ fn component(cache: &Cache, release: &CachedRelease) -> Option<Step> {
         let component = api::Component::new(&chart.component.name, spec);
         return (!release.meta.terminating).then(|| Step::CreateComponent(Box::new(component)));
     };
-    let is_owned = stored.release.as_ref().is_some_and(|(_, uid)| *uid == release.meta.uid);
+    let is_owned = stored.belongs_to(&release.meta);
     let is_same = stored.semver.as_deref() == spec.semver.as_deref()
         && stored.helm_repository.as_deref() == spec.helm_repository.as_ref();
     if stored.meta.terminating || release.meta.terminating && !is_owned {

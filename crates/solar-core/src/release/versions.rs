@@ -87,11 +87,11 @@ pub fn choose(
             "All versions in the range are withdrawn: set spec.chart.version to {highest} to try it again"
         )
     });
-    let abandoned =
-        (release.meta.terminating && cache.components.get(&chart.component).is_none()).then(|| {
-            "The Release is being deleted, so no version is looked up: unbind it, and create it again"
-                .to_owned()
-        });
+    // It neither creates nor adopts its Component.
+    let has_component = cache.components.get(&chart.component).is_some_and(|it| it.belongs_to(&release.meta));
+    let abandoned = (release.meta.terminating && !has_component).then(|| {
+        "The Release is being deleted, so no version is looked up: unbind it, and create it again".to_owned()
+    });
     let why = match lookup.problem(chart).or(withdrawn).or(abandoned) {
         Some(problem) => no(LOOKUP_FAILED, problem),
         None => no(LOOKING_UP, format!("Looks up the versions of {} at {}", chart.name(), chart.source.url)),
