@@ -128,7 +128,7 @@ impl Subject<'_> {
         let checks: Vec<_> = checks.collect();
         let results =
             results(&checks, now) + &authors.warning().filter(|_| !checks.is_empty()).unwrap_or_default();
-        if self.release.spec.rollout.is_none() {
+        if !solar_core::rollout::has_rollout(&self.release) {
             return Ok(if output == Output::Json {
                 as_json(&[json!({ "checks": checks })])
             } else {

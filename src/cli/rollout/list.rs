@@ -41,7 +41,7 @@ pub(super) async fn open(client: &Client, namespace: Option<&str>, output: Outpu
     let (source, open) = (Source::new(client.clone(), namespace), std::cell::RefCell::new(Vec::new()));
     let collect = |_, raw: &Raw| match raw.parse::<Release>() {
         Ok(release)
-            if release.spec.rollout.is_some()
+            if solar_core::rollout::has_rollout(&release)
                 || release.status.as_ref().is_some_and(|it| !it.open_checks.is_empty()) =>
         {
             open.borrow_mut().extend(Some(Progress::from(&release)).filter(|it| !it.complete));

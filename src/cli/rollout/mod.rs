@@ -269,7 +269,7 @@ async fn staged(client: &Client, name: &ObjectName) -> Result<Release, String> {
     // A ReferenceGrant can give it checks.
     let has_checks =
         release.status.as_ref().is_some_and(|it| !it.checks.is_empty() || !it.open_checks.is_empty());
-    if release.spec.rollout.is_none() && !has_checks {
+    if !rollout::has_rollout(&release) && !has_checks {
         let plain =
             || format!("Release {name} has no spec.rollout, so its changes reach all Targets at once");
         let hidden = super::crds::outdated_crd::<Release>(client).await;
@@ -286,7 +286,7 @@ async fn staged(client: &Client, name: &ObjectName) -> Result<Release, String> {
 /// Returns the condition `RolledOut`, if it describes the current spec.
 fn current_condition(release: &Release) -> Option<&Condition> {
     // Without stages, only checks keep a change from its Targets.
-    let type_ = if release.spec.rollout.is_some() { rolled_out::TYPE } else { summary::READY };
+    let type_ = if rollout::has_rollout(release) { rolled_out::TYPE } else { summary::READY };
     let found = condition::find(&release.status.as_ref()?.conditions, type_);
     found.filter(|found| found.observed_generation == release.metadata.generation)
 }

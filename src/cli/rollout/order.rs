@@ -68,8 +68,13 @@ impl Subject<'_> {
         time: Timestamp,
     ) -> Result<Edit, String> {
         let name = &self.name;
-        if self.release.spec.rollout.is_none() {
+        if !rollout::has_rollout(&self.release) {
             return Err(format!("Release {name} has no spec.rollout, so only `rollout check` steers it"));
+        }
+        if self.release.spec.rollout.is_none() {
+            return Err(format!(
+                "Release {name} has no spec.rollout, and its content is withdrawn: change it, or add spec.rollout again"
+            ));
         }
         if let Some(expected) = expected {
             let revision = &self.state()?.revision;

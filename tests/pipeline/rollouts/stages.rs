@@ -239,6 +239,30 @@ fn an_edit_of_the_component_version_is_staged_and_revisions_protect_theirs() {
 }
 
 #[test]
+fn a_withdrawn_spec_reaches_no_target_when_the_stages_are_removed() {
+    on_paused_time(|| async {
+        let mut sim = staged(json!({}), json!({})).await;
+        edit(&sim, json!({ "rollout": { "undoAfter": "1m" } })).await;
+        edit(&sim, broken(2)).await;
+        pass(Duration::from_mins(2)).await;
+        expect(&sim, "Withdrawn", &[1, 1, 1]);
+
+        edit(&sim, json!({ "rollout": null })).await;
+        kill_and_start(&mut sim, "controller", "controller-2", options());
+        pass(Duration::from_mins(2)).await;
+        expect(&sim, "Withdrawn", &[1, 1, 1]);
+        assert!(message(&sim).contains("add spec.rollout again"), "{}", message(&sim));
+        assert!(command(&sim, &["resume"]).await.unwrap_err().contains("its content is withdrawn"));
+
+        edit(&sim, replicas(3)).await;
+        pass(MOMENT).await;
+        assert_eq!((&*reason(&sim, "Ready"), &*counts(&sim)), ("Ready", &[3, 3, 3][..]));
+        assert_eq!(release(&sim)["status"]["rollout"], json!(null));
+        assert_eq!(sim.server.count("ReleaseRevision"), 0);
+    });
+}
+
+#[test]
 fn frequent_edits_skip_no_gate_and_leave_few_revisions() {
     on_paused_time(|| async {
         let sim = staged(json!({ "soak": "1m" }), json!({})).await;

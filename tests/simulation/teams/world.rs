@@ -99,7 +99,7 @@ impl World {
         let mut apps = ALL.into_iter().map(|chart| (chart, App::random(chart, &mut rng))).collect();
         let mut world = Self {
             sim: Simulation { client: server.client("default"), server, store, running },
-            versions: (plot != Plot::Mistakes).then(|| Versions::new(&mut apps, &mut rng)),
+            versions: (plot != Plot::Mistakes).then(|| Versions::new(seed, &mut apps, &mut rng)),
             limits: (plot == Plot::Limits).then(Limits::default),
             apps,
             git: Git::default(),

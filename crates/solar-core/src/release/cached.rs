@@ -17,7 +17,7 @@ use crate::hash::PayloadHash;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName, annotation, creation_time};
 use crate::packed::Packed;
-use crate::rollout::CachedRollout;
+use crate::rollout::{CachedRollout, has_rollout};
 use crate::table::{CachedObject, IndexKey};
 
 /// The actors of Releases.
@@ -90,7 +90,7 @@ fn is_undecided(release: &api::Release) -> bool {
     let is_looking_up = |it: &Condition| it.reason == component_version_resolved::LOOKING_UP;
     let is_storing =
         release.status.as_ref().and_then(|it| it.rollout.as_ref()).is_some_and(|it| it.next.is_some());
-    release.spec.rollout.is_some()
+    has_rollout(release)
         && release.metadata.deletion_timestamp.is_none()
         && (!condition::find(conditions, rolled_out::TYPE).is_some_and(is_current)
             || is_storing
@@ -105,7 +105,7 @@ impl From<&api::Release> for CachedRelease {
         let chart = spec.chart.as_ref().map(|source| {
             let mut chart = Chart::new(&meta.name, source);
             let last = release.status.as_ref().and_then(|status| status.chart.as_ref());
-            let chosen = last.and_then(|last| chart.chosen(last, spec.rollout.is_some()));
+            let chosen = last.and_then(|last| chart.chosen(last, has_rollout(release)));
             chart.is_chosen = chosen.is_some();
             chart.withdrawn = last.map(|last| last.withdrawn_versions.clone()).unwrap_or_default();
             chart.request = annotation(&release.metadata, api::names::RECONCILE_ANNOTATION);

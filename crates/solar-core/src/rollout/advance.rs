@@ -224,11 +224,13 @@ impl<'a> Run<'a> {
 
     fn unless_withdrawn(&self) -> Flow {
         let Some(withdrawal) = withdrawal(&self.state, &self.state.revision) else { return Ok(()) };
+        let retry = if self.stages.are_removed {
+            "add spec.rollout again and run `rollout resume` to try it again"
+        } else {
+            "run `rollout resume` to try it again"
+        };
         let Some(cause) = &withdrawal.cause else {
-            return self.waits(
-                PAUSED,
-                "was withdrawn earlier, and is applied again: run `rollout resume` to try it again",
-            );
+            return self.waits(PAUSED, &format!("was withdrawn earlier, and is applied again: {retry}"));
         };
         let to = withdrawal.to.as_ref().unwrap_or(&self.state.stable);
         let effect = if to.is_empty() {
@@ -240,9 +242,7 @@ impl<'a> Run<'a> {
                 "its Targets return to revision {to} where that has passed their stage, or else to the stable one"
             )
         };
-        let what = format!(
-            "is withdrawn, and {effect}: change the Release, or run `rollout resume` to try it again. {cause}"
-        );
+        let what = format!("is withdrawn, and {effect}: change the Release, or {retry}. {cause}");
         self.waits(WITHDRAWN, &what)
     }
 

@@ -37,7 +37,7 @@ pub use begin::{Action, Request, begin, stage_takeover, was_stable, withdrawal};
 pub(crate) use checks::open_checks;
 pub use events::{announced, events};
 pub use first::{Running, Sample, recover, running};
-pub use pick::{CachedRollout, Handed, durable, installed, is_published, publish};
+pub use pick::{CachedRollout, Handed, durable, has_rollout, installed, is_published, publish};
 pub(crate) use pick::{
     is_late, is_on_its_way, open_revision, report_request, wake_for_report, wake_passed, wake_rollouts_of,
 };

@@ -104,20 +104,36 @@ pub fn installed<'a>(
     newest_bootstrap(cache, target)?.installs.iter().find(|it| *it.repository == path)
 }
 
+/// Returns `status.rollout` of `release`, or its copy in the annotation.
+fn stored_state(release: &api::Release) -> Option<RolloutStatus> {
+    let metadata = &release.metadata;
+    let stored = release.status.as_ref().and_then(|status| status.rollout.clone());
+    let copy = || serde_json::from_str(&annotation(metadata, ROLLOUT_ANNOTATION)?).ok();
+    // A copy under another name has none of the revisions, and begins with a first installation.
+    let is_own = |state: &RolloutStatus| {
+        state.release.as_ref().is_none_or(|name| *name == Meta::of(metadata).name.to_string())
+    };
+    stored.or_else(copy).filter(is_own)
+}
+
+/// Returns whether revisions decide what the Targets of `release` get. A withdrawal outlives `spec.rollout`, because all
+/// Targets would otherwise get the withdrawn content at once.
+pub fn has_rollout(release: &api::Release) -> bool {
+    release.spec.rollout.is_some()
+        || stored_state(release).is_some_and(|state| withdrawal(&state, &state.revision).is_some())
+}
+
 impl CachedRollout {
-    /// Returns `None` if `release` has no `spec.rollout`.
+    /// Returns `None` unless `release` [has a rollout](has_rollout).
     pub fn of(release: &api::Release) -> Option<Self> {
-        let stages = Stages::parse(release.spec.rollout.as_ref()?);
+        if !has_rollout(release) {
+            return None;
+        }
+        let stages = Stages::of_spec(release.spec.rollout.as_ref());
         let metadata = &release.metadata;
-        let stored = release.status.as_ref().and_then(|status| status.rollout.clone());
-        let copy = || serde_json::from_str(&annotation(metadata, ROLLOUT_ANNOTATION)?).ok();
-        // A copy under another name has none of the revisions, and begins with a first installation.
-        let is_own = |state: &RolloutStatus| {
-            state.release.as_ref().is_none_or(|name| *name == Meta::of(metadata).name.to_string())
-        };
         let request =
             annotation(metadata, ROLLOUT_REQUEST_ANNOTATION).and_then(|it| serde_json::from_str(&it).ok());
-        let state = stored.or_else(copy).filter(is_own);
+        let state = stored_state(release);
         let is_restored = state.as_ref().is_some_and(|state| state.release_uid != metadata.uid);
         Some(Self { stages, state, is_restored, request, change_cause: revision::change_cause(metadata) })
     }

@@ -97,6 +97,8 @@ impl Stage {
 pub struct Stages {
     /// `spec.rollout.paused`.
     pub is_paused: bool,
+    /// Whether `spec.rollout` is gone, and only a withdrawal is left of it.
+    pub(super) are_removed: bool,
     /// Whether the first revision passes the stages.
     pub stages_first_install: bool,
     /// The approvals of all revisions.
@@ -111,6 +113,12 @@ pub struct Stages {
 }
 
 impl Stages {
+    /// Returns the stages of `rollout`. Without one, a single stage has all Targets.
+    pub(super) fn of_spec(rollout: Option<&api::Rollout>) -> Result<Self, String> {
+        let stages = Self::parse(rollout.unwrap_or(&api::Rollout::default()))?;
+        Ok(Self { are_removed: rollout.is_none(), ..stages })
+    }
+
     /// Checks `rollout`.
     ///
     /// # Errors
@@ -140,6 +148,7 @@ impl Stages {
         let hash = format!("s{}", &PayloadHash::of(&order).to_hex()[..9]);
         Ok(Self {
             is_paused: rollout.paused,
+            are_removed: false,
             stages_first_install: rollout.first_install == Some(api::FirstInstall::Staged),
             approvals: rollout.approvals.clone(),
             skips: rollout.skips.clone(),

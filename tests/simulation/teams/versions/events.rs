@@ -25,6 +25,9 @@ impl World {
     }
 
     pub async fn step_of_versions(&mut self) {
+        if self.versions.as_ref().is_some_and(|it| it.loses_stages) {
+            self.remove_stages_if_withdrawn().await;
+        }
         let chart = self.rng.choice([FOLLOWERS[0], CART, CART]).unwrap();
         match self.rng.u32(0..16) {
             0..4 => self.publish(chart).await,
@@ -88,7 +91,7 @@ impl World {
 
     /// A team only edits its range. If nothing else is under way, the team asks `plan` first, which must not promise too much.
     async fn edit_range(&mut self, chart: &'static str) {
-        let is_at_rest = self.comes_to_a_standstill(chart).await;
+        let is_at_rest = self.comes_to_a_standstill(chart, "Ready").await;
         let app = self.apps.get_mut(chart).unwrap();
         app.version = self.rng.choice(RANGES).unwrap();
         let (range, objects) = (app.version, app.objects());
@@ -105,14 +108,38 @@ impl World {
         }
     }
 
-    /// Returns whether nothing is under way for `chart`, even after a lookup and a while.
-    async fn comes_to_a_standstill(&mut self, chart: &'static str) -> bool {
+    /// A person removes `spec.rollout`, and the GitOps tool restores it later. The withdrawn content must reach no cluster.
+    async fn remove_stages_if_withdrawn(&mut self) {
+        if !self.has_ready_reason(CART, "Withdrawn")
+            || self.apps[CART].is_copied
+            || !self.comes_to_a_standstill(CART, "Withdrawn").await
+        {
+            return;
+        }
+        let (name, before) = (self.apps[CART].release_name(), self.judge_of_versions().changes(CART));
+        self.note(format!("{name} loses its stages"));
+        self.sim.patch("releases", "shop", &name, json!({ "spec": { "rollout": null } })).await;
+        self.pass(60).await;
+        let is_kept = self.judge_of_versions().changes(CART) == before;
+        self.require(
+            is_kept.then_some(()).ok_or(format!("without its stages, {name} has changed a cluster")),
+        );
+        self.git.revert(&self.sim, "shop", &name).await;
+        self.pass(60).await;
+    }
+
+    fn has_ready_reason(&self, chart: &str, reason: &str) -> bool {
+        let app = &self.apps[chart];
+        let ready = self.sim.condition("Release", app.team(), &app.release_name(), "Ready");
+        ready.is_some_and(|(_, found, _)| found == reason)
+    }
+
+    /// Returns whether nothing is under way for `chart`, even after a lookup and a while. `Ready` must have this `reason`.
+    async fn comes_to_a_standstill(&mut self, chart: &'static str, reason: &str) -> bool {
         self.look_up(chart).await;
         self.pass(150).await;
-        let app = &self.apps[chart];
-        let is_ready = self.sim.condition("Release", app.team(), &app.release_name(), "Ready");
-        is_ready.is_some_and(|(status, ..)| status == "True")
-            && !app.sites.is_empty()
+        self.has_ready_reason(chart, reason)
+            && !self.apps[chart].sites.is_empty()
             && self.second >= self.calm_from + 140
             && self.weather.lock().unwrap().writes_left.is_none()
             && self.sites.iter().all(|site| site.link == Link::Follows && site.cluster.refusal().is_none())

@@ -27,17 +27,19 @@ pub struct Versions {
     pub judge: Judge,
     /// Whether the versions that end the story are published.
     is_ending: bool,
+    /// Whether a person removes the stages of a withdrawn Release.
+    loses_stages: bool,
 }
 
 impl Versions {
     /// Lets some of the `apps` follow a range.
-    pub fn new(apps: &mut Apps, rng: &mut fastrand::Rng) -> Self {
+    pub fn new(seed: u64, apps: &mut Apps, rng: &mut fastrand::Rng) -> Self {
         for chart in FOLLOWERS {
             let app = apps.get_mut(chart).unwrap();
             (app.version, app.source) = ("1.x", rng.choice([Source::Chart, Source::Index]).unwrap());
             app.following = Some(Following { is_broken: false, stages_first_install: rng.bool() });
         }
-        Self { judge: Judge::default(), is_ending: false }
+        Self { judge: Judge::default(), is_ending: false, loses_stages: seed % 10 == 7 }
     }
 
     /// Notes that the management cluster is back in an earlier state.
