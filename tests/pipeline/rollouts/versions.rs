@@ -153,6 +153,18 @@ fn no_target_takes_a_withdrawn_version_from_a_renamed_release_without_stages() {
         let held = sim.condition("Release", "fleet", "shop", "Deliverable").unwrap().2;
         assert!(held.contains("1.1.0, which was withdrawn from this workload"), "{held}");
         assert_eq!(reported(&sim), ["1.0.0", "1.0.0"]);
+
+        let target = json!({ "renderRegistryRef": { "name": "charts" } });
+        let binding = json!({ "targetRef": { "name": "new" }, "releaseRef": { "name": "shop" } });
+        sim.server.install(object("Target", "fleet", "new", target)).unwrap();
+        sim.server.install(object("ReleaseBinding", "fleet", "new-shop", binding)).unwrap();
+        pass(SCAN).await;
+        let status = sim.server.get_object("Target", "fleet", "new").unwrap()["status"].take();
+        assert!(status["held"].to_string().contains("1.1.0, which was withdrawn"), "{status}");
+
+        sim.patch("releases", "fleet", "shop", json!({ "spec": chart("1.1.0") })).await;
+        pass(SCAN).await;
+        assert_eq!(sim.condition("Target", "fleet", "new", "Ready").unwrap().0, "True");
     });
 }
 

@@ -118,38 +118,54 @@ pub(super) fn chart(bound: &BoundRelease) -> Option<String> {
     chosen(bound).map(|(name, version)| format!("{name}:{version}"))
 }
 
-/// Returns why `bound` must not replace the entry `last`. Its Release may be new or restored, and know less than the Target.
-pub(super) fn objection(view: &View<'_>, bound: &BoundRelease, last: &InstalledRelease) -> Option<String> {
+/// Returns why `bound` must not be installed, or replace the entry `last`. Its Release may be new or restored, and know less
+/// than the Targets.
+pub(super) fn objection(
+    view: &View<'_>,
+    bound: &BoundRelease,
+    last: Option<&InstalledRelease>,
+) -> Option<String> {
     let (release, (name, version)) = (&bound.release, chosen(bound)?);
     // A plan does not know the version of a new address.
     discovery::version(version)?;
-    let running = last.entry().chart?;
-    let running = running.strip_prefix(name)?.strip_prefix(':').filter(|running| *running != version)?;
-    let revision = last.revision.as_ref().map(|it| rollout::id_in(&it.name));
+    let running = match last {
+        Some(last) => Some(last.entry().chart?.strip_prefix(name)?.strip_prefix(':')?.to_owned()),
+        None => None,
+    };
+    let running = running.as_deref();
+    if running == Some(version) {
+        return None;
+    }
+    let revision = last.and_then(|last| last.revision.as_ref()).map(|it| rollout::id_in(&it.name));
     let is_undone = release
         .rollout_state()
         .zip(revision)
         .is_some_and(|(state, id)| rollout::withdrawal(state, id).is_some());
     let own = release.withdrawn_versions();
-    let is_leaving = is_undone || blame::is_withdrawn(own, name, running);
-    let key = IndexKey::withdrawn(&release.meta.name.namespace, &last.name, name, version);
+    let is_leaving = is_undone || running.is_some_and(|running| blame::is_withdrawn(own, name, running));
+    let unique_name = last.map_or(bound.unique_name(), |last| &last.name);
+    let key = IndexKey::withdrawn(&release.meta.name.namespace, unique_name, name, version);
     let is_newest = |task: &Arc<CachedRenderTask>| {
         // The task of another team could say anything.
         [&view.name().namespace, &release.meta.name.namespace].contains(&&task.meta.name.namespace)
             && newest_bootstrap(view.cache, &task.owner).is_some_and(|it| it.meta.uid == task.meta.uid)
     };
-    let is_recorded = blame::is_withdrawn(&withdrawn_in(last, &release.meta.name), name, version)
-        || view.cache.render_tasks.by(&key).any(is_newest);
+    let records = last.map(|last| withdrawn_in(last, &release.meta.name)).unwrap_or_default();
+    let is_recorded =
+        blame::is_withdrawn(&records, name, version) || view.cache.render_tasks.by(&key).any(is_newest);
     let has_failed = is_recorded && !own.iter().any(|it| it.chart == name && it.version == version);
+    if running.is_none() && !has_failed {
+        return None;
+    }
     let step = Step { running, version, is_leaving, has_failed };
     let range = Range::parse(&release.chart.as_ref()?.source.version).ok()?;
     step.objection(&range)
         .map(|why| format!("Release {} has chosen version {version}, {why}", release.meta.name))
 }
 
-/// A change of a workload's version.
+/// A change of a workload's version, or its installation.
 struct Step<'a> {
-    running: &'a str,
+    running: Option<&'a str>,
     version: &'a str,
     /// Whether the running version or revision is withdrawn.
     is_leaving: bool,
@@ -159,21 +175,24 @@ struct Step<'a> {
 
 impl Step<'_> {
     fn objection(&self, range: &Range) -> Option<String> {
-        let running = self.running;
-        // The range may have been edited since the version was chosen, and then asks for neither.
-        let is_asked_for = range.candidates([running, self.version]) == [self.version];
+        let is_asked_for = match self.running {
+            // The range may have been edited since the version was chosen, and then asks for neither.
+            Some(running) => range.candidates([running, self.version]) == [self.version],
+            None => range.names(self.version),
+        };
         if is_asked_for {
-            None
-        } else if self.has_failed {
-            Some(
+            return None;
+        }
+        if self.has_failed {
+            return Some(
                 "which was withdrawn from this workload: to try it again, name it in spec.chart.version"
                     .to_owned(),
-            )
-        } else if !self.is_leaving && discovery::version(self.version) < discovery::version(running) {
-            Some(format!("but the Target runs {running}: to go back, exclude that from spec.chart.version"))
-        } else {
-            None
+            );
         }
+        let running = self.running.filter(|_| !self.is_leaving)?;
+        (discovery::version(self.version) < discovery::version(running)).then(|| {
+            format!("but the Target runs {running}: to go back, exclude that from spec.chart.version")
+        })
     }
 }
 
@@ -196,7 +215,7 @@ mod tests {
             ("1.3.0", "1.2.0", false, true, Some("was withdrawn")),
             ("1.3.0", "1.2.0", false, false, None),
         ] {
-            let step = Step { running: "1.1.0", version, is_leaving, has_failed };
+            let step = Step { running: Some("1.1.0"), version, is_leaving, has_failed };
             match (step.objection(&Range::parse(range).unwrap()), expected) {
                 (Some(said), Some(part)) => assert!(said.contains(part), "{said}"),
                 (found, expected) => assert_eq!(found.as_deref(), expected, "{range} {version}"),

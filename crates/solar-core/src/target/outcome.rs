@@ -204,7 +204,7 @@ pub(super) fn each<'a>(
                 .or_else(|| {
                     Some((
                         Cause::Contradicts,
-                        baseline::objection(view, bound, last.filter(|it| !it.is_dropped)?)?,
+                        baseline::objection(view, bound, last.filter(|it| !it.is_dropped))?,
                     ))
                 }),
             chart: progress,
