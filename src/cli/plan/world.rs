@@ -20,7 +20,7 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::rollout::{self, Stages};
 use solar_core::share::Share;
 use solar_core::table::IndexKey;
-use solar_core::target::{self, CachedTarget, Preview, TargetOptions};
+use solar_core::target::{self, CachedTarget, HoldReason, Preview, TargetOptions};
 use solar_core::triggers::Triggers as _;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
@@ -124,7 +124,8 @@ impl World {
         // The tasks say what the clusters run.
         let (source, kinds) = (Source::new(client.clone(), None), [&EDITABLE[..], &["RenderTask"]].concat());
         source.list(&[&kinds[..], &FOR_VERSIONS].concat(), keep).await;
-        let snapshot = source.into_snapshot();
+        let mut snapshot = source.into_snapshot();
+        recall_former_targets(&mut snapshot.cache);
         if let Some((kind, gap)) =
             kinds.iter().find_map(|kind| Some((kind, snapshot.listing(kind)?.as_ref().err()?)))
         {
@@ -289,6 +290,22 @@ impl World {
     }
 }
 
+/// The controller remembers which Targets an edited binding has left. Here, only the holds in their statuses show that.
+fn recall_former_targets(cache: &mut Cache) {
+    let misdirected = cache
+        .release_bindings
+        .iter()
+        .filter(|it| it.meta.generation > 1 && cache.targets.get(&it.target).is_none());
+    let recalled = misdirected.map(|binding| {
+        let holding = cache.targets.by(&IndexKey::holds(HoldReason::MaybeBound, &binding.release));
+        let former_targets = holding.map(|target| target.meta.name.clone()).collect();
+        CachedReleaseBinding { former_targets, ..CachedReleaseBinding::clone(binding) }
+    });
+    for binding in recalled.collect::<Vec<_>>() {
+        cache.insert(binding);
+    }
+}
+
 fn bind(cache: &mut Cache, target: &ObjectName, step: BindingStep, now: Timestamp) {
     match step {
         BindingStep::Create { profile, name, release } => {
@@ -321,14 +338,17 @@ impl Outcome {
         let concerned: BTreeSet<_> = edited.flat_map(|(_, it)| &it.bound).chain(named).collect();
         let warning = |name: &ObjectName| {
             let state = before.releases.get(name)?.status.as_ref()?.rollout.as_ref()?;
+            let has_stages = self.releases.get(name).is_some_and(|it| it.spec.rollout.is_some());
             let mut wanted = self.targets.values().flat_map(|it| &it.wanted).filter(|it| it.release == *name);
             if let Some(it) = wanted.next().and_then(|it| rollout::withdrawal(state, &it.revision)) {
+                let awaited =
+                    if has_stages { "`rollout resume`" } else { "spec.rollout and `rollout resume`" };
                 return Some(format!(
-                    "revision {} of Release {name} is withdrawn, and waits for `rollout resume`",
+                    "revision {} of Release {name} is withdrawn, and waits for {awaited}",
                     it.revision
                 ));
             }
-            (state.phase == api::RolloutPhase::Staged).then(|| {
+            (has_stages && state.phase == api::RolloutPhase::Staged).then(|| {
                 format!(
                     "Release {name} is rolling out revision {}, and this plan assumes that all Targets have it. Until \
                      their batch, they keep their revision, and new ones get {}",

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use solar_controller::cli::{Cli, Command, plan};
 
 use super::fleet::{MOMENT, counts, edit, fleet, label, release, stages};
-use crate::scene::{HERE, object, pass};
+use crate::scene::{HERE, kill_and_start, object, pass};
 use crate::support::{Simulation, on_paused_time};
 
 async fn show(sim: &Simulation, file: impl AsRef<[u8]>, format: &str) -> Result<(String, bool), String> {
@@ -87,6 +87,37 @@ fn an_edit_is_grouped_by_stage_and_outcome_and_nothing_is_written() {
             ),
             "{text}"
         );
+    });
+}
+
+#[test]
+fn a_workload_that_a_misdirected_binding_keeps_across_a_restart_goes_as_planned() {
+    on_paused_time(|| async {
+        let mut sim = fleet(&["c-1", "r-1"]).await;
+        let bound_to = |target| json!({ "targetRef": { "name": target }, "releaseRef": { "name": "web" } });
+        sim.patch("releasebindings", "fleet", "r-1-web", json!({ "spec": bound_to("r-l") })).await;
+        kill_and_start(&mut sim, "controller", "controller-2", crate::support::options());
+        pass(std::time::Duration::from_mins(10)).await;
+        assert_eq!(counts(&sim), [1, 1]);
+
+        let binding = |target| [object("ReleaseBinding", "fleet", "r-1-web", bound_to(target))];
+        assert_eq!(changes(&sim, &binding("r-1")).await, ["unblocked null r-1"]);
+        assert_eq!(changes(&sim, &binding("c-1")).await, ["uninstall null r-1"]);
+        sim.delete(&format!("{HERE}/releasebindings/r-1-web")).await;
+        pass(std::time::Duration::from_mins(3)).await;
+        assert_eq!(counts(&sim), [1, 0]);
+    });
+}
+
+#[test]
+fn removing_the_stages_of_a_withdrawn_spec_changes_nothing() {
+    on_paused_time(|| async {
+        let sim = super::stages::staged(json!({}), json!({})).await;
+        edit(&sim, json!({ "rollout": { "undoAfter": "1m" } })).await;
+        edit(&sim, super::fleet::broken(2)).await;
+        pass(std::time::Duration::from_mins(2)).await;
+        super::stages::expect(&sim, "Withdrawn", &[1, 1, 1]);
+        assert_eq!(changes(&sim, &[web(&sim, &json!({ "rollout": null }))]).await, [""; 0]);
     });
 }
 

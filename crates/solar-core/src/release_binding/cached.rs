@@ -88,6 +88,11 @@ impl CachedReleaseBinding {
         Some((self.meta.name.sibling(&*owner.name), &owner.uid))
     }
 
+    /// Returns whether an edit may have given it a wrong Target.
+    pub(super) fn may_be_misdirected(&self) -> bool {
+        self.has_unseen_edit || !self.former_targets.is_empty()
+    }
+
     /// Returns whether an edit may have taken the binding away from `target`.
     pub(crate) fn may_have_left(&self, target: &ObjectName) -> bool {
         self.has_unseen_edit || self.former_targets.contains(target)

@@ -7,7 +7,8 @@ use crate::profile::{self, PROFILE, PROFILE_BINDINGS};
 use crate::protection::Protected;
 use crate::release::RELEASE;
 use crate::release_binding::{CachedReleaseBinding, RELEASE_BINDING};
-use crate::target::TARGET;
+use crate::table::IndexKey;
+use crate::target::{HoldReason, TARGET};
 use crate::triggers::{Affected, Triggers, add, has_changed, protect};
 
 impl Triggers for CachedReleaseBinding {
@@ -45,6 +46,14 @@ impl Triggers for CachedReleaseBinding {
                 }
             }
         }
+        // Targets may keep a workload because of this binding, until it is corrected or deleted, or finds its Target.
+        if let Some(old) = old.filter(|old| old.may_be_misdirected())
+            && (has_changed || !new.is_some_and(Self::may_be_misdirected))
+        {
+            for target in cache.targets.by(&IndexKey::holds(HoldReason::MaybeBound, &old.release)) {
+                add(to, TARGET, &target.meta.name);
+            }
+        }
         if has_changed || old.and_then(Self::profile) != new.and_then(Self::profile) {
             for binding in old.iter().chain(&new) {
                 if let Some((profile, _)) = binding.profile() {
@@ -76,7 +85,7 @@ impl Triggers for CachedReleaseBinding {
             self.has_unseen_edit = self.meta.generation > 1 && self.profile().is_none();
         }
         // The edit was no typo, even if that Target is deleted later.
-        if (self.has_unseen_edit || !self.former_targets.is_empty()) && self.has_found_target() {
+        if self.may_be_misdirected() && self.has_found_target() {
             (self.former_targets, self.has_unseen_edit) = (Box::default(), false);
         }
     }
