@@ -242,6 +242,7 @@ impl Comparison<'_> {
         let state = running.state.as_ref()?;
         let has = &self.before.targets.get(&target.meta.name)?.revisions;
         let waits = state.phase == solar_api::RolloutPhase::Staged
+            && rollout::withdrawal(state, &state.revision).is_none()
             && !has.iter().any(|it| **it == rollout::name(name, &state.revision));
         let [before, after] = [&state.stable, &state.revision].map(|id| Some(Value::from(&**id).to_string()));
         waits.then(|| Difference { path: "revision".to_owned(), before, after })

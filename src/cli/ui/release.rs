@@ -161,6 +161,12 @@ pub(super) fn page(
     };
     let state = release.rollout.as_ref().and_then(|it| it.state.as_ref());
     let stages = release.rollout.as_ref().and_then(|it| it.stages.as_ref().ok());
+    // No command steers a rollout without `spec.rollout`.
+    let grade = if grade == Grade::Acts && stages.is_some_and(|it| it.are_removed) {
+        Grade::SeesValues
+    } else {
+        grade
+    };
     let is_told =
         problem.as_ref().zip(rollout(release)).is_some_and(|(problem, it)| problem.message == it.message);
     let body = html! {

@@ -263,6 +263,28 @@ fn a_withdrawn_spec_reaches_no_target_when_the_stages_are_removed() {
 }
 
 #[test]
+fn an_undone_spec_reaches_no_target_when_it_is_applied_again_without_stages() {
+    on_paused_time(|| async {
+        let sim = staged(json!({}), json!({})).await;
+        edit(&sim, broken(2)).await;
+        command(&sim, &["undo"]).await.unwrap();
+        pass(MOMENT).await;
+        expect(&sim, "Complete", &[1, 1, 1]);
+
+        let mut again = broken(2);
+        again["rollout"] = Value::Null;
+        edit(&sim, again).await;
+        pass(Duration::from_mins(2)).await;
+        expect(&sim, "Paused", &[1, 1, 1]);
+
+        edit(&sim, replicas(1)).await;
+        pass(MOMENT).await;
+        assert_eq!((&*reason(&sim, "Ready"), &*counts(&sim)), ("Ready", &[1, 1, 1][..]));
+        assert_eq!(release(&sim)["status"]["rollout"], json!(null));
+    });
+}
+
+#[test]
 fn frequent_edits_skip_no_gate_and_leave_few_revisions() {
     on_paused_time(|| async {
         let sim = staged(json!({ "soak": "1m" }), json!({})).await;

@@ -6,18 +6,16 @@ use std::sync::Arc;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use solar_api as api;
-use solar_api::conditions::{component_version_resolved, rolled_out};
 
 use super::shorthand::Chart;
 use crate::actor::ActorKind;
-use crate::condition;
 use crate::delivery::Content;
 use crate::fit::fit;
 use crate::hash::PayloadHash;
 use crate::interner::Interner;
 use crate::object::{Meta, ObjectName, annotation, creation_time};
 use crate::packed::Packed;
-use crate::rollout::{CachedRollout, has_rollout};
+use crate::rollout::{CachedRollout, has_rollout, is_decided};
 use crate::table::{CachedObject, IndexKey};
 
 /// The actors of Releases.
@@ -84,19 +82,6 @@ impl CachedRelease {
     }
 }
 
-fn is_undecided(release: &api::Release) -> bool {
-    let conditions = release.status.as_ref().map_or(&[][..], |status| &status.conditions);
-    let is_current = |it: &Condition| it.observed_generation == release.metadata.generation;
-    let is_looking_up = |it: &Condition| it.reason == component_version_resolved::LOOKING_UP;
-    let is_storing =
-        release.status.as_ref().and_then(|it| it.rollout.as_ref()).is_some_and(|it| it.next.is_some());
-    has_rollout(release)
-        && release.metadata.deletion_timestamp.is_none()
-        && (!condition::find(conditions, rolled_out::TYPE).is_some_and(is_current)
-            || is_storing
-            || conditions.iter().any(is_looking_up))
-}
-
 impl From<&api::Release> for CachedRelease {
     fn from(release: &api::Release) -> Self {
         let meta = Meta::of(&release.metadata);
@@ -122,7 +107,7 @@ impl From<&api::Release> for CachedRelease {
             unique_name: spec.unique_name.as_deref().map(Into::into),
             anti_affinity: spec.anti_affinity.clone(),
             rollout: CachedRollout::of(release).map(Arc::new),
-            is_undecided: is_undecided(release),
+            is_undecided: has_rollout(release) && !meta.terminating && !is_decided(release),
             cursor_copy: annotation(&release.metadata, api::names::ROLLOUT_ANNOTATION),
             max_uninstalls: spec.max_uninstalls.as_ref().map(|limit| match limit {
                 IntOrString::Int(count) => count.to_string().into(),

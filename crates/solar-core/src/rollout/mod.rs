@@ -39,7 +39,8 @@ pub use events::{announced, events};
 pub use first::{Running, Sample, recover, running};
 pub use pick::{CachedRollout, Handed, durable, has_rollout, installed, is_published, publish};
 pub(crate) use pick::{
-    is_late, is_on_its_way, open_revision, report_request, wake_for_report, wake_passed, wake_rollouts_of,
+    is_decided, is_late, is_on_its_way, open_revision, report_request, wake_for_report, wake_passed,
+    wake_rollouts_of,
 };
 pub use records::Failures;
 pub use revision::{

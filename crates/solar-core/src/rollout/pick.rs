@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
+use solar_api::conditions::{component_version_resolved, rolled_out};
 use solar_api::names::{ROLLOUT_ANNOTATION, ROLLOUT_REQUEST_ANNOTATION};
 use solar_api::{self as api, RolloutPhase, RolloutStatus, StageRecord};
 
@@ -13,6 +14,7 @@ use super::revision;
 use super::stages::{Stage, Stages};
 use super::window::Window;
 use crate::cache::Cache;
+use crate::condition;
 use crate::layout;
 use crate::object::{Meta, ObjectName, annotation};
 use crate::release::{CachedRelease, RELEASE};
@@ -116,11 +118,31 @@ fn stored_state(release: &api::Release) -> Option<RolloutStatus> {
     stored.or_else(copy).filter(is_own)
 }
 
-/// Returns whether revisions decide what the Targets of `release` get. A withdrawal outlives `spec.rollout`, because all
-/// Targets would otherwise get the withdrawn content at once.
+fn last_request(release: &api::Release) -> Option<Request> {
+    serde_json::from_str(&annotation(&release.metadata, ROLLOUT_REQUEST_ANNOTATION)?).ok()
+}
+
+/// Returns whether the status of `release` names the revision of its spec, or says why there is none.
+pub(crate) fn is_decided(release: &api::Release) -> bool {
+    let Some(status) = &release.status else { return false };
+    let is_current = |it: &Condition| it.observed_generation == release.metadata.generation;
+    let is_storing = status.rollout.as_ref().is_some_and(|it| it.next.is_some());
+    let is_looking_up =
+        status.conditions.iter().any(|it| it.reason == component_version_resolved::LOOKING_UP);
+    condition::find(&status.conditions, rolled_out::TYPE).is_some_and(is_current)
+        && !is_storing
+        && !is_looking_up
+}
+
+/// Returns whether revisions decide what the Targets of `release` get. A rollout outlives `spec.rollout` while the spec is
+/// withdrawn, or may turn out to be. All Targets would otherwise get the withdrawn content at once.
 pub fn has_rollout(release: &api::Release) -> bool {
-    release.spec.rollout.is_some()
-        || stored_state(release).is_some_and(|state| withdrawal(&state, &state.revision).is_some())
+    let may_be_withdrawn = |state: RolloutStatus| {
+        withdrawal(&state, &state.revision).is_some()
+            || last_request(release).is_some_and(|it| it.is_about_to_withdraw(&state))
+            || !state.withdrawn.is_empty() && !is_decided(release)
+    };
+    release.spec.rollout.is_some() || stored_state(release).is_some_and(may_be_withdrawn)
 }
 
 impl CachedRollout {
@@ -131,9 +153,7 @@ impl CachedRollout {
         }
         let stages = Stages::of_spec(release.spec.rollout.as_ref());
         let metadata = &release.metadata;
-        let request =
-            annotation(metadata, ROLLOUT_REQUEST_ANNOTATION).and_then(|it| serde_json::from_str(&it).ok());
-        let state = stored_state(release);
+        let (state, request) = (stored_state(release), last_request(release));
         let is_restored = state.as_ref().is_some_and(|state| state.release_uid != metadata.uid);
         Some(Self { stages, state, is_restored, request, change_cause: revision::change_cause(metadata) })
     }

@@ -98,7 +98,7 @@ pub struct Stages {
     /// `spec.rollout.paused`.
     pub is_paused: bool,
     /// Whether `spec.rollout` is gone, and only a withdrawal is left of it.
-    pub(super) are_removed: bool,
+    pub are_removed: bool,
     /// Whether the first revision passes the stages.
     pub stages_first_install: bool,
     /// The approvals of all revisions.

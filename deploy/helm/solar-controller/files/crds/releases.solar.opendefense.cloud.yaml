@@ -1104,7 +1104,7 @@ spec:
                 nullable: true
                 type: string
               rollout:
-                description: How far the last change has come. Absent without `spec.rollout`.
+                description: How far the last change has come. Absent without `spec.rollout`, unless the spec is withdrawn.
                 nullable: true
                 properties:
                   awaitsApproval:
