@@ -338,9 +338,9 @@ impl Roster {
         }
     }
 
-    /// Puts a Target into one stage, or into none.
+    /// Puts a Target into one stage, or into none. A batch of another stage no longer counts for it.
     fn place(&mut self, name: &ObjectName, mut place: Option<(usize, Position)>) {
-        if place.is_none() {
+        if place.as_ref().is_none_or(|(at, _)| !self.stages[*at].contains(name)) {
             self.take_back(name);
         }
         for (at, members) in self.stages.iter_mut().enumerate() {
