@@ -56,6 +56,8 @@ pub struct Attempt {
     failing: BTreeMap<String, Moment>,
     /// The failures that the controller must remember.
     failed: BTreeSet<String>,
+    /// When the first of them became known.
+    first_failure: Option<Moment>,
 }
 
 impl Attempt {
@@ -91,6 +93,7 @@ impl Attempt {
             if is_current && self.handed.contains_key(name) && self.fails_on(site, facts) {
                 if is_known(*self.failing.entry(name.clone()).or_insert(now), now) {
                     self.failed.insert(name.clone());
+                    self.first_failure.get_or_insert(now);
                 }
             } else {
                 self.failing.remove(name);
@@ -216,9 +219,14 @@ impl Attempt {
     /// Checks that the Target `name` may get the revision in a stage that it has been in lately, and notes that it has.
     pub fn hand_out(&mut self, name: &str, facts: Facts<'_>) -> Verdict {
         let site = &facts.sites[name];
-        // A chart that was begun before a suspension is finished after it.
-        let stages: Vec<_> = site.stage.possible(site.is_suspended.may_be_since(true, facts.now)).collect();
+        // A chart that was begun before a suspension only shows after it, so later failures cannot have stopped it.
+        let begun = site.is_suspended.may_be_since(true, facts.now);
+        let is_earlier =
+            self.began <= begun + REACTION && self.first_failure.is_some_and(|first| first > begun);
+        let later_failures = if is_earlier { std::mem::take(&mut self.failed) } else { BTreeSet::new() };
+        let stages: Vec<_> = site.stage.possible(begun).collect();
         let verdicts: Vec<_> = stages.iter().map(|at| self.may_hand_out(name, *at, facts)).collect();
+        self.failed.extend(later_failures);
         let allowed = stages.iter().zip(&verdicts).filter(|(_, verdict)| verdict.is_ok());
         let Some(furthest) = allowed.map(|(at, _)| *at).max() else { return verdicts[0].clone() };
         self.note_manned(facts);

@@ -184,6 +184,10 @@ impl Cluster {
     }
 
     fn outcome(&mut self, revision: Revision, quality: Quality, second: u64) -> Outcome {
+        // A new Pod of such a revision is ready at first, even if the cluster has run it before.
+        if quality == Quality::Restarts && self.running.as_ref().is_none_or(|it| it.revision != revision) {
+            self.first_runs.remove(&revision);
+        }
         let age = second - *self.first_runs.entry(revision).or_insert(second);
         let has_crashed = match quality {
             Quality::Crashes(after) => age >= after,
