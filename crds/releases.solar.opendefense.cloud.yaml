@@ -1104,7 +1104,9 @@ spec:
                 nullable: true
                 type: string
               rollout:
-                description: How far the last change has come. Absent without `spec.rollout`, unless the spec is withdrawn.
+                description: >-
+                  How far the last change has come. Absent without `spec.rollout`, unless the
+                  spec is withdrawn.
                 nullable: true
                 properties:
                   awaitsApproval:
@@ -1271,7 +1273,9 @@ spec:
                       type: object
                     type: array
                   soakPauseTime:
-                    description: Since when the soak has been paused, because a Target lacks the revision or its Pods.
+                    description: >-
+                      Since when the soak has been paused, because a Target lacks the revision or its
+                      Pods.
                     format: date-time
                     nullable: true
                     type: string

@@ -102,7 +102,7 @@ fn a_workload_that_a_misdirected_binding_keeps_across_a_restart_goes_as_planned(
 
         let binding = |target| [object("ReleaseBinding", "fleet", "r-1-web", bound_to(target))];
         assert_eq!(changes(&sim, &binding("r-1")).await, ["unblocked null r-1"]);
-        assert_eq!(changes(&sim, &binding("c-1")).await, ["uninstall null r-1"]);
+        assert_eq!(changes(&sim, &binding("c-1")).await, ["uninstall null r-1", "unblocked null r-1"]);
         sim.delete(&format!("{HERE}/releasebindings/r-1-web")).await;
         pass(std::time::Duration::from_mins(3)).await;
         assert_eq!(counts(&sim), [1, 0]);

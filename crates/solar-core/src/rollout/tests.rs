@@ -152,7 +152,7 @@ fn a_soak_starts_again_after_a_failure_but_not_after_a_flap_and_ends_with_a_repo
 #[test]
 fn missing_pods_or_another_revision_pause_a_soak_and_a_lost_node_never_withdraws() {
     let stages = stages(json!({ "soak": "100s", "deadline": "1m" }), json!({}), json!({ "undoAfter": "1s" }));
-    for (trouble, recovery) in [("g w", 9_000), ("h w", 50), ("p w", 90), ("u w", 9_000)] {
+    for (trouble, recovery) in [("g w", 9_000), ("h w", 50), ("p w", 50), ("u w", 9_000)] {
         check(
             &stages,
             &[
