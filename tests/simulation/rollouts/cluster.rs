@@ -197,7 +197,7 @@ impl Cluster {
         let earlier = self.unhealthy_since.take().filter(|(of, _)| *of == revision);
         if quality == Quality::FailsToInstall || self.trouble == Some(Trouble::FailsToInstall) {
             Outcome::Failed
-        } else if has_crashed || self.trouble == Some(Trouble::Crashes) {
+        } else if has_crashed || self.trouble == Some(Trouble::Crashes) && quality != Quality::Restarts {
             Outcome::Unhealthy(self.unhealthy_since.insert(earlier.unwrap_or((revision, second))).1)
         } else if self.trouble == Some(Trouble::LostNode) && quality == Quality::Good {
             Outcome::Degraded
