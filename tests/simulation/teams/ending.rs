@@ -122,7 +122,7 @@ impl World {
     /// If the last values have failed together with a bad version, no later version gets them. The team commits again, as
     /// the condition says.
     fn commit_again_if_asked(&mut self) {
-        // A copy of the Release may be the one that has the workload.
+        // The workload may belong to a copy of the Release.
         let asks = |name: &String| {
             let following = self.sim.condition("Release", "shop", name, "Following");
             following.is_some_and(|(.., message)| message.contains("settings that were undone"))
