@@ -52,7 +52,7 @@ const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65, 100];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
 const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41, 2148, 100_224, 110_176, 121_308, 121_312];
 /// The same for the story of health.
-const HEALTH_SEEDS: &[u64] = &[0, 1, 2, 3, 100_077, 121_809, 130_037];
+const HEALTH_SEEDS: &[u64] = &[0, 1, 2, 3, 100_077, 121_809, 130_037, 130_319];
 /// The same for the story of teams.
 const TEAM_SEEDS: &[u64] =
     &[0, 1, 18, 26, 30, 62, 1243, 1326, 2031, 2192, 2248, 5290, 5937, 8312, 8976, 9145, 9992];

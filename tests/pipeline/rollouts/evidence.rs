@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use kube_embedded::{Fault, FaultRule, Verb};
 use serde_json::{Value, json};
 use solar_api::names::{SIMULATE_LABEL, SUSPEND_ANNOTATION};
 
@@ -149,6 +150,27 @@ fn a_target_without_a_binding_stays_in_its_stage_during_the_delay_even_after_a_r
         pass(MOMENT).await;
         expect(&sim, "Complete", &[2, 2, 2]);
     });
+}
+
+#[test]
+fn a_canary_without_a_binding_holds_its_stage_whichever_kind_is_listed_last() {
+    for kind in ["rendertasks", "targets", "releaserevisions"] {
+        on_paused_time(move || async move {
+            let mut sim = staged(json!({}), json!({})).await;
+            sim.server.fence("controller");
+            sim.delete(&format!("{HERE}/releasebindings/c-1-web")).await;
+            edit(&sim, replicas(2)).await;
+            let late = FaultRule::new(Fault::unavailable()).verb(Verb::List).resource(kind).times(3);
+            sim.server.add_fault(late);
+            let mut options = options();
+            options.target.removal_delay = Duration::from_mins(10);
+            kill_and_start(&mut sim, "controller", "controller-2", options);
+            pass(Duration::from_mins(2)).await;
+            let message = message(&sim);
+            assert!(message.contains("fleet/c-1 has lost its ReleaseBinding"), "{kind}: {message}");
+            expect(&sim, "Progressing", &[1, 1, 1]);
+        });
+    }
 }
 
 #[test]

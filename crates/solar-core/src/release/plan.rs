@@ -198,6 +198,10 @@ fn count_targets(
         return Counts::Unknown;
     }
     roster.update(cache, release);
+    if situation.targets == TargetActors::Starting {
+        // A kind that is not listed yet may show further Targets.
+        roster.start_over();
+    }
     if roster.is_complete() || situation.warm_in.is_zero() || release.status.get().targets.is_none() {
         Counts::Current
     } else {
