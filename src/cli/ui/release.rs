@@ -162,7 +162,7 @@ pub(super) fn page(
     let state = release.rollout.as_ref().and_then(|it| it.state.as_ref());
     let stages = release.rollout.as_ref().and_then(|it| it.stages.as_ref().ok());
     // No command steers a rollout without `spec.rollout`.
-    let grade = if grade == Grade::Acts && stages.is_some_and(|it| it.are_removed) {
+    let grade = if grade == Grade::Acts && release.rollout.as_ref().is_some_and(|it| it.lacks_stages()) {
         Grade::SeesValues
     } else {
         grade

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use kube_embedded::{Fault, FaultPlan, FaultRule};
+use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use serde_json::{Value, json};
 use solar_api::names::{ROLLOUT_ANNOTATION, SIMULATE_LABEL, SUSPEND_ANNOTATION};
 use solar_core::actor::ActorKey;
@@ -262,17 +262,48 @@ fn a_withdrawn_spec_reaches_no_target_when_the_stages_are_removed() {
     });
 }
 
+/// Undoes a broken spec. Returns the edit that applies it again, without stages.
+async fn undone() -> (Simulation, Value) {
+    let sim = staged(json!({}), json!({})).await;
+    edit(&sim, broken(2)).await;
+    command(&sim, &["undo"]).await.unwrap();
+    pass(MOMENT).await;
+    expect(&sim, "Complete", &[1, 1, 1]);
+    let mut again = broken(2);
+    again["rollout"] = Value::Null;
+    (sim, again)
+}
+
+#[test]
+fn an_undone_spec_stays_withdrawn_if_it_has_a_typo_when_the_stages_are_removed() {
+    on_paused_time(|| async {
+        let (sim, mut again) = undone().await;
+        let version = release(&sim)["spec"]["componentVersionRef"].clone();
+        again["componentVersionRef"] = json!({ "name": "typo" });
+        edit(&sim, again).await;
+        edit(&sim, json!({ "componentVersionRef": version })).await;
+        expect(&sim, "Paused", &[1, 1, 1]);
+    });
+}
+
+#[test]
+fn an_undone_spec_stays_withdrawn_if_the_stages_are_removed_during_a_slow_start() {
+    on_paused_time(|| async {
+        let (mut sim, again) = undone().await;
+        sim.server.fence("controller");
+        edit(&sim, again).await;
+        let late = FaultRule::new(Fault::unavailable()).verb(Verb::List).resource("rendertasks").times(3);
+        sim.server.add_fault(late);
+        kill_and_start(&mut sim, "controller", "controller-2", options());
+        pass(Duration::from_mins(2)).await;
+        expect(&sim, "Paused", &[1, 1, 1]);
+    });
+}
+
 #[test]
 fn an_undone_spec_reaches_no_target_when_it_is_applied_again_without_stages() {
     on_paused_time(|| async {
-        let sim = staged(json!({}), json!({})).await;
-        edit(&sim, broken(2)).await;
-        command(&sim, &["undo"]).await.unwrap();
-        pass(MOMENT).await;
-        expect(&sim, "Complete", &[1, 1, 1]);
-
-        let mut again = broken(2);
-        again["rollout"] = Value::Null;
+        let (sim, again) = undone().await;
         edit(&sim, again).await;
         pass(Duration::from_mins(2)).await;
         expect(&sim, "Paused", &[1, 1, 1]);

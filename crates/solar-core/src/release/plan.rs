@@ -13,7 +13,7 @@ use crate::cache::Cache;
 use crate::delivery::Roster;
 use crate::event::NewEvent;
 use crate::object::{Meta, ObjectName};
-use crate::rollout::{self, Decision, Failures};
+use crate::rollout::{self, CachedRollout, Decision, Failures};
 use crate::rollout_check::{self, Cleanup};
 
 /// How often the charts are checked that may still need the copy of an unused version.
@@ -119,6 +119,11 @@ pub fn plan(
                 (release, resolved)
             }
         };
+    let release = if progress::has_ended(cache, stored, &release, &resolved) {
+        Arc::new(CachedRelease { rollout: None, is_undecided: false, ..CachedRelease::clone(&release) })
+    } else {
+        release
+    };
     let preparations = steps::preparations(cache, &release, &resolved);
     Next { preparations, plan: rest(cache, &release, &resolved, situation, memory), release }
 }
@@ -167,12 +172,15 @@ fn rest(
     };
     let needs_targets =
         release.rollout.is_some() || shorthand::components(cache, &release.meta.name).next().is_some();
+    let may_end_next =
+        status.is_some() && release.rollout.as_deref().is_some_and(CachedRollout::lacks_stages);
     let timers = [
         (counts == Counts::WarmingUp).then_some(situation.warm_in),
         (situation.targets == TargetActors::Starting && needs_targets).then_some(CHECK_START),
         (!memory.kept_copies.is_empty()).then_some(CHECK_COPIES),
         decision.as_ref().and_then(|decision| decision.wake_after),
         checks_due_in,
+        may_end_next.then_some(Duration::ZERO),
     ];
     let (cursor_copy, wake_after) =
         (cursor_copy(release, decision.as_ref()), timers.into_iter().flatten().min());

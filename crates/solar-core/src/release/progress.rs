@@ -80,6 +80,23 @@ impl From<Halt> for Stop {
     }
 }
 
+/// Returns whether a rollout that has [outlived](rollout::has_rollout) `spec.rollout` is over. That takes a `stored` state
+/// that is up to date, names the revision of the spec, and does not withdraw it.
+pub(super) fn has_ended(
+    cache: &Cache,
+    stored: &CachedRelease,
+    release: &CachedRelease,
+    resolved: &Resolved,
+) -> bool {
+    let Some(rollout) = release.rollout.as_deref().filter(|it| it.lacks_stages()) else { return false };
+    let version = cache.component_versions.get(&release.content.component_version);
+    let version = version.filter(|_| matches!(resolved, Resolved::Found { .. }));
+    let Some((state, version)) = rollout.state.as_ref().zip(version) else { return false };
+    stored.rollout_state() == Some(state)
+        && state.revision == release.content.id(version)
+        && rollout::withdrawal(state, &state.revision).is_none()
+}
+
 /// Decides how the rollout goes on. Returns `None` if there is none, or if its status stays.
 pub(super) fn decide(
     cache: &Cache,

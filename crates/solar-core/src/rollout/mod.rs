@@ -11,6 +11,7 @@
 //! | `checks` | how RolloutChecks gate the stages |
 //! | `members`, `tally` | the Targets of a stage, and how they count |
 //! | `records` | the Targets and failures that a rollout remembers |
+//! | `stored` | the state in the status and the annotations of a Release |
 //! | `pick` | the revision of a Target |
 //! | `events` | events about a changed status |
 
@@ -27,6 +28,7 @@ mod revision;
 mod soak;
 mod stages;
 mod stalls;
+mod stored;
 mod tally;
 #[cfg(test)]
 mod tests;
@@ -37,10 +39,9 @@ pub use begin::{Action, Request, begin, stage_takeover, was_stable, withdrawal};
 pub(crate) use checks::open_checks;
 pub use events::{announced, events};
 pub use first::{Running, Sample, recover, running};
-pub use pick::{CachedRollout, Handed, durable, has_rollout, installed, is_published, publish};
+pub use pick::{CachedRollout, Handed, installed, is_published, publish};
 pub(crate) use pick::{
-    is_decided, is_late, is_on_its_way, open_revision, report_request, wake_for_report, wake_passed,
-    wake_rollouts_of,
+    is_late, is_on_its_way, open_revision, report_request, wake_for_report, wake_passed, wake_rollouts_of,
 };
 pub use records::Failures;
 pub use revision::{
@@ -48,3 +49,5 @@ pub use revision::{
 };
 pub(crate) use stages::Stage;
 pub use stages::{Stages, target_name};
+pub(crate) use stored::is_decided;
+pub use stored::{durable, has_rollout};

@@ -4,19 +4,17 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use solar_api::conditions::{component_version_resolved, rolled_out};
-use solar_api::names::{ROLLOUT_ANNOTATION, ROLLOUT_REQUEST_ANNOTATION};
-use solar_api::{self as api, RolloutPhase, RolloutStatus, StageRecord};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use solar_api::{self as api, RolloutPhase, RolloutStatus};
 
 use super::begin::{Request, may_skip_batches, was_stable, withdrawal};
 use super::revision;
 use super::stages::{Stage, Stages};
+use super::stored::{has_rollout, last_request, stored_state};
 use super::window::Window;
 use crate::cache::Cache;
-use crate::condition;
 use crate::layout;
-use crate::object::{Meta, ObjectName, annotation};
+use crate::object::{Meta, ObjectName};
 use crate::release::{CachedRelease, RELEASE};
 use crate::render_task::InstalledRelease;
 use crate::table::IndexKey;
@@ -56,27 +54,6 @@ impl Handed {
     }
 }
 
-/// Returns the part of a status that must survive a backup without status, as the value of the annotation.
-pub fn durable(state: &RolloutStatus) -> String {
-    let without_times = |it: &StageRecord| StageRecord { start_time: None, pass_time: None, ..it.clone() };
-    let durable = RolloutStatus {
-        records: state.records.iter().map(without_times).collect(),
-        next: None,
-        batch_time: None,
-        soak_time: None,
-        soak_pause_time: None,
-        report_request_time: None,
-        stall_time: None,
-        awaits_approval: None,
-        progress: None,
-        stages: Vec::new(),
-        revisions: Vec::new(),
-        without_health: None,
-        ..state.clone()
-    };
-    serde_json::to_string(&durable).unwrap_or_default()
-}
-
 /// Returns whether `target` sorts at or before `cursor`.
 pub(super) fn is_up_to(target: &ObjectName, cursor: Option<&String>) -> bool {
     let cursor = cursor.and_then(|cursor| cursor.split_once('/'));
@@ -106,45 +83,6 @@ pub fn installed<'a>(
     newest_bootstrap(cache, target)?.installs.iter().find(|it| *it.repository == path)
 }
 
-/// Returns `status.rollout` of `release`, or its copy in the annotation.
-fn stored_state(release: &api::Release) -> Option<RolloutStatus> {
-    let metadata = &release.metadata;
-    let stored = release.status.as_ref().and_then(|status| status.rollout.clone());
-    let copy = || serde_json::from_str(&annotation(metadata, ROLLOUT_ANNOTATION)?).ok();
-    // A copy under another name has none of the revisions, and begins with a first installation.
-    let is_own = |state: &RolloutStatus| {
-        state.release.as_ref().is_none_or(|name| *name == Meta::of(metadata).name.to_string())
-    };
-    stored.or_else(copy).filter(is_own)
-}
-
-fn last_request(release: &api::Release) -> Option<Request> {
-    serde_json::from_str(&annotation(&release.metadata, ROLLOUT_REQUEST_ANNOTATION)?).ok()
-}
-
-/// Returns whether the status of `release` names the revision of its spec, or says why there is none.
-pub(crate) fn is_decided(release: &api::Release) -> bool {
-    let Some(status) = &release.status else { return false };
-    let is_current = |it: &Condition| it.observed_generation == release.metadata.generation;
-    let is_storing = status.rollout.as_ref().is_some_and(|it| it.next.is_some());
-    let is_looking_up =
-        status.conditions.iter().any(|it| it.reason == component_version_resolved::LOOKING_UP);
-    condition::find(&status.conditions, rolled_out::TYPE).is_some_and(is_current)
-        && !is_storing
-        && !is_looking_up
-}
-
-/// Returns whether revisions decide what the Targets of `release` get. A rollout outlives `spec.rollout` while the spec is
-/// withdrawn, or may turn out to be. All Targets would otherwise get the withdrawn content at once.
-pub fn has_rollout(release: &api::Release) -> bool {
-    let may_be_withdrawn = |state: RolloutStatus| {
-        withdrawal(&state, &state.revision).is_some()
-            || last_request(release).is_some_and(|it| it.is_about_to_withdraw(&state))
-            || !state.withdrawn.is_empty() && !is_decided(release)
-    };
-    release.spec.rollout.is_some() || stored_state(release).is_some_and(may_be_withdrawn)
-}
-
 impl CachedRollout {
     /// Returns `None` unless `release` [has a rollout](has_rollout).
     pub fn of(release: &api::Release) -> Option<Self> {
@@ -156,6 +94,11 @@ impl CachedRollout {
         let (state, request) = (stored_state(release), last_request(release));
         let is_restored = state.as_ref().is_some_and(|state| state.release_uid != metadata.uid);
         Some(Self { stages, state, is_restored, request, change_cause: revision::change_cause(metadata) })
+    }
+
+    /// Returns whether it has outlived `spec.rollout`.
+    pub fn lacks_stages(&self) -> bool {
+        self.stages.as_ref().is_ok_and(|stages| stages.are_removed)
     }
 
     /// Returns the id of the revision for `target`. It keeps the revision that it `has` until its batch starts, unless that
