@@ -221,7 +221,7 @@ pub fn rollout_of(release: &ObjectName, reason: &str, revision: Option<&str>) ->
             stalled,
         ),
         rolled_out::WITHDRAWN => (
-            "Correct or revert the change in the Release. `rollout resume` tries the same revision again.",
+            "Correct or revert the change in the Release. The message says how to try the same revision again.",
             "status",
             stalled,
         ),

@@ -20,6 +20,8 @@ struct Facts<'a> {
     /// The highest version that is listed and usable, and whether it is withdrawn.
     highest: Option<(&'a str, bool)>,
     lookup: Lookup,
+    /// Whether the Release has `spec.rollout`, which `rollout resume` needs.
+    has_stages: bool,
 }
 
 /// Returns the condition for a Release with the version `chosen`, or `None` while the lookup is pending.
@@ -35,12 +37,16 @@ pub(super) fn condition(
         is_gone: versions::is_gone(cache, chart, &chosen.tag),
         highest: versions::listed(cache, chart).first().map(|it| (*it, is_withdrawn(it))),
         lookup: Lookup::of(cache, chart),
+        has_stages: release.rollout.as_ref().is_some_and(|it| !it.lacks_stages()),
     })
 }
 
 fn decide(facts: &Facts<'_>) -> Option<Wanted> {
     let chosen = facts.chosen;
     let skipped = facts.highest.filter(|(highest, _)| version(highest) > version(chosen));
+    let resume = |joined_by| {
+        if facts.has_stages { format!(", {joined_by} run `rollout resume`") } else { String::new() }
+    };
     let (reason, message) = match (&facts.lookup, skipped) {
         (Lookup::Pending, _) => return None,
         (Lookup::Failed(cause), _) => (
@@ -62,14 +68,15 @@ fn decide(facts: &Facts<'_>) -> Option<Wanted> {
         (_, Some((highest, true))) => (
             VERSION_SKIPPED,
             format!(
-                "Version {highest} is withdrawn: to try it again, name it in spec.chart.version, and run `rollout resume`"
+                "Version {highest} is withdrawn: to try it again, name it in spec.chart.version{}",
+                resume("and")
             ),
         ),
         (_, Some((highest, false))) => (
             VERSION_SKIPPED,
             format!(
-                "Version {highest} would be rolled out with settings that were undone: change the Release, or run \
-                 `rollout resume`"
+                "Version {highest} would be rolled out with settings that were undone: change the Release{}",
+                resume("or")
             ),
         ),
         (_, None) => {
@@ -102,9 +109,20 @@ mod tests {
             (Lookup::Done, false, ("1.2.0", true), Some((VERSION_SKIPPED, "1.2.0 is withdrawn"))),
             (Lookup::Done, false, ("1.2.0", false), Some((VERSION_SKIPPED, "settings that were undone"))),
         ] {
-            let found = decide(&Facts { chosen: "1.1.0", is_gone, highest: Some(highest), lookup });
+            let found =
+                decide(&Facts { chosen: "1.1.0", is_gone, highest: Some(highest), lookup, has_stages: true });
             assert_eq!(found.as_ref().map(|it| it.reason), expected.map(|(reason, _)| reason), "{found:?}");
             assert!(found.iter().zip(expected).all(|(it, (_, part))| it.message.contains(part)), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn only_a_release_with_stages_is_told_to_resume() {
+        for (is_withdrawn, has_stages) in [(true, true), (true, false), (false, true), (false, false)] {
+            let highest = Some(("1.2.0", is_withdrawn));
+            let facts = Facts { chosen: "1.1.0", is_gone: false, highest, lookup: Lookup::Done, has_stages };
+            let message = decide(&facts).unwrap().message;
+            assert_eq!(message.contains("`rollout resume`"), has_stages, "{message}");
         }
     }
 }
