@@ -157,7 +157,7 @@ pub struct ActorsOfKind {
     pub start: fn() -> Kind<App>,
     /// Returns what they would do next, like [`Explain::next_steps`].
     pub next_steps: fn(&App, &Cache, &ObjectName) -> Option<Vec<String>>,
-    /// The kinds of objects that their decisions are based on. They start as soon as all of these are listed.
+    /// The kinds of objects that are watched for them, and without which they do not start.
     pub needs: &'static [&'static str],
 }
 
@@ -267,7 +267,7 @@ impl ObjectKind {
         }
     }
 
-    /// Adds actors that start as soon as all objects of the kinds in `needs` are listed.
+    /// Adds actors that cannot work without the kinds in `needs`.
     fn with<R: Explain>(mut self, needs: &'static [&'static str]) -> Self {
         let kind = ActorKind(R::KIND);
         self.actors.push(ActorsOfKind { kind, start: Kind::of::<R>, next_steps: R::next_steps, needs });
@@ -308,7 +308,36 @@ pub fn actors_of_kind(kind: ActorKind) -> Option<&'static ActorsOfKind> {
     kinds().iter().flat_map(|kind| &kind.actors).find(|actors| actors.kind == kind)
 }
 
-/// Returns the kinds of objects that have to be listed before an actor of `kind` starts.
+/// Returns the kinds of objects without which an actor of `kind` does not start.
 pub fn needs(kind: ActorKind) -> &'static [&'static str] {
     actors_of_kind(kind).map_or(&[], |actors| actors.needs)
+}
+
+/// Returns whether actors with these `needs` wait for the first list of a watched `kind`.
+///
+/// A decision may read any kind, and would take its unlisted objects for deleted ones. A kind without a CRD has none.
+/// Packages stand apart, because another API server may serve them.
+pub fn waits_for(needs: &[&str], kind: &str, lacks_crd: bool) -> bool {
+    let may_read = !PACKAGES.contains(&kind) && needs != PACKAGES;
+    needs.contains(&kind) || may_read && !lacks_crd
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn actors_wait_for_every_kind_that_may_have_objects_for_them() {
+        for (needs, kind, lacks_crd, expected) in [
+            (CHARTS, "Target", false, true),
+            (CHARTS, "Target", true, true),
+            (CHARTS, "Profile", false, true),
+            (CHARTS, "Profile", true, false),
+            (CHARTS, "PackageRevision", false, false),
+            (PACKAGES, "PackageRevision", true, true),
+            (PACKAGES, "Target", false, false),
+        ] {
+            assert_eq!(waits_for(needs, kind, lacks_crd), expected, "{needs:?} {kind} {lacks_crd}");
+        }
+    }
 }

@@ -16,7 +16,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 
 use super::app::{App, LeadershipTimes, Options, Parts, Ports};
-use super::kinds::{chosen_actors, kinds};
+use super::kinds::{chosen_actors, kinds, waits_for};
 use super::registry_actor::{self, RegistryActor};
 use super::render_pool::{self, RenderPool};
 use crate::adapters::kubernetes::{EventSink, deliver};
@@ -43,6 +43,8 @@ pub struct Root {
     app: Arc<App>,
     watches: Vec<Recipient<WatchMessage>>,
     unsynced: BTreeSet<&'static str>,
+    /// The kinds whose CRDs were missing before their first list.
+    undefined: BTreeSet<&'static str>,
     /// Selected actors that cannot start yet.
     waiting: Waiting,
     pool: Addr<RenderPool>,
@@ -150,6 +152,7 @@ pub fn start(options: Options, ports: Ports, arbiters: Vec<ArbiterHandle>, insta
         app: app.clone(),
         watches: Vec::new(),
         unsynced: BTreeSet::new(),
+        undefined: BTreeSet::new(),
         waiting,
         pool: pool.clone(),
         registry_actor: registry_actor.clone(),
@@ -175,14 +178,15 @@ pub fn start(options: Options, ports: Ports, arbiters: Vec<ArbiterHandle>, insta
 }
 
 impl Root {
-    /// Starts the waiting actors whose kinds of objects are all listed.
+    /// Starts the actors that no longer [wait](waits_for) for a list.
     fn open(&mut self) {
         if !self.app.leads() {
             return;
         }
-        let (waiting, ready): (Waiting, Waiting) = std::mem::take(&mut self.waiting)
-            .into_iter()
-            .partition(|(_, needs)| needs.iter().any(|need| self.unsynced.contains(need)));
+        let must_wait =
+            |needs| self.unsynced.iter().any(|kind| waits_for(needs, kind, self.undefined.contains(kind)));
+        let (waiting, ready): (Waiting, Waiting) =
+            std::mem::take(&mut self.waiting).into_iter().partition(|(_, needs)| must_wait(needs));
         self.waiting = waiting;
         self.app.actors.open(ready.into_iter().map(|(kind, _)| kind));
     }
@@ -282,7 +286,12 @@ impl Handler<KindSynced> for Root {
 
 impl Root {
     fn synced(&mut self, synced: &KindSynced) {
-        if !self.unsynced.remove(synced.kind) {
+        let is_news = if synced.lacks_crd {
+            self.undefined.insert(synced.kind)
+        } else {
+            self.unsynced.remove(synced.kind)
+        };
+        if !is_news {
             return;
         }
         // Only during startup: a list may complete after the shutdown has begun.

@@ -4,12 +4,14 @@ use std::collections::BTreeSet;
 
 use actix::Message;
 
-/// A watch has listed every object of its kind.
+/// A watch has listed every object of its kind, or has found that there can be none.
 #[derive(Clone, Debug, Message)]
 #[rtype(result = "()")]
 pub struct KindSynced {
     /// The kind.
     pub kind: &'static str,
+    /// Whether its CRD is missing, so that the list has yet to come.
+    pub lacks_crd: bool,
 }
 
 /// A part that every object depends on has died. The process exits with this reason.

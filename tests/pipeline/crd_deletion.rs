@@ -7,7 +7,7 @@ use kube_embedded::{Fault, FaultPlan, FaultRule, Verb};
 use crate::scene::{HERE, pass, ready};
 use crate::support::{Simulation, on_paused_time};
 
-async fn delete_crd(sim: &Simulation, plural: &str) {
+pub async fn delete_crd(sim: &Simulation, plural: &str) {
     let crds = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
     sim.delete(&format!("{crds}/{plural}.solar.opendefense.cloud")).await;
 }

@@ -47,6 +47,7 @@ mod settings;
 #[path = "../support/signing.rs"]
 mod signatures;
 mod signing;
+mod slow_start;
 #[path = "../support/status_edits.rs"]
 mod status_edits;
 #[path = "../support/mod.rs"]

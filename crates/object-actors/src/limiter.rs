@@ -225,16 +225,19 @@ impl Limiter {
         state.push(flow, actor)
     }
 
-    /// Admits actors of these kinds.
+    /// Admits actors of these kinds, all at the same moment.
     pub fn open(self: &Arc<Self>, kinds: impl IntoIterator<Item = &'static str>) {
+        // The iterator may use the limiter.
+        let kinds: Vec<_> = kinds.into_iter().collect();
+        let mut state = self.lock();
         for kind in kinds {
-            let mut state = self.lock();
             state.open.insert(kind);
             let mut waiting = state.unopened.remove(kind).unwrap_or_default();
             while let Some(Entry { flow, number, value }) = waiting.pop() {
                 state.queue(&Flow::of(&flow)).insert(&flow, number, value);
             }
         }
+        drop(state);
         self.hand_out();
     }
 

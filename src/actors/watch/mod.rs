@@ -122,7 +122,7 @@ impl Watch {
         let follow = async move {
             if looks_for_porch && stream.finds_porch().await {
                 // Nothing is listed, and the actors can start.
-                tell_root(&stream.root, kind).await;
+                tell_root(&stream.root, KindSynced { kind, lacks_crd: false }).await;
                 std::future::pending::<()>().await;
             }
             follow(stream).await;
@@ -185,10 +185,10 @@ impl Handler<WatchMessage> for Watch {
     }
 }
 
-/// Notifies the root that a kind is listed. Returns `false` if the root has ended.
-async fn tell_root(root: &Recipient<KindSynced>, kind: &'static str) -> bool {
+/// Notifies the root. Returns `false` if the root has ended.
+async fn tell_root(root: &Recipient<KindSynced>, synced: KindSynced) -> bool {
     loop {
-        match root.try_send(KindSynced { kind }) {
+        match root.try_send(synced.clone()) {
             Ok(()) => return true,
             Err(SendError::Closed(_)) => return false,
             Err(SendError::Full(_)) => tokio::time::sleep(ROOT_IS_FULL).await,

@@ -149,7 +149,7 @@ impl Stream {
                     }
                     affected.keys.extend(app.cache.set_listing::<R>(self.scope.as_ref(), Listing::Done));
                     affected.wake();
-                    if self.scopes.listed(self.scope.as_ref()) && !tell_root(&self.root, kind).await {
+                    if !self.tell_listed(kind).await {
                         return;
                     }
                 }
@@ -167,7 +167,9 @@ impl Stream {
                     // The annotation belongs to an earlier change.
                     self.wake::<R>(kind, &object.meta, None, &app.cache.remove::<R>(&object.name()));
                 }
-                Err(error) if R::IS_OPTIONAL && self.is_unavailable::<K>(&error).await => {
+                Err(error)
+                    if R::IS_OPTIONAL && (is_list_forbidden(&error) || self.lacks_crd::<K>(&error).await) =>
+                {
                     let listing =
                         if is_list_forbidden(&error) { Listing::Forbidden } else { Listing::Undefined };
                     affected.keys.extend(app.cache.set_listing::<R>(self.scope.as_ref(), listing));
@@ -183,7 +185,7 @@ impl Stream {
                     app.observed.watches().remove(&name);
                     affected.keys.extend(app.cache.sweep::<R>(self.scope.as_deref(), &BTreeSet::new()));
                     affected.wake();
-                    if self.scopes.listed(self.scope.as_ref()) && !tell_root(&self.root, kind).await {
+                    if !self.tell_listed(kind).await {
                         return;
                     }
                     events.set(watch());
@@ -194,11 +196,18 @@ impl Stream {
                     let has_worked = matches!(error, watcher::Error::WatchFailed(_));
                     app.observed.watch(&name, |state| state.interrupted(describe(&error), has_worked));
                     self.interrupted::<K>(&error, &mut refused);
-                    if is_not_found(&error) && self.has_lost_its_crd::<K, R>().await {
+                    if self.lacks_crd::<K>(&error).await {
                         // The watch may have ended before it showed the deletion of the last objects.
-                        affected.keys.extend(app.cache.sweep::<R>(self.scope.as_deref(), &BTreeSet::new()));
-                        affected.wake();
-                        events.set(watch());
+                        if R::table(&app.cache.read()).iter().next().is_some() {
+                            affected
+                                .keys
+                                .extend(app.cache.sweep::<R>(self.scope.as_deref(), &BTreeSet::new()));
+                            affected.wake();
+                            events.set(watch());
+                        }
+                        if !tell_root(&self.root, KindSynced { kind, lacks_crd: true }).await {
+                            return;
+                        }
                     }
                     ahead = if is_ahead(&error) { ahead + 1 } else { 0 };
                     if ahead == AHEAD_LIMIT {
@@ -230,16 +239,15 @@ impl Stream {
         }
     }
 
-    /// Returns whether `error` means that the kind lacks its CRD or the permission. A single 404 may come from a proxy.
-    async fn is_unavailable<K: Namespaced>(&self, error: &watcher::Error) -> bool {
-        is_list_forbidden(error)
-            || is_not_found(error) && self.app.api.lacks_kind(&K::api_version(&()), kind_name::<K>()).await
+    /// Returns whether `error` means that the kind lacks its CRD. A single 404 may come from a proxy.
+    async fn lacks_crd<K: Namespaced>(&self, error: &watcher::Error) -> bool {
+        is_not_found(error) && self.app.api.lacks_kind(&K::api_version(&()), kind_name::<K>()).await
     }
 
-    /// Returns whether the cache has objects whose CRD was deleted.
-    async fn has_lost_its_crd<K: Namespaced, R: Triggers>(&self) -> bool {
-        let has_objects = R::table(&self.app.cache.read()).iter().next().is_some();
-        has_objects && self.app.api.lacks_kind(&K::api_version(&()), kind_name::<K>()).await
+    /// Notes that the scope is listed, and tells the root once all are. Returns `false` if the root has ended.
+    async fn tell_listed(&self, kind: &'static str) -> bool {
+        !self.scopes.listed(self.scope.as_ref())
+            || tell_root(&self.root, KindSynced { kind, lacks_crd: false }).await
     }
 
     /// Stores the object in the cache, and returns the affected actors. An object that cannot be parsed is reported, and

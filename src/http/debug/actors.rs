@@ -395,9 +395,9 @@ fn waits_for(running: &Running, kind: ActorKind, snapshot: &Snapshot) -> Option<
     match snapshot.state {
         "background" => snapshot.resource.as_ref().map(|host| format!("registry {host}")),
         "queued" => Some(match &*running.state.borrow() {
-            State::Syncing(unlisted) if kinds::needs(kind).iter().any(|need| unlisted.contains(need)) => {
-                let unlisted = kinds::needs(kind).iter().copied().filter(|need| unlisted.contains(need));
-                format!("the first list of {}", unlisted.collect::<Vec<_>>().join(", "))
+            State::Syncing(unlisted) if running.app.leads() && !running.app.actors.is_open(kind.0) => {
+                let awaited = unlisted.iter().filter(|it| kinds::waits_for(kinds::needs(kind), it, false));
+                format!("the first list of {}", awaited.copied().collect::<Vec<_>>().join(", "))
             }
             _ if !running.app.leads() => "this process to lead".to_owned(),
             _ => "a free reconcile (--max-concurrent-reconciles)".to_owned(),

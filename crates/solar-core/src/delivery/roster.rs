@@ -140,13 +140,8 @@ impl Roster {
     pub fn set_phase(&mut self, phase: RolloutPhase) {
         let is_for_all = phase != RolloutPhase::Staged;
         if std::mem::replace(&mut self.is_for_all, is_for_all) != is_for_all {
-            self.start_over();
+            self.bookmark = Bookmark::default();
         }
-    }
-
-    /// Makes the next update visit all Targets.
-    pub fn start_over(&mut self) {
-        self.bookmark = Bookmark::default();
     }
 
     /// Returns the Targets that may take the new revision. It is the same allocation until they change.

@@ -42,7 +42,7 @@ impl Memory {
 pub enum TargetActors {
     /// They run in another process, or not at all.
     Absent,
-    /// Their objects are still being listed.
+    /// They wait for a missing CRD.
     Starting,
     /// They work.
     Running,
@@ -206,10 +206,6 @@ fn count_targets(
         return Counts::Unknown;
     }
     roster.update(cache, release);
-    if situation.targets == TargetActors::Starting {
-        // A kind that is not listed yet may show further Targets.
-        roster.start_over();
-    }
     if roster.is_complete() || situation.warm_in.is_zero() || release.status.get().targets.is_none() {
         Counts::Current
     } else {
