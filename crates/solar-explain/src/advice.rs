@@ -182,6 +182,10 @@ pub fn of(explanation: &Explanation) -> Advice {
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
         (_, deliverable::AWAITING_CHECK | deliverable::CHECK_FAILED) => return rollout(name, reason),
+        // Only the message knows whether `rollout resume` needs the stages back.
+        (_, rolled_out::PAUSED) if explanation.message.contains(solar_core::rollout::APPLIED_AGAIN) => {
+            return rollout(name, rolled_out::WITHDRAWN);
+        }
         _ if type_ == rolled_out::TYPE => {
             // The command is about the revision that the reader sees in the message.
             let revision = explanation.message.strip_prefix("Revision ").and_then(|it| it.split(' ').next());

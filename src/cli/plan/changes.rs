@@ -220,6 +220,8 @@ impl Comparison<'_> {
         let has_stages = [self.before, self.after]
             .iter()
             .any(|it| it.releases.get(name).is_some_and(|it| it.spec.rollout.is_some()));
+        let state = release.status.as_ref().and_then(|status| status.rollout.as_ref());
+        let is_withdrawn = state.is_some_and(|state| rollout::withdrawal(state, &new.revision).is_some());
         let stages = self
             .stages
             .entry(name.clone())
@@ -228,7 +230,7 @@ impl Comparison<'_> {
         Some(Change {
             stage_number: stage.map(|(at, _)| at + 1),
             stage: stage.map(|(at, stages)| stages.name(at).to_owned()),
-            bypasses_stages: has_stages && stage.is_none(),
+            bypasses_stages: has_stages && stage.is_none() && !is_withdrawn,
             diff,
             ..Change::new(if old.is_some() { Action::Upgrade } else { Action::Install }, Some(new), None)
         })

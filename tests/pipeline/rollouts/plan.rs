@@ -34,7 +34,7 @@ async fn changes(sim: &Simulation, objects: &[Value]) -> Vec<String> {
     plan["changes"].as_array().unwrap().iter().map(line).collect()
 }
 
-fn web(sim: &Simulation, change: &Value) -> Value {
+pub fn web(sim: &Simulation, change: &Value) -> Value {
     let mut spec = release(sim)["spec"].take();
     json_patch::merge(&mut spec, change);
     object("Release", "fleet", "web", spec)

@@ -13,6 +13,7 @@ use super::fleet::{
     MOMENT, broken, command, counts, edit, fleet, join, label, lose_status, message, reason, release,
     replicas, stages, values,
 };
+use super::plan;
 use crate::scene::{HERE, kill_and_start, pass};
 use crate::support::{Simulation, on_paused_time, options};
 
@@ -252,7 +253,7 @@ fn a_withdrawn_spec_reaches_no_target_when_the_stages_are_removed() {
         pass(Duration::from_mins(2)).await;
         expect(&sim, "Withdrawn", &[1, 1, 1]);
         assert!(message(&sim).contains("add spec.rollout again"), "{}", message(&sim));
-        assert!(command(&sim, &["resume"]).await.unwrap_err().contains("its content is withdrawn"));
+        assert!(command(&sim, &["resume"]).await.unwrap_err().contains("only keeps withdrawn content back"));
 
         edit(&sim, replicas(3)).await;
         pass(MOMENT).await;
@@ -276,14 +277,18 @@ async fn undone() -> (Simulation, Value) {
 
 #[test]
 fn an_undone_spec_stays_withdrawn_if_it_has_a_typo_when_the_stages_are_removed() {
-    on_paused_time(|| async {
-        let (sim, mut again) = undone().await;
-        let version = release(&sim)["spec"]["componentVersionRef"].clone();
-        again["componentVersionRef"] = json!({ "name": "typo" });
-        edit(&sim, again).await;
-        edit(&sim, json!({ "componentVersionRef": version })).await;
-        expect(&sim, "Paused", &[1, 1, 1]);
-    });
+    for (field, typo) in
+        [("componentVersionRef", json!({ "name": "typo" })), ("targetNamespace", json!("typo"))]
+    {
+        on_paused_time(move || async move {
+            let (sim, mut again) = undone().await;
+            let correct = release(&sim)["spec"][field].clone();
+            again[field] = typo;
+            edit(&sim, again).await;
+            edit(&sim, json!({ field: correct })).await;
+            expect(&sim, "Paused", &[1, 1, 1]);
+        });
+    }
 }
 
 #[test]
@@ -304,6 +309,9 @@ fn an_undone_spec_stays_withdrawn_if_the_stages_are_removed_during_a_slow_start(
 fn an_undone_spec_reaches_no_target_when_it_is_applied_again_without_stages() {
     on_paused_time(|| async {
         let (sim, again) = undone().await;
+        let manifest = plan::web(&sim, &again).to_string();
+        let text = plan::run(&sim, manifest, &[]).await.unwrap().text;
+        assert!(text.contains("Upgrade") && !text.contains("bypasses"), "{text}");
         edit(&sim, again).await;
         pass(Duration::from_mins(2)).await;
         expect(&sim, "Paused", &[1, 1, 1]);
@@ -312,6 +320,18 @@ fn an_undone_spec_reaches_no_target_when_it_is_applied_again_without_stages() {
         pass(MOMENT).await;
         assert_eq!((&*reason(&sim, "Ready"), &*counts(&sim)), ("Ready", &[1, 1, 1][..]));
         assert_eq!(release(&sim)["status"]["rollout"], json!(null));
+    });
+}
+
+#[test]
+fn a_bound_release_that_is_being_deleted_keeps_its_revisions_without_stages() {
+    on_paused_time(|| async {
+        let (sim, _) = undone().await;
+        sim.delete(&format!("{HERE}/releases/web")).await;
+        edit(&sim, json!({ "rollout": null })).await;
+        assert_eq!(counts(&sim), [1, 1, 1]);
+        assert_ne!(sim.server.count("ReleaseRevision"), 0);
+        assert_eq!(sim.condition("Target", "fleet", "c-1", "Ready").unwrap().1, "Ready");
     });
 }
 

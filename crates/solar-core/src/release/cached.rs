@@ -70,6 +70,15 @@ impl CachedRelease {
         release
     }
 
+    /// Returns the Release as it is once its rollout has ended. Its range still skips the withdrawn versions.
+    pub(super) fn without_rollout(&self) -> Self {
+        let mut release = Self { rollout: None, is_undecided: false, ..self.clone() };
+        if let Some(chart) = &mut release.chart {
+            chart.withdrawn = self.withdrawn_versions().to_vec();
+        }
+        release
+    }
+
     /// Returns how far its last change has come, if it has stages.
     pub fn rollout_state(&self) -> Option<&api::RolloutStatus> {
         self.rollout.as_ref()?.state.as_ref()

@@ -120,7 +120,7 @@ pub fn plan(
             }
         };
     let release = if progress::has_ended(cache, stored, &release, &resolved) {
-        Arc::new(CachedRelease { rollout: None, is_undecided: false, ..CachedRelease::clone(&release) })
+        Arc::new(release.without_rollout())
     } else {
         release
     };

@@ -80,8 +80,10 @@ impl From<Halt> for Stop {
     }
 }
 
-/// Returns whether a rollout that has [outlived](rollout::has_rollout) `spec.rollout` is over. That takes a `stored` state
-/// that is up to date, names the revision of the spec, and does not withdraw it.
+/// Returns whether a rollout that has [outlived](rollout::has_rollout) `spec.rollout` is over.
+///
+/// The stored state must be current, and name the spec's revision. That revision must not be withdrawn, and must have reached a
+/// Target. Otherwise the correction of a typo could bring back the withdrawn content.
 pub(super) fn has_ended(
     cache: &Cache,
     stored: &CachedRelease,
@@ -92,9 +94,11 @@ pub(super) fn has_ended(
     let version = cache.component_versions.get(&release.content.component_version);
     let version = version.filter(|_| matches!(resolved, Resolved::Found { .. }));
     let Some((state, version)) = rollout.state.as_ref().zip(version) else { return false };
-    stored.rollout_state() == Some(state)
+    !release.meta.terminating
+        && stored.rollout_state() == Some(state)
         && state.revision == release.content.id(version)
         && rollout::withdrawal(state, &state.revision).is_none()
+        && (state.phase == RolloutPhase::Complete || rollout::has_arrived(state, &state.revision))
 }
 
 /// Decides how the rollout goes on. Returns `None` if there is none, or if its status stays.

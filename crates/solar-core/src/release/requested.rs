@@ -49,8 +49,7 @@ pub fn as_requested(
 /// Returns whether Targets have had the first revision for so long that it counts as stable, like any that has passed the stages.
 fn is_established(cache: &Cache, release: &CachedRelease, state: &RolloutStatus, now: Timestamp) -> bool {
     let stable = rollout::find(cache, &rollout::name(&release.meta.name, &state.stable));
-    let mut counts = state.revisions.iter().filter(|it| it.revision == state.stable);
-    counts.any(|it| it.targets > it.pending.unwrap_or_default())
+    rollout::has_arrived(state, &state.stable)
         && stable.is_some_and(|it| now.as_second() - it.created >= ESTABLISHED_AFTER)
 }
 

@@ -60,7 +60,9 @@ impl Triggers for CachedRelease {
             add(to, RELEASE, &name);
         }
         let is_same = old.zip(new).is_some_and(|(old, new)| {
-            old.labels == new.labels && old.content.component_version == new.content.component_version
+            old.labels == new.labels
+                && old.content.component_version == new.content.component_version
+                && old.rollout.is_some() == new.rollout.is_some()
         });
         if !has_changed(metas.0, metas.1) && is_same {
             return;

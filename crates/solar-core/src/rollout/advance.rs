@@ -33,6 +33,9 @@ const FOR_BINDINGS: SignedDuration = SignedDuration::from_secs(10);
 /// How to end the wait for a Target.
 pub(super) const SKIP: &str = "`rollout skip` goes on without a Target";
 
+/// What `Paused` says about a revision that waits because of its withdrawal.
+pub const APPLIED_AGAIN: &str = "was withdrawn earlier, and is applied again";
+
 /// The next status of a rollout.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Decision {
@@ -230,7 +233,7 @@ impl<'a> Run<'a> {
             "run `rollout resume` to try it again"
         };
         let Some(cause) = &withdrawal.cause else {
-            return self.waits(PAUSED, &format!("was withdrawn earlier, and is applied again: {retry}"));
+            return self.waits(PAUSED, &format!("{APPLIED_AGAIN}: {retry}"));
         };
         let to = withdrawal.to.as_ref().unwrap_or(&self.state.stable);
         let effect = if to.is_empty() {

@@ -34,7 +34,7 @@ mod tally;
 mod tests;
 mod window;
 
-pub use advance::{Decision, Handout, advance};
+pub use advance::{APPLIED_AGAIN, Decision, Handout, advance};
 pub use begin::{Action, Request, begin, stage_takeover, was_stable, withdrawal};
 pub(crate) use checks::open_checks;
 pub use events::{announced, events};
@@ -49,5 +49,5 @@ pub use revision::{
 };
 pub(crate) use stages::Stage;
 pub use stages::{Stages, target_name};
-pub(crate) use stored::is_decided;
 pub use stored::{durable, has_rollout};
+pub(crate) use stored::{has_arrived, is_decided};

@@ -96,7 +96,7 @@ impl CachedRollout {
         Some(Self { stages, state, is_restored, request, change_cause: revision::change_cause(metadata) })
     }
 
-    /// Returns whether it has outlived `spec.rollout`.
+    /// Returns whether the rollout has outlived `spec.rollout`.
     pub fn lacks_stages(&self) -> bool {
         self.stages.as_ref().is_ok_and(|stages| stages.are_removed)
     }

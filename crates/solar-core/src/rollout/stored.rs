@@ -58,10 +58,15 @@ pub(crate) fn is_decided(release: &api::Release) -> bool {
         && !is_looking_up
 }
 
+/// Returns whether some Target has got `revision`, according to the counts in `state`.
+pub(crate) fn has_arrived(state: &RolloutStatus, revision: &str) -> bool {
+    state.revisions.iter().any(|it| it.revision == revision && it.targets > it.pending.unwrap_or_default())
+}
+
 /// Returns whether revisions decide what the Targets of `release` get.
 ///
 /// A rollout with a withdrawal outlives `spec.rollout`, or all Targets could get the withdrawn content at once. The Release's
-/// actor removes the state once it has seen that the spec is not withdrawn.
+/// actor removes the state once other content has reached a Target.
 pub fn has_rollout(release: &api::Release) -> bool {
     let has_withdrawal = |state: RolloutStatus| {
         !state.withdrawn.is_empty() || last_request(release).is_some_and(|it| it.is_about_to_withdraw(&state))
