@@ -1105,8 +1105,8 @@ spec:
                 type: string
               rollout:
                 description: >-
-                  How far the last change has come. Absent without `spec.rollout`, unless it
-                  still keeps withdrawn content back.
+                  How far the last change has come. Absent without `spec.rollout`, unless a
+                  withdrawal still counts.
                 nullable: true
                 properties:
                   awaitsApproval:

@@ -315,8 +315,8 @@ pub fn needs(kind: ActorKind) -> &'static [&'static str] {
 
 /// Returns whether actors with these `needs` wait for the first list of a watched `kind`.
 ///
-/// A decision may read any kind, and would take its unlisted objects for deleted ones. A kind without a CRD has none.
-/// Packages stand apart, because another API server may serve them.
+/// A decision may read any kind, and would treat its unlisted objects as deleted. A kind without a CRD has no objects.
+/// Packages are exempt, because another API server may serve them.
 pub fn waits_for(needs: &[&str], kind: &str, lacks_crd: bool) -> bool {
     let may_read = !PACKAGES.contains(&kind) && needs != PACKAGES;
     needs.contains(&kind) || may_read && !lacks_crd

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use actix::Message;
 
-/// A watch has listed every object of its kind, or has found that there can be none.
+/// A watch has listed every object of its kind, or has found that its CRD is missing.
 #[derive(Clone, Debug, Message)]
 #[rtype(result = "()")]
 pub struct KindSynced {
     /// The kind.
     pub kind: &'static str,
-    /// Whether its CRD is missing, so that the list has yet to come.
+    /// Whether its CRD is missing. The watch reports again after its first list.
     pub lacks_crd: bool,
 }
 

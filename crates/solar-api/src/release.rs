@@ -166,7 +166,7 @@ pub struct ReleaseStatus {
     /// The Targets that accept the Release, by the state of its current version. Absent if none of them has a report.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub targets: Option<TargetCounts>,
-    /// How far the last change has come. Absent without `spec.rollout`, unless it still keeps withdrawn content back.
+    /// How far the last change has come. Absent without `spec.rollout`, unless a withdrawal still counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rollout: Option<RolloutStatus>,
     /// The checks that have not passed, although a stage or a Target needs them.

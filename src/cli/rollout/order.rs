@@ -73,7 +73,7 @@ impl Subject<'_> {
         }
         if self.release.spec.rollout.is_none() {
             return Err(format!(
-                "Release {name} has no spec.rollout, and only keeps withdrawn content back: change the Release, or add spec.rollout again"
+                "Release {name} has no spec.rollout, but remembers a withdrawal: change the Release, or add spec.rollout again"
             ));
         }
         if let Some(expected) = expected {

@@ -14,7 +14,7 @@ use super::fleet::{
     replicas, stages, values,
 };
 use super::plan;
-use crate::scene::{HERE, kill_and_start, pass};
+use crate::scene::{HERE, delete_target, kill_and_start, pass};
 use crate::support::{Simulation, on_paused_time, options};
 
 pub(super) async fn staged(canary: Value, rest: Value) -> Simulation {
@@ -253,7 +253,7 @@ fn a_withdrawn_spec_reaches_no_target_when_the_stages_are_removed() {
         pass(Duration::from_mins(2)).await;
         expect(&sim, "Withdrawn", &[1, 1, 1]);
         assert!(message(&sim).contains("add spec.rollout again"), "{}", message(&sim));
-        assert!(command(&sim, &["resume"]).await.unwrap_err().contains("only keeps withdrawn content back"));
+        assert!(command(&sim, &["resume"]).await.unwrap_err().contains("remembers a withdrawal"));
 
         edit(&sim, replicas(3)).await;
         pass(MOMENT).await;
@@ -319,6 +319,22 @@ fn an_undone_spec_reaches_no_target_when_it_is_applied_again_without_stages() {
         edit(&sim, replicas(1)).await;
         pass(MOMENT).await;
         assert_eq!((&*reason(&sim, "Ready"), &*counts(&sim)), ("Ready", &[1, 1, 1][..]));
+        assert_eq!(release(&sim)["status"]["rollout"], json!(null));
+    });
+}
+
+#[test]
+fn removing_the_stages_frees_a_stalled_rollout_despite_an_earlier_withdrawal() {
+    on_paused_time(|| async {
+        let (sim, _) = undone().await;
+        label(&sim, "c-1", SIMULATE_LABEL, "failing").await;
+        edit(&sim, replicas(3)).await;
+        delete_target(&sim, "c-1").await;
+        pass(MOMENT).await;
+        expect(&sim, "BudgetExceeded", &[1, 1]);
+
+        edit(&sim, json!({ "rollout": null })).await;
+        assert_eq!((&*reason(&sim, "Ready"), &*counts(&sim)), ("Ready", &[3, 3][..]));
         assert_eq!(release(&sim)["status"]["rollout"], json!(null));
     });
 }

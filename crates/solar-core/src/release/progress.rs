@@ -82,8 +82,8 @@ impl From<Halt> for Stop {
 
 /// Returns whether a rollout that has [outlived](rollout::has_rollout) `spec.rollout` is over.
 ///
-/// The stored state must be current, and name the spec's revision. That revision must not be withdrawn, and must have reached a
-/// Target. Otherwise the correction of a typo could bring back the withdrawn content.
+/// The stored state must be current, and name the spec's revision, which must not be withdrawn. Unless that revision is
+/// stable, it must have reached a Target. Otherwise the correction of a typo could bring back the withdrawn content.
 pub(super) fn has_ended(
     cache: &Cache,
     stored: &CachedRelease,
@@ -98,7 +98,7 @@ pub(super) fn has_ended(
         && stored.rollout_state() == Some(state)
         && state.revision == release.content.id(version)
         && rollout::withdrawal(state, &state.revision).is_none()
-        && (state.phase == RolloutPhase::Complete || rollout::has_arrived(state, &state.revision))
+        && (state.phase != RolloutPhase::Staged || rollout::has_arrived(state, &state.revision))
 }
 
 /// Decides how the rollout goes on. Returns `None` if there is none, or if its status stays.

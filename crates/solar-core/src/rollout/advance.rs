@@ -303,6 +303,9 @@ impl<'a> Run<'a> {
             );
         }
         self.state.restore_time = None;
+        if self.stages.are_removed {
+            return self.without_gates();
+        }
         self.check_failures()?;
         self.watch_soak();
         self.unless_paused()?;
@@ -328,6 +331,16 @@ impl<'a> Run<'a> {
             flow = flow.and(self.batches(at));
         }
         flow
+    }
+
+    /// Gives all Targets the revision of a Release that has lost `spec.rollout`. It does not become stable, because it has
+    /// passed no gate.
+    fn without_gates(&mut self) -> Flow {
+        self.state.stall_time = None;
+        for members in self.members {
+            self.batch.extend(members.waiting.difference(&members.open));
+        }
+        self.waits(PROGRESSING, "goes to all Targets at once, and has not reached any yet")
     }
 
     /// Keeps a first installation from passing its stages before they have their Targets.
