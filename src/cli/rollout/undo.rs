@@ -38,6 +38,11 @@ fn destination<'a>(
     if now && !rollout::was_stable(state, id) {
         return Err(format!("--now needs a revision that has been stable, and {id} is not known as one"));
     }
+    if now && to.is_none() && rollout::withdrawal(state, id).is_some() {
+        return Err(format!(
+            "its previous revision {id} was withdrawn later: to send it to all Targets anyway, add --to-revision {id}"
+        ));
+    }
     let is_untouched = |revision: &str| revision != id && revision != state.revision;
     if to.is_none() && state.revisions.iter().any(|it| is_untouched(&it.revision)) {
         let counts: Vec<_> =
@@ -234,6 +239,17 @@ mod tests {
                 (Err(said), Err(part)) => assert!(said.contains(part), "{said}"),
                 (found, expected) => assert_eq!(found.ok(), expected.ok()),
             }
+        }
+    }
+
+    #[test]
+    fn a_withdrawn_revision_only_skips_the_stages_if_it_is_named() {
+        let state = json!({
+            "phase": "Complete", "revision": "new", "stable": "new", "previous": "old", "withdrawn": [{ "revision": "old" }],
+        });
+        let state = serde_json::from_value(state).unwrap();
+        for (to, now, is_allowed) in [(None, true, false), (Some("old"), true, true), (None, false, true)] {
+            assert_eq!(destination(&state, true, to, now).is_ok(), is_allowed, "{to:?} {now}");
         }
     }
 
