@@ -187,7 +187,8 @@ async fn settle(ctx: &mut Context<RenderArtifactKind>) -> Result<Action, Reconci
     Err(ReconcileError::Endless(MAX_STEPS))
 }
 
-/// Protects the Registry whose credentials will delete the tag, if the artifact may use it.
+/// Protects the Registry whose credentials will delete the tag, if the artifact may use it. They may also do that after a
+/// change of its hostname.
 async fn protect_registry(ctx: &Context<RenderArtifactKind>) -> Result<(), ReconcileError> {
     let Some(artifact) = known(ctx) else { return Ok(()) };
     // A restored artifact gets its finalizer later.
@@ -199,8 +200,7 @@ async fn protect_registry(ctx: &Context<RenderArtifactKind>) -> Result<(), Recon
         let registry = artifact.registry.as_ref().and_then(|name| cache.registries.get(name));
         let usable = registry.filter(|registry| {
             let (own, theirs) = (&ctx.key.object.namespace, &registry.meta.name.namespace);
-            *registry.hostname.host == *artifact.coordinates.base_url
-                && grant::allowed(&cache, "RenderArtifact", own, "Registry", theirs)
+            grant::allowed(&cache, "RenderArtifact", own, "Registry", theirs)
         });
         usable.map(|registry| registry.meta.clone())
     };
