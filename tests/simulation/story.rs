@@ -809,9 +809,9 @@ impl Story {
             self.until(running, "everything is ready", invariants::all_ready).await;
             self.until(running, "every package is rendered", packages::settled).await;
         }
-        // Actors check the result of their last actions within half a minute. After that there must be nothing left to
-        // do.
-        self.wait(Duration::from_secs(120)).await;
+        // A ready Target may still delay a removal. Then its cluster reports, and actors check the result of their last
+        // actions within half a minute. After that there must be nothing left to do.
+        self.wait(Options::default().target.removal_delay + Duration::from_secs(120)).await;
         let before = self.requests();
         self.wait(SILENCE).await;
         let after = self.requests();
