@@ -141,9 +141,10 @@ fn assert_metrics(cluster: &TestCluster, program: &Program) {
         ("Release", "releases"),
         ("ReleaseBinding", "releasebindings"),
     ] {
-        // Some actors have been passivated.
-        let actors = scraped.sum("solar_actors", &[("kind", kind)]);
-        assert!(actors <= number(cluster.count(plural)) + 0.5, "{kind}: {actors} actors");
+        // Some actors have been passivated. That of a replaced task may outlive its object for a moment.
+        cluster.until(&format!("no {kind} has an actor after its deletion"), Some(&program.log), || {
+            scrape(program).sum("solar_actors", &[("kind", kind)]) <= number(cluster.count(plural)) + 0.5
+        });
         assert!(
             scraped.sum("solar_reconciles_total", &[("kind", kind), ("result", "success")]) >= 1.0,
             "{kind}"
