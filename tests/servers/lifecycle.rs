@@ -180,8 +180,10 @@ fn assert_metrics(cluster: &TestCluster, program: &Program) {
         scraped.sum("solar_api_requests_total", &[("verb", "watch"), ("kind", "Target"), ("code", "200")])
             >= 1.0
     );
-    let pushes = [("operation", "push_manifest"), ("code", "201")];
-    is("solar_oci_requests_total", &pushes, cluster.count("renderartifacts"));
+    // A late binding replaces a Target's first bootstrap chart.
+    let pushes = scraped.sum("solar_oci_requests_total", &[("operation", "push_manifest"), ("code", "201")]);
+    let created = scraped.sum("solar_api_requests_total", &[("verb", "create"), ("kind", "RenderArtifact")]);
+    assert!((number(cluster.count("renderartifacts"))..=created).contains(&pushes), "{pushes} of {created}");
 }
 
 /// The embedded API server would erase the field as soon as the CRD changes.
