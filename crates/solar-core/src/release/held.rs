@@ -1,7 +1,9 @@
 //! The condition `Deliverable`: whether Targets hold a Release, according to their statuses.
 
+use std::cell::LazyCell;
+
 use solar_api::conditions::deliverable::{HELD, NOT_ACCEPTED, REMOVAL_UNCONFIRMED, TYPE, WAITING};
-use solar_api::conditions::target_resolved;
+use solar_api::conditions::{accepted, target_resolved};
 
 use crate::cache::Cache;
 use crate::condition::{self, Wanted};
@@ -11,7 +13,7 @@ use crate::table::{CachedObject as _, IndexKey};
 use crate::target::{HoldReason, message_of};
 
 /// Returns the reason of the condition for a Release that a Target holds, if that keeps it from being ready.
-fn reason_for(hold: HoldReason, is_accepted_anywhere: impl FnOnce() -> bool) -> Option<&'static str> {
+fn reason_for(hold: HoldReason) -> Option<&'static str> {
     match hold {
         HoldReason::Faulty | HoldReason::Blocked => Some(HELD),
         HoldReason::TooManyUninstalls | HoldReason::UnbindingNotSeen | HoldReason::MaybeBound => {
@@ -19,9 +21,22 @@ fn reason_for(hold: HoldReason, is_accepted_anywhere: impl FnOnce() -> bool) -> 
         }
         HoldReason::AwaitingCheck | HoldReason::CheckFailed => Some(hold.as_str()),
         HoldReason::Waiting | HoldReason::RemovalDelay => Some(WAITING),
-        HoldReason::NotAccepted => (!is_accepted_anywhere()).then_some(NOT_ACCEPTED),
+        HoldReason::NotAccepted => Some(NOT_ACCEPTED),
         HoldReason::Leaving => None,
     }
+}
+
+/// Returns whether a Target that refuses a Release for this `reason` keeps it from being ready. A selector or a grant may be
+/// meant to leave out some Targets. Two Releases with one name and priority share the fleet by accident.
+fn is_mistake(reason: Option<&str>, is_accepted_anywhere: bool) -> bool {
+    reason == Some(accepted::UNIQUE_NAME_TAKEN) || !is_accepted_anywhere
+}
+
+/// Returns the reason of `Accepted` in a binding of `release` to `target`.
+fn refusal(cache: &Cache, release: &ObjectName, target: &ObjectName) -> Option<String> {
+    let binding =
+        cache.release_bindings.by(&IndexKey::Target(target.clone())).find(|it| it.release == *release)?;
+    condition::find(&binding.shared_conditions.get(), accepted::TYPE).map(|it| it.reason.clone())
 }
 
 /// Returns the condition, or `None` if nothing keeps `release` from its Targets.
@@ -29,11 +44,14 @@ fn reason_for(hold: HoldReason, is_accepted_anywhere: impl FnOnce() -> bool) -> 
 /// The message names one Target and no number, because each change would cost a write.
 pub(super) fn condition(cache: &Cache, release: &ObjectName) -> Option<Wanted> {
     let bindings = || cache.release_bindings.by(&IndexKey::Release(release.clone()));
-    let is_accepted_anywhere = || bindings().any(|binding| !binding.is_refused());
+    let is_accepted_anywhere = LazyCell::new(|| bindings().any(|binding| !binding.is_refused()));
     let of_targets = HoldReason::ALL.into_iter().find_map(|hold| {
-        let mut targets = cache.targets.by(&IndexKey::holds(hold, release));
+        let reason = reason_for(hold)?;
+        let mut targets = cache.targets.by(&IndexKey::holds(hold, release)).filter(|target| {
+            hold != HoldReason::NotAccepted
+                || is_mistake(refusal(cache, release, &target.meta.name).as_deref(), *is_accepted_anywhere)
+        });
         let first = targets.next()?;
-        let reason = reason_for(hold, is_accepted_anywhere)?;
         let item = first.status.get().held.into_iter().find(|it| it.release == release.to_string())?;
         let others = if targets.next().is_some() { " and others" } else { "" };
         Some(Wanted::no(
@@ -74,18 +92,34 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_release_stays_ready_only_if_it_gives_way_or_another_target_accepts_it() {
-        for (hold, is_accepted_anywhere, expected) in [
-            (HoldReason::Faulty, true, Some(HELD)),
-            (HoldReason::Blocked, true, Some(HELD)),
-            (HoldReason::TooManyUninstalls, true, Some(REMOVAL_UNCONFIRMED)),
-            (HoldReason::UnbindingNotSeen, false, Some(REMOVAL_UNCONFIRMED)),
-            (HoldReason::RemovalDelay, true, Some(WAITING)),
-            (HoldReason::NotAccepted, false, Some(NOT_ACCEPTED)),
-            (HoldReason::NotAccepted, true, None),
-            (HoldReason::Leaving, false, None),
+    fn every_hold_has_a_reason_unless_the_workload_is_leaving() {
+        for (hold, expected) in [
+            (HoldReason::Faulty, Some(HELD)),
+            (HoldReason::Blocked, Some(HELD)),
+            (HoldReason::TooManyUninstalls, Some(REMOVAL_UNCONFIRMED)),
+            (HoldReason::UnbindingNotSeen, Some(REMOVAL_UNCONFIRMED)),
+            (HoldReason::RemovalDelay, Some(WAITING)),
+            (HoldReason::NotAccepted, Some(NOT_ACCEPTED)),
+            (HoldReason::Leaving, None),
         ] {
-            assert_eq!(reason_for(hold, || is_accepted_anywhere), expected, "{hold:?}");
+            assert_eq!(reason_for(hold), expected, "{hold:?}");
+        }
+    }
+
+    #[test]
+    fn a_refusal_is_a_mistake_if_the_name_is_taken_or_no_target_accepts_the_release() {
+        for (reason, is_accepted_anywhere, expected) in [
+            (Some(accepted::UNIQUE_NAME_TAKEN), true, true),
+            (Some(accepted::ANTI_AFFINITY), false, true),
+            (Some(accepted::ANTI_AFFINITY), true, false),
+            (Some(accepted::OUTSIDE_LIMITS), true, false),
+            (None, true, false),
+        ] {
+            assert_eq!(
+                is_mistake(reason, is_accepted_anywhere),
+                expected,
+                "{reason:?} {is_accepted_anywhere}"
+            );
         }
     }
 }
