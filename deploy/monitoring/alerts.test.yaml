@@ -476,7 +476,7 @@ tests:
           - exp_labels: { severity: warning, namespace: solar-system, job: solar }
             exp_annotations:
               summary: A removal waits for a confirmation.
-              description: 11 Targets keep a workload that is no longer bound to them.
+              description: 11 Targets keep a workload that is no longer bound to them, or has to give way.
               runbook: solar-controller docs troubleshoot#a-removal-waits-for-a-confirmation
               runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-removal-waits-for-a-confirmation
 

@@ -160,7 +160,7 @@ spec:
             severity: warning
           annotations:
             summary: A removal waits for a confirmation.
-            description: '{{ $value }} Targets keep a workload that is no longer bound to them.'
+            description: '{{ $value }} Targets keep a workload that is no longer bound to them, or has to give way.'
             runbook: solar-controller docs troubleshoot#a-removal-waits-for-a-confirmation
             runbook_url: http://127.0.0.1:8082/debug/docs/troubleshoot.md#a-removal-waits-for-a-confirmation
 

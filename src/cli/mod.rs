@@ -109,7 +109,7 @@ pub enum Command {
     /// Follow and steer the staged rollout of a Release
     #[command(subcommand)]
     Rollout(RolloutCommand),
-    /// Let Targets uninstall a workload that they keep for safety, although its Release is no longer bound
+    /// Let Targets uninstall a workload that they keep for safety, although its Release is unbound or has to give way
     ConfirmRemoval(ConfirmRemovalArgs),
     /// Connect a cluster that has Flux: create its Target, install the agent, and wait for its report
     Connect(Box<ConnectClusterArgs>),

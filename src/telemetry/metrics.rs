@@ -214,7 +214,7 @@ pub const FAMILIES: &[Family] = &[
     gauge(
         "solar_targets_awaiting_confirmation",
         &[],
-        "Targets that keep an unbound workload until `confirm-removal` is run. Processes on standby report it, too.",
+        "Targets that keep a workload until `confirm-removal` is run. Processes on standby report it, too.",
     ),
     gauge(
         "solar_targets_installed",

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_controller::cli::{Cli, Command, confirm_removal};
 
+use crate::restore::{KINDS, backup, restore};
 use crate::rollouts::fleet::{MOMENT, broken, counts, edit, fleet, join, reason, replicas, stages};
 use crate::scene::{HERE, kill_and_start, object, pass};
 use crate::support::{Simulation, on_paused_time, options};
@@ -156,6 +157,34 @@ fn a_second_release_of_a_chart_says_that_it_needs_a_unique_name() {
 }
 
 #[test]
+fn a_release_that_runs_on_some_targets_is_not_ready_while_another_has_its_name_on_the_rest() {
+    for (rival, expected) in [
+        (json!({ "uniqueName": "db" }), "False/NotAccepted: On Target fleet/r-2: "),
+        // These two leave it out on purpose.
+        (json!({ "uniqueName": "db", "priority": 1 }), "True/"),
+        (json!({ "antiAffinity": { "matchLabels": { "role": "db" } } }), "True/"),
+    ] {
+        on_paused_time(move || async move {
+            let sim = fleet(&["r-1", "r-2"]).await;
+            add(&sim, "rival", rival.clone(), &["r-2"]);
+            add(&sim, "db", json!({}), &["r-1"]);
+            sim.patch("releases", "fleet", "db", json!({ "metadata": { "labels": { "role": "db" } } })).await;
+            pass(MOMENT).await;
+            bind(&sim, "r-2", "db");
+            pass(MOMENT).await;
+            assert!(said(&sim, "ReleaseBinding", "r-2-db", "Accepted").starts_with("False/"), "{rival}");
+            let ready = said(&sim, "Release", "db", "Ready");
+            assert!(ready.starts_with(expected), "{rival}: {ready}");
+            assert!(said(&sim, "Release", "rival", "Ready").starts_with("True/"), "{rival}");
+
+            unbind(&sim, "db", &["r-2"]).await;
+            pass(MOMENT).await;
+            assert!(said(&sim, "Release", "db", "Ready").starts_with("True/"), "{rival}");
+        });
+    }
+}
+
+#[test]
 fn a_removal_beyond_the_limit_survives_the_release_and_a_restart_and_needs_a_confirmation() {
     on_paused_time(|| async {
         let mut sim = with_database(json!({ "maxUninstalls": 2 })).await;
@@ -204,6 +233,69 @@ fn removals_count_for_an_hour_and_a_new_binding_ends_the_wait() {
         pass(2 * DELAY).await;
         assert_eq!(having(&sim, "db"), ["c-1", "r-3"]);
     });
+}
+
+/// A fleet on which `db` has given way to `rival`.
+async fn with_rival() -> Simulation {
+    let sim = fleet(&TARGETS).await;
+    add(&sim, "db", json!({}), &TARGETS);
+    sim.patch("releases", "fleet", "db", json!({ "metadata": { "labels": { "role": "db" } } })).await;
+    let rival = json!({ "priority": 9, "antiAffinity": { "matchLabels": { "role": "db" } } });
+    add(&sim, "rival", rival, &TARGETS);
+    pass(MOMENT).await;
+    assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec![], TARGETS.to_vec()));
+    sim
+}
+
+#[test]
+fn a_rival_from_a_backup_only_displaces_a_workload_after_a_confirmation() {
+    const IN_GIT: [&str; 6] =
+        ["Component", "ComponentVersion", "Registry", "Release", "ReleaseBinding", "Target"];
+    let version = |name| json!({ "spec": { "componentVersionRef": { "name": name } } });
+    for (kinds, is_late) in [(&KINDS[..], false), (&IN_GIT[..], false), (&IN_GIT[..], true)] {
+        on_paused_time(move || async move {
+            let old = with_rival().await;
+            if is_late {
+                old.patch("releases", "fleet", "rival", version("web-9")).await;
+            }
+            let saved = backup(&old, kinds, false);
+            unbind(&old, "rival", &TARGETS).await;
+            pass(MOMENT).await;
+            assert_eq!(having(&old, "db"), TARGETS);
+
+            let sim = restore(saved, old, Duration::ZERO).await;
+            pass(Duration::from_mins(10)).await;
+            // The hold outlasts the first chart of the new Target objects, even if the rival only gets its version later.
+            edit(&sim, replicas(2)).await;
+            sim.patch("releases", "fleet", "rival", version("web-1")).await;
+            pass(Duration::from_mins(10)).await;
+            let found = (having(&sim, "db"), having(&sim, "rival"));
+            assert_eq!(found, (TARGETS.to_vec(), vec![]), "{kinds:?} {is_late}");
+            assert_eq!(workload(&sim, "r-1", "web").unwrap()["replicaCount"], 2);
+            let removing = said(&sim, "Target", "r-1", "Removing");
+            assert!(
+                removing.starts_with("True/UnbindingNotSeen")
+                    && removing.contains("unbind Release fleet/rival"),
+                "{removing}"
+            );
+            let ready = said(&sim, "Release", "rival", "Ready");
+            assert!(
+                ready.starts_with("False/Waiting") && ready.contains("confirm-removal fleet/db"),
+                "{ready}"
+            );
+
+            confirm(&sim, &["fleet/db", "--target", "fleet/r-1"]).await.unwrap();
+            assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec!["c-1", "r-2", "r-3"], vec!["r-1"]));
+
+            unbind(&sim, "rival", &["c-1", "r-2", "r-3"]).await;
+            pass(MOMENT).await;
+            assert!(said(&sim, "Release", "db", "Ready").starts_with("True/"));
+            // This time the Target sees the rival arrive.
+            bind(&sim, "r-2", "rival");
+            pass(2 * DELAY).await;
+            assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec!["c-1", "r-3"], vec!["r-1", "r-2"]));
+        });
+    }
 }
 
 #[test]

@@ -185,17 +185,28 @@ pub fn backed_up(object: &Value, with_finalizers: bool) -> Value {
     kept
 }
 
-/// Restores `kinds` one after another into an empty API server, with the same registry.
+/// Returns the objects of each of `kinds`, as a backup has them.
+pub fn backup(sim: &Simulation, kinds: &[&str], with_finalizers: bool) -> Vec<Vec<Value>> {
+    let of_kind = |kind: &&str| sim.server.objects(kind).map(|it| backed_up(&it, with_finalizers)).collect();
+    ["Namespace", "Secret"].iter().chain(kinds).map(of_kind).collect()
+}
+
+/// Takes a backup of `kinds`, and restores it at once.
 async fn restored(old: Simulation, kinds: &[&str], with_finalizers: bool, pause: Duration) -> Simulation {
+    restore(backup(&old, kinds, with_finalizers), old, pause).await
+}
+
+/// Restores one kind after another into an empty API server, with the same registry.
+pub async fn restore(backup: Vec<Vec<Value>>, old: Simulation, pause: Duration) -> Simulation {
     let (server, _) = test_servers();
     old.server.fence("controller");
     old.store.fence("controller");
     let running = start(&server, &old.store, options_keeping_charts(), "restored");
     let client = server.client("default");
     let sim = Simulation { server, store: old.store, client, running };
-    for kind in ["Namespace", "Secret"].iter().chain(kinds) {
-        for object in old.server.objects(kind) {
-            sim.server.install(backed_up(&object, with_finalizers)).unwrap();
+    for objects in backup {
+        for object in objects {
+            sim.server.install(object).unwrap();
         }
         pass(pause).await;
     }

@@ -199,7 +199,7 @@ pub mod removing {
     pub const AWAITING_CONFIRMATION: &str = "AwaitingConfirmation";
     /// More Targets would uninstall the workload than `maxUninstalls` allows.
     pub const TOO_MANY_UNINSTALLS: &str = "TooManyUninstalls";
-    /// The workload comes from a chart that this Target object did not push, and has no ReleaseBinding.
+    /// The workload comes from a chart that this Target object did not push, and has no ReleaseBinding or has to give way.
     pub const UNBINDING_NOT_SEEN: &str = "UnbindingNotSeen";
     /// A ReleaseBinding that cannot be followed may be meant for the workload.
     pub const MAYBE_BOUND: &str = "MaybeBound";
@@ -217,7 +217,7 @@ pub mod deliverable {
     pub const REMOVAL_UNCONFIRMED: &str = "RemovalUnconfirmed";
     /// A Target holds the Release until a delay or another wait is over.
     pub const WAITING: &str = "Waiting";
-    /// The Release is bound, but no Target accepts it.
+    /// No Target accepts the Release, or another one with the same priority has its unique name on a Target.
     pub const NOT_ACCEPTED: &str = "NotAccepted";
     /// A Target holds the Release until a check of its ReferenceGrant has passed.
     pub const AWAITING_CHECK: &str = "AwaitingCheck";

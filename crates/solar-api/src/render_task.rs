@@ -360,7 +360,7 @@ pub struct BootstrapRelease {
     /// The versions that were withdrawn from this workload. A Release that continues it does not choose them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub withdrawn_versions: Vec<crate::WithdrawnVersion>,
-    /// Whether the entry comes from a chart that this Target object did not push, and its Release has not been bound since.
+    /// Whether the entry comes from a chart that this Target object did not push, and only leaves after a confirmation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inherited: bool,
     /// The keys in `namespaceLabels` that only other Releases set.

@@ -177,7 +177,7 @@ pub fn of(explanation: &Explanation) -> Advice {
             | removing::MAYBE_BOUND
             | deliverable::REMOVAL_UNCONFIRMED,
         ) => (
-            "Bind the Release again. If the workload should go, run `solar-controller confirm-removal` for the Release.",
+            "Bind the Release again, or unbind the one to which it gives way. If the workload should go, run `solar-controller confirm-removal` for the Release.",
             describe(kind, name),
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),
@@ -418,6 +418,25 @@ mod tests {
             ("connection refused", None, "kubectl get --raw '/readyz?verbose'"),
         ] {
             assert_eq!(watch("Target", namespace, cause).command, expected);
+        }
+    }
+
+    #[test]
+    fn a_paused_revision_that_was_withdrawn_is_not_simply_resumed() {
+        let again = format!("Revision r1 {}: add spec.rollout again", solar_core::rollout::APPLIED_AGAIN);
+        for (message, verb) in [("Revision r1 is paused", "resume"), (&*again, "status")] {
+            let object = Object::new("Release", &ObjectName::new("fleet", "web"));
+            let condition = serde_json::json!({
+                "type": rolled_out::TYPE, "status": "False", "reason": rolled_out::PAUSED, "message": message,
+                "lastTransitionTime": "2026-01-01T00:00:00Z",
+            });
+            let explanation = Explanation {
+                path: vec![crate::cause::Step { object, state: "is paused".to_owned(), since: None }],
+                cause: Cause::Idle,
+                message: message.to_owned(),
+                condition: serde_json::from_value(condition).unwrap(),
+            };
+            assert_eq!(of(&explanation).command, format!("solar-controller rollout {verb} fleet/web"));
         }
     }
 

@@ -4,7 +4,7 @@ use std::sync::atomic::Ordering;
 
 use kube_embedded::FaultPlan;
 
-use super::app::{ALL, App, Binding, CACHE, CART, Mistake, SITES, Source, VERSIONS};
+use super::app::{ALL, App, Binding, CART, Mistake, SITES, Source, VERSIONS};
 use super::judge::gives_way;
 use super::site::Link;
 use super::versions::Versions;
@@ -91,16 +91,12 @@ impl World {
         let kinds = USER_KINDS.iter().chain(&OWN_KINDS).map(|(kind, _)| *kind).chain(["ReleaseRevision"]);
         let mut backup = Backup::of_kinds(&self.sim.server, &mut self.rng, kinds.collect(), |_| true);
         self.note("a backup is taken");
-        let displaced = SITES.map(|site| gives_way(&self.apps, &self.apps[CACHE], site).then_some(site));
         for _ in 0..self.rng.u32(0..3) {
             self.edit();
             self.pass(30).await;
         }
         self.lose_management_cluster();
         self.note("the backup is restored");
-        for site in displaced.into_iter().flatten() {
-            self.judge.rival_is_restored(site, &self.apps[CACHE]);
-        }
         self.versions.iter_mut().for_each(Versions::restored);
         backup.restore(&self.sim.server, usize::MAX);
         let pause = self.rng.choice([0, 30, 400]).unwrap();
@@ -112,7 +108,6 @@ impl World {
     fn rebuild(&mut self) {
         self.lose_management_cluster();
         self.note("the management cluster is rebuilt from git");
-        self.judge.forget_losses();
     }
 
     /// A person confirms the removals that wait for it, as far as git agrees with them.

@@ -65,16 +65,6 @@ impl Judge {
         (intent.is_confirmed, intent.removable_until) = (true, Some(app.commit));
     }
 
-    /// Notes that a backup has bound a Release again to which `app` gives way. That counts until git corrects it.
-    pub fn rival_is_restored(&mut self, site: &'static str, app: &App) {
-        self.intents.entry((site, app.chart)).or_default().removable_until = Some(app.commit);
-    }
-
-    /// Notes that the management cluster is rebuilt, which starts the count for `maxUninstalls` again.
-    pub fn forget_losses(&mut self) {
-        self.losses.clear();
-    }
-
     /// Judges what has happened on a cluster.
     pub fn hear(&mut self, apps: &Apps, site: &Site, news: &News, second: u64) -> Verdict {
         for event in &news.events {

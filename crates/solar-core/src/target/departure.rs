@@ -31,7 +31,7 @@ enum Progress {
     Confirmed,
     /// A chart has begun it.
     Begun,
-    /// This Target object has never seen the Release bound.
+    /// This Target object has not seen the Release being unbound or displaced.
     Inherited,
     /// The limit has stopped it, so only a person can release it.
     Stopped,
@@ -78,7 +78,7 @@ pub(super) struct Departure<'a> {
     pub(super) release: ObjectName,
     /// Why it stays; `None` if its removal goes ahead.
     pub(super) hold: Option<(Cause, String)>,
-    /// Whether this Target object has never seen it bound.
+    /// Whether it was already unbound, or had to give way, when this Target object found it.
     pub(super) is_inherited: bool,
     /// Whether it stays as a plain Helm release.
     pub(super) is_kept: bool,
@@ -297,6 +297,20 @@ fn dependents<'a>(bound: &[Bound<'a>]) -> BTreeMap<String, Vec<&'a ObjectName>> 
     dependents
 }
 
+/// Returns whether `entry` comes from a chart that this Target object did not push.
+fn is_inherited(stages: Stages<'_>, entry: &InstalledRelease) -> bool {
+    !entry.is_unbound && (!stages.record.is_own || entry.entry().inherited)
+}
+
+/// Returns whether the next entry of `bound` still counts as inherited: a rival is bound, and will displace it as soon as
+/// that has all it needs, such as a version.
+pub(super) fn stays_inherited(view: &View<'_>, stages: Stages<'_>, bound: &Bound<'_>) -> bool {
+    let (Some(last), Some(own)) = (bound.last, view.cache.releases.get(bound.release)) else { return false };
+    let mut others = stages.releases.unaccepted.iter().filter_map(|it| view.cache.releases.get(&it.release));
+    others.any(|it| rivals::exclude_each_other(view, it, own) && rivals::outranks(view, it, own))
+        && is_inherited(stages, last)
+}
+
 /// Holds each workload on which an unbound one depends that stays.
 fn keep_dependencies(view: &View<'_>, all: &mut [Departure<'_>], taken: &BTreeSet<&str>) {
     let mut staying: Vec<usize> = (0..all.len()).filter(|at| all[*at].hold.is_some()).collect();
@@ -326,8 +340,8 @@ impl<'a> Departure<'a> {
         let winner =
             loser.and_then(|it| if let Standing::GivesWay(to) = &it.standing { Some(to) } else { None });
         let release = loser.map_or_else(|| entry.release(), |it| it.release.clone());
-        let last = entry.entry();
-        let is_inherited = loser.is_none() && !entry.is_unbound && (last.inherited || !stages.record.is_own);
+        // A backup may bind a rival that was unbound since, just as it may lack a binding.
+        let is_inherited = is_inherited(stages, entry);
         let progress = if view.target.confirmed().any(|it| *it.identity == *entry.identity) {
             Progress::Confirmed
         } else if entry.is_unbound {
@@ -339,7 +353,7 @@ impl<'a> Departure<'a> {
         } else {
             Progress::Delayed
         };
-        let is_kept = last.keep || removal::says_keep(view, &release);
+        let is_kept = entry.entry().keep || removal::says_keep(view, &release);
         Self { entry, release, hold: None, is_inherited, is_kept, winner, obstacle: None, progress }
     }
 
@@ -382,13 +396,17 @@ impl<'a> Departure<'a> {
                      {remedy}, or run `{confirm}`"
                 ),
             ),
-            Cause::UnbindingNotSeen => (
-                cause,
-                format!(
-                    "The workload {name} comes from a chart that this Target object did not push, and no ReleaseBinding \
-                     names Release {release}, so it stays: bind it again, or run `{confirm}`"
-                ),
-            ),
+            Cause::UnbindingNotSeen => {
+                let change = match self.winner {
+                    Some(_) => format!("Release {release} has to give way"),
+                    None => format!("No ReleaseBinding names Release {release}"),
+                };
+                let message = format!(
+                    "{change}, but the workload {name} stays, because it comes from a chart that this Target object did \
+                     not push. To keep it, {remedy}. To remove it, run `{confirm}`"
+                );
+                (cause, message)
+            }
             Cause::Delay if self.winner.is_some() => (Cause::GivesWay, format!("Release {release} gives way soon")),
             Cause::Delay => (cause, format!("Release {release} is removed, unless a ReleaseBinding follows soon")),
             Cause::Leaving => (cause, leaving(release)),
@@ -428,17 +446,24 @@ pub(super) fn exclude_rivals(view: &View<'_>, bound: &mut [Bound<'_>], departure
     let staying = departures.all.iter().filter_map(|it| Some((&it.release, Some(it.hold.as_ref()?.0))));
     let staying: Vec<_> =
         staying.chain(unaccepted).map(|(name, cause)| (name, view.cache.releases.get(name), cause)).collect();
-    for it in bound.iter_mut().filter(|it| it.last.is_none() && !it.is_held()) {
+    let is_new = |it: &Bound<'_>| it.last.is_none_or(|last| last.is_dropped);
+    for it in bound.iter_mut().filter(|it| is_new(it) && !it.is_held()) {
         let Some(new) = it.accepted else { continue };
         let rival = staying.iter().find(|(_, release, cause)| match release {
             Some(release) => rivals::exclude_each_other(view, &new.release, release),
             // Its labels are gone with it. A binding that was there before may have been filtered because of them.
-            None => *cause == Some(Cause::Delay) && is_old(view, new.binding.created),
+            None => it.last.is_none() && *cause == Some(Cause::Delay) && is_old(view, new.binding.created),
         });
-        if let Some((rival, ..)) = rival {
-            let message =
-                format!("Release {} waits until the workload of Release {rival} is gone", it.release);
+        if let Some((rival, _, cause)) = rival {
+            let waits = format!("Release {} waits until the workload of Release {rival} is gone", it.release);
+            let message = if cause.is_some_and(|cause| cause.reason().awaits_confirmation()) {
+                format!("{waits}. To remove that, run `solar-controller confirm-removal {rival}`")
+            } else {
+                waits
+            };
             it.outcome = Outcome::Hold(Cause::Waits, message);
+            // A copy of its dropped entry would install it again.
+            it.last = None;
         }
     }
 }

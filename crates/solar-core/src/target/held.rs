@@ -54,7 +54,7 @@ pub(super) enum Cause {
     StillBound,
     /// It is unbound, because another Target replaces this one.
     Replaced,
-    /// It is unbound, and this Target object has never seen it bound.
+    /// It was already unbound, or had to give way, when this Target object found its workload.
     UnbindingNotSeen,
     /// It is unbound, and the removal delay is not over.
     Delay,
@@ -79,7 +79,7 @@ pub enum HoldReason {
     CheckFailed,
     /// More Targets would uninstall it than `maxUninstalls` allows.
     TooManyUninstalls,
-    /// This Target object has never seen it bound.
+    /// This Target object has not seen it being unbound or displaced.
     UnbindingNotSeen,
     /// A binding that cannot be followed may be meant for it.
     MaybeBound,

@@ -88,7 +88,7 @@ pub(super) fn plan(
 
     let mut entries = Entries::default();
     for it in &bound {
-        entries.add_bound(view, registry, it, &removals);
+        entries.add_bound(view, registry, it, &removals, departure::stays_inherited(view, stages, it));
     }
     for it in &staying {
         let entry = BootstrapRelease { inherited: it.is_inherited, ..it.entry.held(view.target.userdata) };
@@ -272,6 +272,7 @@ impl<'a> Entries<'a> {
         registry: Option<&CachedRegistry>,
         bound: &Bound<'a>,
         removals: &Removals,
+        inherited: bool,
     ) {
         if let (Outcome::Deliver(digest), Some(chart), Some(registry)) =
             (&bound.outcome, bound.chart, registry)
@@ -297,6 +298,7 @@ impl<'a> Entries<'a> {
                 namespace_labels: settings.helm.namespace_labels.clone(),
                 keep: settings.keeps_workload(),
                 max_uninstalls: release.max_uninstalls.as_deref().map(str::to_owned),
+                inherited,
                 ..BootstrapRelease::default()
             };
             self.delivered.insert(chart.bound.unique_name().to_owned(), entry);
@@ -309,7 +311,7 @@ impl<'a> Entries<'a> {
             }
             // A removal that had begun does not count for a later unbinding.
             entry.removal.take_if(|removal| removal.step == solar_api::RemovalStep::Dependents);
-            self.carry(bound.release, &last.name, BootstrapRelease { inherited: false, ..entry });
+            self.carry(bound.release, &last.name, BootstrapRelease { inherited, ..entry });
         }
     }
 

@@ -161,7 +161,7 @@ spec:
                             inherited:
                               description: >-
                                 Whether the entry comes from a chart that this Target object did not push, and
-                                its Release has not been bound since.
+                                only leaves after a confirmation.
                               type: boolean
                             insecure:
                               default: false
