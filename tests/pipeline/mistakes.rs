@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use clap::Parser as _;
+use oci_embedded::Fault;
 use serde_json::{Value, json};
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_controller::cli::{Cli, Command, confirm_removal};
@@ -252,7 +253,9 @@ fn a_rival_from_a_backup_only_displaces_a_workload_after_a_confirmation() {
     const IN_GIT: [&str; 6] =
         ["Component", "ComponentVersion", "Registry", "Release", "ReleaseBinding", "Target"];
     let version = |name| json!({ "spec": { "componentVersionRef": { "name": name } } });
-    for (kinds, is_late) in [(&KINDS[..], false), (&IN_GIT[..], false), (&IN_GIT[..], true)] {
+    for (kinds, is_late) in
+        [(&KINDS[..], true), (&KINDS[..], false), (&IN_GIT[..], false), (&IN_GIT[..], true)]
+    {
         on_paused_time(move || async move {
             let old = with_rival().await;
             if is_late {
@@ -296,6 +299,32 @@ fn a_rival_from_a_backup_only_displaces_a_workload_after_a_confirmation() {
             assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec!["c-1", "r-3"], vec!["r-1", "r-2"]));
         });
     }
+}
+
+#[test]
+fn a_displacement_that_is_undone_before_its_chart_is_pushed_keeps_the_workload() {
+    on_paused_time(|| async {
+        let sim = with_database(json!({})).await;
+        sim.patch("releases", "fleet", "db", json!({ "metadata": { "labels": { "role": "db" } } })).await;
+        sim.store.set_faults(|it| {
+            if it.repository.contains("bootstrap") { Fault::status(503, "") } else { Fault::None }
+        });
+        add(
+            &sim,
+            "rival",
+            json!({ "priority": 9, "antiAffinity": { "matchLabels": { "role": "db" } } }),
+            &["r-1"],
+        );
+        pass(DELAY + MOMENT).await;
+        unbind(&sim, "rival", &["r-1"]).await;
+        pass(Duration::from_secs(2)).await;
+        sim.store.set_faults(|_| Fault::None);
+        for _ in 0..60 {
+            pass(Duration::from_secs(5)).await;
+            assert_eq!(having(&sim, "db"), TARGETS);
+        }
+        assert_eq!(having(&sim, "rival"), [""; 0]);
+    });
 }
 
 #[test]

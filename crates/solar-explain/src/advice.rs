@@ -177,7 +177,7 @@ pub fn of(explanation: &Explanation) -> Advice {
             | removing::MAYBE_BOUND
             | deliverable::REMOVAL_UNCONFIRMED,
         ) => (
-            "Bind the Release again, or unbind the one to which it gives way. If the workload should go, run `solar-controller confirm-removal` for the Release.",
+            "Bind the Release again, or unbind the Release to which it gives way. If the workload should go, run `solar-controller confirm-removal` for the Release.",
             describe(kind, name),
             "troubleshoot#a-removal-waits-for-a-confirmation",
         ),

@@ -32,11 +32,14 @@ fn is_mistake(reason: Option<&str>, is_accepted_anywhere: bool) -> bool {
     reason == Some(accepted::UNIQUE_NAME_TAKEN) || !is_accepted_anywhere
 }
 
-/// Returns the reason of `Accepted` in a binding of `release` to `target`.
+/// Returns the reason of `Accepted` in the bindings of `release` to `target`.
 fn refusal(cache: &Cache, release: &ObjectName, target: &ObjectName) -> Option<String> {
-    let binding =
-        cache.release_bindings.by(&IndexKey::Target(target.clone())).find(|it| it.release == *release)?;
-    condition::find(&binding.shared_conditions.get(), accepted::TYPE).map(|it| it.reason.clone())
+    let bindings =
+        cache.release_bindings.by(&IndexKey::Target(target.clone())).filter(|it| it.release == *release);
+    let reasons = bindings
+        .filter_map(|it| Some(condition::find(&it.shared_conditions.get(), accepted::TYPE)?.reason.clone()));
+    // A second binding loses the name to the first one, which then has the real reason.
+    reasons.min_by_key(|reason| reason == accepted::UNIQUE_NAME_TAKEN)
 }
 
 /// Returns the condition, or `None` if nothing keeps `release` from its Targets.

@@ -13,7 +13,7 @@ use super::plan::Missing;
 use super::releases::{BoundRelease, repository};
 use super::unaccepted::Standing;
 use super::view::{Timers, View};
-use super::{removal, rivals};
+use super::{inheritance, removal, rivals};
 use crate::condition::{self, Status};
 use crate::object::ObjectName;
 use crate::profile::{self, CachedProfile};
@@ -297,20 +297,6 @@ fn dependents<'a>(bound: &[Bound<'a>]) -> BTreeMap<String, Vec<&'a ObjectName>> 
     dependents
 }
 
-/// Returns whether `entry` comes from a chart that this Target object did not push.
-fn is_inherited(stages: Stages<'_>, entry: &InstalledRelease) -> bool {
-    !entry.is_unbound && (!stages.record.is_own || entry.entry().inherited)
-}
-
-/// Returns whether the next entry of `bound` still counts as inherited: a rival is bound, and will displace it as soon as
-/// that has all it needs, such as a version.
-pub(super) fn stays_inherited(view: &View<'_>, stages: Stages<'_>, bound: &Bound<'_>) -> bool {
-    let (Some(last), Some(own)) = (bound.last, view.cache.releases.get(bound.release)) else { return false };
-    let mut others = stages.releases.unaccepted.iter().filter_map(|it| view.cache.releases.get(&it.release));
-    others.any(|it| rivals::exclude_each_other(view, it, own) && rivals::outranks(view, it, own))
-        && is_inherited(stages, last)
-}
-
 /// Holds each workload on which an unbound one depends that stays.
 fn keep_dependencies(view: &View<'_>, all: &mut [Departure<'_>], taken: &BTreeSet<&str>) {
     let mut staying: Vec<usize> = (0..all.len()).filter(|at| all[*at].hold.is_some()).collect();
@@ -341,7 +327,7 @@ impl<'a> Departure<'a> {
             loser.and_then(|it| if let Standing::GivesWay(to) = &it.standing { Some(to) } else { None });
         let release = loser.map_or_else(|| entry.release(), |it| it.release.clone());
         // A backup may bind a rival that was unbound since, just as it may lack a binding.
-        let is_inherited = is_inherited(stages, entry);
+        let is_inherited = inheritance::is_inherited(stages, entry);
         let progress = if view.target.confirmed().any(|it| *it.identity == *entry.identity) {
             Progress::Confirmed
         } else if entry.is_unbound {
@@ -446,24 +432,22 @@ pub(super) fn exclude_rivals(view: &View<'_>, bound: &mut [Bound<'_>], departure
     let staying = departures.all.iter().filter_map(|it| Some((&it.release, Some(it.hold.as_ref()?.0))));
     let staying: Vec<_> =
         staying.chain(unaccepted).map(|(name, cause)| (name, view.cache.releases.get(name), cause)).collect();
-    let is_new = |it: &Bound<'_>| it.last.is_none_or(|last| last.is_dropped);
-    for it in bound.iter_mut().filter(|it| is_new(it) && !it.is_held()) {
+    for it in bound.iter_mut().filter(|it| it.last.is_none() && !it.is_held()) {
         let Some(new) = it.accepted else { continue };
         let rival = staying.iter().find(|(_, release, cause)| match release {
             Some(release) => rivals::exclude_each_other(view, &new.release, release),
             // Its labels are gone with it. A binding that was there before may have been filtered because of them.
-            None => it.last.is_none() && *cause == Some(Cause::Delay) && is_old(view, new.binding.created),
+            None => *cause == Some(Cause::Delay) && is_old(view, new.binding.created),
         });
         if let Some((rival, _, cause)) = rival {
             let waits = format!("Release {} waits until the workload of Release {rival} is gone", it.release);
             let message = if cause.is_some_and(|cause| cause.reason().awaits_confirmation()) {
-                format!("{waits}. To remove that, run `solar-controller confirm-removal {rival}`")
+                let confirm = format!("solar-controller confirm-removal {rival} --target {}", view.name());
+                format!("{waits}. To remove that, run `{confirm}`")
             } else {
                 waits
             };
             it.outcome = Outcome::Hold(Cause::Waits, message);
-            // A copy of its dropped entry would install it again.
-            it.last = None;
         }
     }
 }

@@ -49,6 +49,7 @@ mod grace;
 mod held;
 mod history;
 pub mod identities;
+mod inheritance;
 mod installation;
 mod installed;
 mod limit;

@@ -14,7 +14,7 @@ use super::plan::{Missing, Question};
 use super::removal::{self, Removals};
 use super::target_values::Checks;
 use super::view::{Timers, View};
-use super::{baseline, limit, namespace_labels, records, version, workloads};
+use super::{baseline, inheritance, limit, namespace_labels, records, version, workloads};
 use crate::fit::fit;
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
@@ -74,6 +74,7 @@ pub(super) fn plan(
     let record = stages.record;
     let (mut checks, mut timers) = (Checks::default(), Timers::default());
     let (mut bound, unbound) = outcome::each(view, stages, &mut checks, &mut timers);
+    inheritance::forget_replaced(view, stages, &mut bound);
     departure::delay_successors(view, stages, &mut bound, &mut timers);
     outcome::spread(view, stages.releases, &mut bound, &unbound);
     // A namespace that is restored may get its Registry back before its bindings.
@@ -88,7 +89,7 @@ pub(super) fn plan(
 
     let mut entries = Entries::default();
     for it in &bound {
-        entries.add_bound(view, registry, it, &removals, departure::stays_inherited(view, stages, it));
+        entries.add_bound(view, registry, it, &removals, inheritance::stays_inherited(view, stages, it));
     }
     for it in &staying {
         let entry = BootstrapRelease { inherited: it.is_inherited, ..it.entry.held(view.target.userdata) };
