@@ -74,7 +74,7 @@ pub(super) fn plan(
     let record = stages.record;
     let (mut checks, mut timers) = (Checks::default(), Timers::default());
     let (mut bound, unbound) = outcome::each(view, stages, &mut checks, &mut timers);
-    inheritance::forget_replaced(view, stages, &mut bound);
+    inheritance::forget_replaced(view, owned, stages, &mut bound);
     departure::delay_successors(view, stages, &mut bound, &mut timers);
     outcome::spread(view, stages.releases, &mut bound, &unbound);
     // A namespace that is restored may get its Registry back before its bindings.
