@@ -47,8 +47,32 @@ pub fn until_settled(cluster: &TestCluster, log: &Log) {
     cluster.until(
         "all Targets are ready, and the registry has exactly the charts of the artifacts",
         Some(log),
-        || cluster.all_ready() && cluster.registry_matches_artifacts(),
+        || {
+            bindings_are_decided(cluster)
+                && cluster.all_ready()
+                && replaced_charts_are_gone(cluster)
+                && cluster.registry_matches_artifacts()
+        },
     );
+}
+
+/// Whether the Targets have seen all their bindings. A Target can be ready before the Profile `probe` has bound it.
+fn bindings_are_decided(cluster: &TestCluster) -> bool {
+    let (targets, profiles) = (cluster.list("targets"), cluster.list("profiles"));
+    let is_selected = |target: &&Value| target["metadata"]["labels"]["ring"] == "edge";
+    let selected = targets.iter().filter(is_selected).count();
+    let has_target =
+        |binding: &&Value| targets.iter().any(|it| binding["spec"]["targetRef"]["name"] == name(it));
+    let is_decided = |binding: &Value| {
+        binding["status"]["conditions"].as_array().into_iter().flatten().any(|it| it["type"] == "Accepted")
+    };
+    profiles.iter().filter(|it| name(it) == "probe").all(|it| it["status"]["matchedTargets"] == selected)
+        && cluster.list("releasebindings").iter().filter(has_target).all(is_decided)
+}
+
+/// Whether each Target has only one bootstrap chart. The earlier one is deleted after the Target has become ready.
+fn replaced_charts_are_gone(cluster: &TestCluster) -> bool {
+    cluster.tags().iter().filter(|tag| tag.contains("/bootstrap-")).count() <= cluster.list("targets").len()
 }
 
 /// Changes a value of a Release.
