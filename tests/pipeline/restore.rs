@@ -198,7 +198,10 @@ async fn restored(old: Simulation, kinds: &[&str], with_finalizers: bool, pause:
 
 /// Restores one kind after another into an empty API server, with the same registry.
 pub async fn restore(backup: Vec<Vec<Value>>, old: Simulation, pause: Duration) -> Simulation {
-    let (server, _) = test_servers();
+    let server = Server::builder().clock(Arc::new(TokioClock::starting_at(old.server.now()))).seed(1).build();
+    for crd in solar_api::crds() {
+        server.apply_crd(crd).unwrap();
+    }
     old.server.fence("controller");
     old.store.fence("controller");
     let running = start(&server, &old.store, options_keeping_charts(), "restored");

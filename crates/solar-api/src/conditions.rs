@@ -199,7 +199,7 @@ pub mod removing {
     pub const AWAITING_CONFIRMATION: &str = "AwaitingConfirmation";
     /// More Targets would uninstall the workload than `maxUninstalls` allows.
     pub const TOO_MANY_UNINSTALLS: &str = "TooManyUninstalls";
-    /// The workload comes from a chart that this Target object did not push, and has no ReleaseBinding or has to give way.
+    /// The workload has no ReleaseBinding or has to give way, and a restore may be the cause.
     pub const UNBINDING_NOT_SEEN: &str = "UnbindingNotSeen";
     /// A ReleaseBinding that cannot be followed may be meant for the workload.
     pub const MAYBE_BOUND: &str = "MaybeBound";

@@ -284,10 +284,13 @@ pub struct RemovalRecord {
     pub identity: String,
     /// The last bootstrap version before the removal. The record does not cover a workload that a later version contains.
     pub after_version: i64,
-    /// When it was uninstalled without a confirmation. It counts against `maxUninstalls` for an hour from then.
+    /// When it was removed. Unless it was confirmed or kept, it counts against `maxUninstalls` for an hour from then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(schema_with = "schema::optional_time")]
     pub time: Option<Time>,
+    /// Whether a person confirmed the removal.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub confirmed: bool,
     /// Whether the workload stayed as a plain Helm release.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
@@ -360,7 +363,7 @@ pub struct BootstrapRelease {
     /// The versions that were withdrawn from this workload. A Release that continues it does not choose them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub withdrawn_versions: Vec<crate::WithdrawnVersion>,
-    /// Whether the entry comes from a chart that this Target object did not push, and only leaves after a confirmation.
+    /// Whether the entry only leaves after a confirmation, because a restore may have unbound or displaced it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inherited: bool,
     /// The keys in `namespaceLabels` that only other Releases set.

@@ -242,7 +242,7 @@ fn bootstrap_input() -> Value {
     release["inherited"] = json!(true);
     let removed = json!([{
         "name": "db", "release": "default/db", "identity": "db/release-db", "afterVersion": 2,
-        "time": "2026-01-02T03:04:05Z", "keep": true,
+        "time": "2026-01-02T03:04:05Z", "confirmed": true, "keep": true,
     }]);
     json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any(), "removed": removed, "held": ["shop"] } })
 }

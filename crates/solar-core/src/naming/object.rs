@@ -100,6 +100,9 @@ impl fmt::Debug for ObjectName {
 /// A list that many cached objects share. It takes one word in each of them, where `Arc<[T]>` would take two.
 pub type SharedList<T> = Arc<Vec<T>>;
 
+/// Velero puts this label on each object that it restores.
+const RESTORE_LABEL: &str = "velero.io/restore-name";
+
 /// The metadata of a cached object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Meta {
@@ -113,6 +116,8 @@ pub struct Meta {
     pub generation: i64,
     /// Whether deletion was requested.
     pub terminating: bool,
+    /// Whether Velero has restored the object from a backup.
+    pub is_restored: bool,
     /// The finalizers, in the order of the object.
     pub finalizers: SharedList<Box<str>>,
 }
@@ -143,6 +148,7 @@ impl Meta {
             resource_version: object.resource_version.as_deref().unwrap_or_default().into(),
             generation: object.generation.unwrap_or_default(),
             terminating: object.deletion_timestamp.is_some(),
+            is_restored: object.labels.as_ref().is_some_and(|labels| labels.contains_key(RESTORE_LABEL)),
             finalizers: Arc::new(object.finalizers.iter().flatten().map(|f| f.as_str().into()).collect()),
         }
     }

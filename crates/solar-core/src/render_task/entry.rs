@@ -159,8 +159,9 @@ pub struct RemovedRelease {
     names: Arc<str>,
     /// The last bootstrap version before the removal.
     pub after_version: i64,
-    /// When it was uninstalled without a confirmation, in seconds since 1970.
-    time: Option<i64>,
+    /// When it was removed, in seconds since 1970.
+    pub time: Option<i64>,
+    confirmed: bool,
     /// Whether the workload stayed as a plain Helm release.
     pub keep: bool,
 }
@@ -185,14 +186,19 @@ impl RemovedRelease {
         self.part(2)
     }
 
+    /// Returns when it was uninstalled, unless a person confirmed that.
+    fn unconfirmed_at(&self) -> Option<i64> {
+        self.time.filter(|_| !self.confirmed && !self.keep)
+    }
+
     /// Returns whether it counts against `maxUninstalls` at this time.
     pub fn counts_at(&self, second: i64) -> bool {
-        self.time.is_some_and(|time| second.saturating_sub(time) < COUNTS_FOR)
+        self.unconfirmed_at().is_some_and(|time| second.saturating_sub(time) < COUNTS_FOR)
     }
 
     /// Returns whether it was uninstalled without a confirmation.
     pub fn is_unconfirmed(&self) -> bool {
-        self.time.is_some()
+        self.unconfirmed_at().is_some()
     }
 
     pub(super) fn share(&mut self, with: &mut Interner) {
@@ -202,11 +208,12 @@ impl RemovedRelease {
 
 impl From<&api::RemovalRecord> for RemovedRelease {
     fn from(record: &api::RemovalRecord) -> Self {
-        let api::RemovalRecord { name, release, identity, after_version, time, keep } = record;
+        let api::RemovalRecord { name, release, identity, after_version, time, confirmed, keep } = record;
         Self {
             names: format!("{name} {} {identity}", release.as_deref().unwrap_or_default()).into(),
             after_version: *after_version,
             time: time.as_ref().map(|time| time.0.as_second()),
+            confirmed: *confirmed,
             keep: *keep,
         }
     }
@@ -220,6 +227,7 @@ impl From<&RemovedRelease> for api::RemovalRecord {
             identity: record.identity().to_owned(),
             after_version: record.after_version,
             time: record.time.and_then(|second| Timestamp::from_second(second).ok()).map(Time),
+            confirmed: record.confirmed,
             keep: record.keep,
         }
     }
@@ -227,6 +235,6 @@ impl From<&RemovedRelease> for api::RemovalRecord {
 
 /// Returns the Releases whose `records` may still count against `maxUninstalls`: they did when the last one was written.
 pub(super) fn recently_uninstalled(records: &[RemovedRelease]) -> impl Iterator<Item = ObjectName> {
-    let last = records.iter().filter_map(|record| record.time).max().unwrap_or_default();
+    let last = records.iter().filter_map(RemovedRelease::unconfirmed_at).max().unwrap_or_default();
     records.iter().filter(move |record| record.counts_at(last)).filter_map(RemovedRelease::release)
 }

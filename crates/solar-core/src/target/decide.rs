@@ -88,9 +88,14 @@ impl Examined {
         let releases = releases::collect(view, owned, &record);
         let workloads = workloads::plan(view, &record, &releases);
         let release_charts = release_charts::plan(view, owned, usable, &releases, &workloads);
-        let stages =
-            Stages { record: &record, releases: &releases, workloads: &workloads, charts: &release_charts };
-        let next = next_chart::plan(view, owned, usable, stages);
+        let stages = Stages {
+            owned,
+            record: &record,
+            releases: &releases,
+            workloads: &workloads,
+            charts: &release_charts,
+        };
+        let next = next_chart::plan(view, usable, stages);
         let rendered = conditions::releases_rendered(view, &registry, &releases, &release_charts, &next);
         Self { registry, record, releases, release_charts, next, rendered }
     }

@@ -31,7 +31,7 @@ enum Progress {
     Confirmed,
     /// A chart has begun it.
     Begun,
-    /// This Target object has not seen the Release being unbound or displaced.
+    /// A restore may have caused it.
     Inherited,
     /// The limit has stopped it, so only a person can release it.
     Stopped,
@@ -78,7 +78,7 @@ pub(super) struct Departure<'a> {
     pub(super) release: ObjectName,
     /// Why it stays; `None` if its removal goes ahead.
     pub(super) hold: Option<(Cause, String)>,
-    /// Whether it was already unbound, or had to give way, when this Target object found it.
+    /// Whether it was already unbound when this Target object found it, or gives way to a Release that may come from a backup.
     pub(super) is_inherited: bool,
     /// Whether it stays as a plain Helm release.
     pub(super) is_kept: bool,
@@ -327,7 +327,7 @@ impl<'a> Departure<'a> {
             loser.and_then(|it| if let Standing::GivesWay(to) = &it.standing { Some(to) } else { None });
         let release = loser.map_or_else(|| entry.release(), |it| it.release.clone());
         // A backup may bind a rival that was unbound since, just as it may lack a binding.
-        let is_inherited = inheritance::is_inherited(stages, entry);
+        let is_inherited = inheritance::is_inherited(view, stages, entry, winner);
         let progress = if view.target.confirmed().any(|it| *it.identity == *entry.identity) {
             Progress::Confirmed
         } else if entry.is_unbound {
@@ -383,13 +383,19 @@ impl<'a> Departure<'a> {
                 ),
             ),
             Cause::UnbindingNotSeen => {
-                let change = match self.winner {
-                    Some(_) => format!("Release {release} has to give way"),
-                    None => format!("No ReleaseBinding names Release {release}"),
+                let (change, doubt) = match self.winner {
+                    Some(_) => (
+                        format!("Release {release} has to give way"),
+                        "the other Release may come from a backup",
+                    ),
+                    None => (
+                        format!("No ReleaseBinding names Release {release}"),
+                        "its binding may only be missing after a restore or a rebuild",
+                    ),
                 };
                 let message = format!(
-                    "{change}, but the workload {name} stays, because it comes from a chart that this Target object did \
-                     not push. To keep it, {remedy}. To remove it, run `{confirm}`"
+                    "{change}, but the workload {name} stays, because {doubt}. To keep it, {remedy}. To remove it, run \
+                     `{confirm}`"
                 );
                 (cause, message)
             }
@@ -426,20 +432,38 @@ pub(super) fn leaving(release: &ObjectName) -> String {
 }
 
 /// Holds each new workload that must not run beside a workload that stays for now.
-pub(super) fn exclude_rivals(view: &View<'_>, bound: &mut [Bound<'_>], departures: &Departures<'_>) {
-    let unaccepted =
-        bound.iter().filter(|it| it.accepted.is_none() && it.last.is_some()).map(|it| (it.release, None));
-    let staying = departures.all.iter().filter_map(|it| Some((&it.release, Some(it.hold.as_ref()?.0))));
-    let staying: Vec<_> =
-        staying.chain(unaccepted).map(|(name, cause)| (name, view.cache.releases.get(name), cause)).collect();
-    for it in bound.iter_mut().filter(|it| it.last.is_none() && !it.is_held()) {
+pub(super) fn exclude_rivals(
+    view: &View<'_>,
+    stages: Stages<'_>,
+    bound: &mut [Bound<'_>],
+    departures: &Departures<'_>,
+) {
+    let unaccepted = bound.iter().filter(|it| it.accepted.is_none() && it.last.is_some());
+    let unaccepted = unaccepted.map(|it| (it.release, None, false));
+    let staying = departures.all.iter();
+    let staying = staying.filter_map(|it| Some((&it.release, Some(it.hold.as_ref()?.0), it.is_inherited)));
+    let staying: Vec<_> = staying.chain(unaccepted).collect();
+    if staying.is_empty() {
+        return;
+    }
+    let is_new = |it: &Bound<'_>| it.last.is_none_or(|last| last.release() != *it.release);
+    for it in bound.iter_mut().filter(|it| !it.is_held() && is_new(it)) {
         let Some(new) = it.accepted else { continue };
-        let rival = staying.iter().find(|(_, release, cause)| match release {
-            Some(release) => rivals::exclude_each_other(view, &new.release, release),
-            // Its labels are gone with it. A binding that was there before may have been filtered because of them.
-            None => *cause == Some(Cause::Delay) && is_old(view, new.binding.created),
+        let rival = staying.iter().find(|&&(name, cause, is_inherited)| {
+            match (view.cache.releases.get(name), it.last) {
+                (Some(release), None) => rivals::exclude_each_other(view, &new.release, release),
+                // It would take over a workload that has run beside the other one.
+                (Some(_), Some(_)) => is_inherited && rivals::displaces(view, it.release, name),
+                // Its labels are gone with it. A binding that was there before may have been filtered because of them.
+                (None, None) => {
+                    cause == Some(Cause::UnbindingNotSeen)
+                        && inheritance::may_displace(view, stages, it.release, name)
+                        || cause == Some(Cause::Delay) && is_old(view, new.binding.created)
+                }
+                (None, Some(_)) => false,
+            }
         });
-        if let Some((rival, _, cause)) = rival {
+        if let Some((rival, cause, _)) = rival {
             let waits = format!("Release {} waits until the workload of Release {rival} is gone", it.release);
             let message = if cause.is_some_and(|cause| cause.reason().awaits_confirmation()) {
                 let confirm = format!("solar-controller confirm-removal {rival} --target {}", view.name());

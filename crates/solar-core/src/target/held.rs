@@ -54,7 +54,7 @@ pub(super) enum Cause {
     StillBound,
     /// It is unbound, because another Target replaces this one.
     Replaced,
-    /// It was already unbound, or had to give way, when this Target object found its workload.
+    /// It was already unbound when this Target object found its workload, or gives way to a Release that may come from a backup.
     UnbindingNotSeen,
     /// It is unbound, and the removal delay is not over.
     Delay,
@@ -79,7 +79,7 @@ pub enum HoldReason {
     CheckFailed,
     /// More Targets would uninstall it than `maxUninstalls` allows.
     TooManyUninstalls,
-    /// This Target object has not seen it being unbound or displaced.
+    /// A restore may have unbound or displaced it.
     UnbindingNotSeen,
     /// A binding that cannot be followed may be meant for it.
     MaybeBound,

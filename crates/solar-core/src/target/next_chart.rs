@@ -9,7 +9,6 @@ use super::departure::{self, Departure};
 use super::held::{Cause, Held};
 use super::identities::{self, Hold};
 use super::outcome::{self, Bound, Outcome, Stages};
-use super::owned::Owned;
 use super::plan::{Missing, Question};
 use super::removal::{self, Removals};
 use super::target_values::Checks;
@@ -65,22 +64,17 @@ pub(super) struct NextChart {
     pub(super) used_confirmations: Vec<Box<str>>,
 }
 
-pub(super) fn plan(
-    view: &View<'_>,
-    owned: &Owned,
-    registry: Option<&CachedRegistry>,
-    stages: Stages<'_>,
-) -> NextChart {
-    let record = stages.record;
+pub(super) fn plan(view: &View<'_>, registry: Option<&CachedRegistry>, stages: Stages<'_>) -> NextChart {
+    let Stages { owned, record, .. } = stages;
     let (mut checks, mut timers) = (Checks::default(), Timers::default());
     let (mut bound, unbound) = outcome::each(view, stages, &mut checks, &mut timers);
-    inheritance::forget_replaced(view, owned, stages, &mut bound);
+    inheritance::forget_replaced(view, stages, &mut bound);
     departure::delay_successors(view, stages, &mut bound, &mut timers);
     outcome::spread(view, stages.releases, &mut bound, &unbound);
     // A namespace that is restored may get its Registry back before its bindings.
     let mut departures = departure::plan(view, stages, (&bound, &unbound), registry.is_some(), &mut timers);
     if !departures.all.is_empty() || !stages.releases.unaccepted.is_empty() {
-        departure::exclude_rivals(view, &mut bound, &departures);
+        departure::exclude_rivals(view, stages, &mut bound, &departures);
         outcome::spread(view, stages.releases, &mut bound, &unbound);
         departure::await_winners(view, stages, &bound, &mut departures);
     }
@@ -111,7 +105,7 @@ pub(super) fn plan(
     let holds = holds(view, stages, &bound, &departures.all, &unbound, &mut timers);
     let is_only_early = !bound.is_empty() && bound.iter().all(|it| it.outcome == Outcome::NotReached);
     let has_news = !(entries.delivered.is_empty() && going.is_empty() && new_records.is_empty());
-    let wait = wait(view, owned, stages, (&bound, &staying), &entries, &mut timers)
+    let wait = wait(view, stages, (&bound, &staying), &entries, &mut timers)
         .or_else(|| without_news(record.is_own, &bound, &staying).filter(|_| !has_news));
     let (entries, carried) = entries.finish();
     let absent = bound.iter().filter(|it| it.is_held() && it.last.is_none()).filter_map(|it| it.name);
@@ -212,13 +206,12 @@ fn delayed(bound: &[Bound<'_>], staying: &[&Departure<'_>]) -> Vec<(Arc<str>, bo
 /// Returns what concerns the whole Target.
 fn wait(
     view: &View<'_>,
-    owned: &Owned,
     stages: Stages<'_>,
     (bound, staying): (&[Bound<'_>], &[&Departure<'_>]),
     entries: &Entries<'_>,
     timers: &mut Timers,
 ) -> Option<Wait> {
-    let record = stages.record;
+    let Stages { owned, record, .. } = stages;
     let has_chart = view.target.status.get().chart_url.is_some();
     // The version comes from a restored task, which was deleted because it arrived before the bindings.
     let was_restored = version::stored(view) > 0 && view.memory.given.is_none();

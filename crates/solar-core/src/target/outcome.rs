@@ -9,6 +9,7 @@ use super::chart::ChartProgress;
 use super::held::Cause;
 use super::identities::Hold;
 use super::installation::Record;
+use super::owned::Owned;
 use super::plan::Missing;
 use super::release_charts::{ReleaseChart, ReleaseCharts};
 use super::releases::{BoundRelease, Releases};
@@ -161,6 +162,7 @@ fn held_back(hold: &Hold) -> (Cause, String) {
 /// The results of the earlier stages of a decision.
 #[derive(Clone, Copy)]
 pub(super) struct Stages<'a> {
+    pub(super) owned: &'a Owned,
     pub(super) record: &'a Record,
     pub(super) releases: &'a Releases,
     pub(super) workloads: &'a Workloads,
@@ -170,7 +172,7 @@ pub(super) struct Stages<'a> {
 /// Returns the bound Releases, each with the outcome that it has by itself. Also returns the entries that none continues.
 pub(super) fn each<'a>(
     view: &View<'_>,
-    Stages { record, releases, workloads, charts }: Stages<'a>,
+    Stages { record, releases, workloads, charts, .. }: Stages<'a>,
     checks: &mut Checks,
     timers: &mut Timers,
 ) -> (Vec<Bound<'a>>, Vec<&'a InstalledRelease>) {

@@ -36,7 +36,8 @@ pub(super) fn of_entry(
         release: Some(entry.release().to_string()),
         identity: entry.identity.to_string(),
         after_version: record.version().max(confirmed.map_or(0, |it| it.version)),
-        time: (confirmed.is_none() && !keep).then_some(Time(second)),
+        time: Some(Time(second)),
+        confirmed: confirmed.is_some(),
         keep,
     }
 }
@@ -49,6 +50,7 @@ pub(super) fn of_refusals(view: &View<'_>, record: &Record, known: &BTreeSet<&st
         name: Identity::parse(&confirmed.identity).map(|it| it.name.to_owned()).unwrap_or_default(),
         identity: confirmed.identity.to_string(),
         after_version: record.version().max(confirmed.version),
+        confirmed: true,
         ..RemovalRecord::default()
     });
     records.collect()

@@ -36,6 +36,12 @@ pub(super) fn exclude_each_other(view: &View<'_>, one: &CachedRelease, other: &C
         && resolver::conflict((one, is_limited(view, one)), (other, is_limited(view, other))).is_some()
 }
 
+/// Returns whether the Release `other` has to give way to `one` because of a selector.
+pub(super) fn displaces(view: &View<'_>, one: &ObjectName, other: &ObjectName) -> bool {
+    let both = view.cache.releases.get(one).zip(view.cache.releases.get(other));
+    both.is_some_and(|(one, other)| exclude_each_other(view, one, other) && outranks(view, one, other))
+}
+
 /// Returns the field through which `bound`, which has limits, would displace or adopt a workload of another namespace, and a
 /// sentence about it.
 pub(super) fn trespass(

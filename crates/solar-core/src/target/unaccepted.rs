@@ -196,12 +196,8 @@ pub(super) fn collect(
     for (release, (_, standing)) in
         found.iter_mut().filter(|(_, (_, it))| !matches!(it, Standing::GivesWay(_)))
     {
-        let Some(own) = view.cache.releases.get(release) else { continue };
-        let mut others = accepted.iter().filter_map(|it| view.cache.releases.get(it));
-        if let Some(winner) =
-            others.find(|it| rivals::exclude_each_other(view, it, own) && rivals::outranks(view, it, own))
-        {
-            *standing = Standing::GivesWay(winner.meta.name.clone());
+        if let Some(&winner) = accepted.iter().find(|it| rivals::displaces(view, it, release)) {
+            *standing = Standing::GivesWay(winner.clone());
         }
     }
     for binding in ungranted.iter().filter(|binding| is_installed(&binding.release)) {

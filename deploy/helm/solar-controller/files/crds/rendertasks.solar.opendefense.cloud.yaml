@@ -160,8 +160,8 @@ spec:
                               type: boolean
                             inherited:
                               description: >-
-                                Whether the entry comes from a chart that this Target object did not push, and
-                                only leaves after a confirmation.
+                                Whether the entry only leaves after a confirmation, because a restore may have
+                                unbound or displaced it.
                               type: boolean
                             insecure:
                               default: false
@@ -332,6 +332,9 @@ spec:
                                 workload that a later version contains.
                               format: int64
                               type: integer
+                            confirmed:
+                              description: Whether a person confirmed the removal.
+                              type: boolean
                             identity:
                               description: Its identity, as in its last entry.
                               maxLength: 1024
@@ -350,7 +353,7 @@ spec:
                               type: string
                             time:
                               description: >-
-                                When it was uninstalled without a confirmation. It counts against
+                                When it was removed. Unless it was confirmed or kept, it counts against
                                 `maxUninstalls` for an hour from then.
                               format: date-time
                               nullable: true
