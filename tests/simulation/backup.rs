@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use crate::fleet::{OWN_KINDS, USER_KINDS};
 
-/// The label of restored RenderBindings.
+/// The label that Velero gives to what it restores. Here only RenderBindings and late objects have it.
 pub const RESTORED: &str = "velero.io/restore-name";
 
 /// The objects that are not restored yet, in reverse order.
@@ -51,6 +51,15 @@ impl Backup {
                 server.install(object).unwrap();
             }
         }
+    }
+
+    /// Takes out the objects that `is_late` selects, and labels them as Velero does.
+    pub fn split_off(&mut self, is_late: impl Fn(&Value) -> bool) -> Self {
+        let mut late: Vec<_> = self.0.extract_if(.., |object| is_late(object)).collect();
+        for object in &mut late {
+            object["metadata"]["labels"][RESTORED] = json!("simulation");
+        }
+        Self(late)
     }
 
     /// Returns the number of objects that are not restored yet.

@@ -3,8 +3,9 @@
 use std::sync::atomic::Ordering;
 
 use kube_embedded::FaultPlan;
+use serde_json::Value;
 
-use super::app::{ALL, App, Binding, CART, Mistake, SITES, Source, VERSIONS};
+use super::app::{ALL, App, Binding, CART, Mistake, PROXY, SITES, Source, VERSIONS};
 use super::judge::gives_way;
 use super::site::Link;
 use super::versions::Versions;
@@ -16,6 +17,8 @@ use crate::story::api_rates;
 
 /// The seconds for which restored objects wait for the rest of the backup.
 const AFTER_RESTORE: u64 = 330;
+/// The seconds after which a slow restore ends.
+const LATE: u64 = 180;
 /// The seconds until a failed lookup is repeated.
 const NEXT_LOOKUP: u64 = 300;
 
@@ -98,10 +101,20 @@ impl World {
         self.lose_management_cluster();
         self.note("the backup is restored");
         self.versions.iter_mut().for_each(Versions::restored);
-        backup.restore(&self.sim.server, usize::MAX);
         let pause = self.rng.choice([0, 30, 400]).unwrap();
+        // What binds the proxy may only come back when the Targets are ready. It displaces the cache.
+        let is_slow = pause > LATE && self.versions.is_none() && self.limits.is_none();
+        let binds_proxy =
+            |it: &Value| it["spec"]["releaseRef"]["name"].as_str().is_some_and(|it| it.starts_with(PROXY));
+        let mut late = backup.split_off(|it| is_slow && binds_proxy(it) && it["kind"] != "ReleaseRevision");
+        backup.restore(&self.sim.server, usize::MAX);
         self.git.pause(pause);
         self.expect_delay(pause + AFTER_RESTORE);
+        if late.len() > 0 {
+            self.pass(LATE).await;
+            self.note("the rest of the backup is restored");
+            late.restore(&self.sim.server, usize::MAX);
+        }
     }
 
     /// The management cluster is lost, and built again from git.
