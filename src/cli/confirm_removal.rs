@@ -167,7 +167,7 @@ fn waiting(target: &CachedTarget, release: &ObjectName, is_named: bool) -> Vec<S
 async fn confirm(client: &Client, target: &CachedTarget, identities: &[String]) -> Result<(), String> {
     let (meta, version) = (&target.meta, target.status.get().bootstrap_version.max(0));
     let annotations = identities.iter().map(|identity| {
-        Confirmation { target_uid: meta.uid.clone(), version, identity: identity.as_str().into() }
+        Confirmation { target: Confirmation::mark(meta), version, identity: identity.as_str().into() }
             .annotation()
     });
     let annotations: std::collections::BTreeMap<_, _> = annotations.collect();

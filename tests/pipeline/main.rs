@@ -3,6 +3,7 @@
 mod agent;
 mod artifact_protocol;
 mod artifacts;
+mod backups;
 mod bad_input;
 #[path = "../support/components.rs"]
 mod components;

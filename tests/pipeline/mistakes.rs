@@ -8,15 +8,14 @@ use serde_json::{Value, json};
 use solar_controller::cli::dev::cluster::{SimulatedCluster, StoredCharts};
 use solar_controller::cli::{Cli, Command, confirm_removal};
 
-use crate::restore::{KINDS, backed_up, backup, restore};
 use crate::rollouts::fleet::{MOMENT, broken, counts, edit, fleet, join, reason, replicas, stages};
 use crate::scene::{HERE, kill_and_start, object, pass};
 use crate::support::{Simulation, on_paused_time, options};
 
-const TARGETS: [&str; 4] = ["c-1", "r-1", "r-2", "r-3"];
+pub const TARGETS: [&str; 4] = ["c-1", "r-1", "r-2", "r-3"];
 
 /// Creates a Release whose unique name is its name, and binds it to `targets`.
-fn add(sim: &Simulation, name: &str, more: Value, targets: &[&str]) {
+pub fn add(sim: &Simulation, name: &str, more: Value, targets: &[&str]) {
     let mut spec =
         json!({ "componentVersionRef": { "name": "web-1" }, "uniqueName": name, "targetNamespace": name });
     json_patch::merge(&mut spec, &more);
@@ -26,35 +25,35 @@ fn add(sim: &Simulation, name: &str, more: Value, targets: &[&str]) {
     }
 }
 
-fn bind(sim: &Simulation, target: &str, release: &str) {
+pub fn bind(sim: &Simulation, target: &str, release: &str) {
     let spec = json!({ "targetRef": { "name": target }, "releaseRef": { "name": release } });
     sim.server.install(object("ReleaseBinding", "fleet", &format!("{target}-{release}"), spec)).unwrap();
 }
 
-async fn unbind(sim: &Simulation, release: &str, targets: &[&str]) {
+pub async fn unbind(sim: &Simulation, release: &str, targets: &[&str]) {
     for target in targets {
         sim.delete(&format!("{HERE}/releasebindings/{target}-{release}")).await;
     }
 }
 
 /// Returns the values of a workload in the newest chart of a Target.
-fn workload(sim: &Simulation, target: &str, name: &str) -> Option<Value> {
+pub fn workload(sim: &Simulation, target: &str, name: &str) -> Option<Value> {
     let target = sim.server.get_object("Target", "fleet", target)?;
     let mut cluster = SimulatedCluster::default();
     cluster.install(target["status"]["chartURL"].as_str()?, &StoredCharts(vec![&sim.store]));
     cluster.model().workloads().find(|it| it.unique_name == name).map(|it| Value::clone(&it.values))
 }
 
-fn having(sim: &Simulation, name: &str) -> Vec<&'static str> {
+pub fn having(sim: &Simulation, name: &str) -> Vec<&'static str> {
     TARGETS.into_iter().filter(|target| workload(sim, target, name).is_some()).collect()
 }
 
-fn said(sim: &Simulation, kind: &str, name: &str, type_: &str) -> String {
+pub fn said(sim: &Simulation, kind: &str, name: &str, type_: &str) -> String {
     let (status, reason, message) = sim.condition(kind, "fleet", name, type_).unwrap_or_default();
     format!("{status}/{reason}: {message}")
 }
 
-async fn confirm(sim: &Simulation, arguments: &[&str]) -> Result<Vec<String>, String> {
+pub async fn confirm(sim: &Simulation, arguments: &[&str]) -> Result<Vec<String>, String> {
     let line = [&["solar-controller", "confirm-removal"], arguments].concat();
     let Command::ConfirmRemoval(args) = Cli::parse_from(line).command else { unreachable!() };
     args.check()?;
@@ -74,13 +73,13 @@ async fn with_database(more: Value) -> Simulation {
     sim
 }
 
-fn restart(sim: &mut Simulation, old: &str, new: &str) {
+pub fn restart(sim: &mut Simulation, old: &str, new: &str) {
     let mut options = options();
     options.target.removal_delay = DELAY;
     kill_and_start(sim, old, new, options);
 }
 
-const DELAY: Duration = Duration::from_mins(2);
+pub const DELAY: Duration = Duration::from_mins(2);
 
 #[test]
 fn each_mistake_holds_its_release_without_writes_and_lets_the_other_one_through() {
@@ -233,269 +232,6 @@ fn removals_count_for_an_hour_and_a_new_binding_ends_the_wait() {
         unbind(&sim, "db", &["r-2"]).await;
         pass(2 * DELAY).await;
         assert_eq!(having(&sim, "db"), ["c-1", "r-3"]);
-    });
-}
-
-/// A fleet on which `db` has given way to `rival`.
-async fn with_rival() -> Simulation {
-    let sim = fleet(&TARGETS).await;
-    add(&sim, "db", json!({}), &TARGETS);
-    sim.patch("releases", "fleet", "db", json!({ "metadata": { "labels": { "role": "db" } } })).await;
-    let rival = json!({ "priority": 9, "antiAffinity": { "matchLabels": { "role": "db" } } });
-    add(&sim, "rival", rival, &TARGETS);
-    pass(MOMENT).await;
-    assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec![], TARGETS.to_vec()));
-    sim
-}
-
-#[test]
-fn a_rival_from_a_backup_only_displaces_a_workload_after_a_confirmation() {
-    const IN_GIT: [&str; 6] =
-        ["Component", "ComponentVersion", "Registry", "Release", "ReleaseBinding", "Target"];
-    let version = |name| json!({ "spec": { "componentVersionRef": { "name": name } } });
-    for (kinds, is_late) in
-        [(&KINDS[..], true), (&KINDS[..], false), (&IN_GIT[..], false), (&IN_GIT[..], true)]
-    {
-        on_paused_time(move || async move {
-            let old = with_rival().await;
-            if is_late {
-                old.patch("releases", "fleet", "rival", version("web-9")).await;
-            }
-            let saved = backup(&old, kinds, false);
-            unbind(&old, "rival", &TARGETS).await;
-            pass(MOMENT).await;
-            assert_eq!(having(&old, "db"), TARGETS);
-
-            let sim = restore(saved, old, Duration::ZERO).await;
-            pass(Duration::from_mins(10)).await;
-            // The hold outlasts the first chart of the new Target objects, even if the rival only gets its version later.
-            edit(&sim, replicas(2)).await;
-            sim.patch("releases", "fleet", "rival", version("web-1")).await;
-            pass(Duration::from_mins(10)).await;
-            let found = (having(&sim, "db"), having(&sim, "rival"));
-            assert_eq!(found, (TARGETS.to_vec(), vec![]), "{kinds:?} {is_late}");
-            assert_eq!(workload(&sim, "r-1", "web").unwrap()["replicaCount"], 2);
-            let removing = said(&sim, "Target", "r-1", "Removing");
-            assert!(
-                removing.starts_with("True/UnbindingNotSeen")
-                    && removing.contains("unbind Release fleet/rival"),
-                "{removing}"
-            );
-            let ready = said(&sim, "Release", "rival", "Ready");
-            assert!(
-                ready.starts_with("False/Waiting") && ready.contains("confirm-removal fleet/db"),
-                "{ready}"
-            );
-
-            confirm(&sim, &["fleet/db", "--target", "fleet/r-1"]).await.unwrap();
-            assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec!["c-1", "r-2", "r-3"], vec!["r-1"]));
-
-            unbind(&sim, "rival", &["c-1", "r-2", "r-3"]).await;
-            pass(MOMENT).await;
-            assert!(said(&sim, "Release", "db", "Ready").starts_with("True/"));
-            if kinds == IN_GIT && !is_late {
-                // A day later, a new binding no longer counts as part of the restore.
-                pass(Duration::from_hours(24)).await;
-                bind(&sim, "r-2", "rival");
-                pass(2 * DELAY).await;
-                let found = (having(&sim, "db"), having(&sim, "rival"));
-                assert_eq!(found, (vec!["c-1", "r-3"], vec!["r-1", "r-2"]));
-            }
-        });
-    }
-}
-
-/// Checks that `db` runs on all Targets, and that `rival` waits for a confirmation.
-fn assert_rival_waits(sim: &Simulation, context: &str) {
-    assert_eq!((having(sim, "db"), having(sim, "rival")), (TARGETS.to_vec(), vec![]), "{context}");
-    let removing = said(sim, "Target", "r-1", "Removing");
-    assert!(
-        removing.starts_with("True/UnbindingNotSeen") && removing.contains("may come from a backup"),
-        "{context}: {removing}"
-    );
-}
-
-#[test]
-fn a_rival_that_is_restored_after_its_target_is_ready_waits_for_a_confirmation() {
-    for is_last in [(|it| it["kind"] == "ReleaseBinding") as fn(&Value) -> bool, |it| {
-        it["kind"] == "ReleaseBinding" || it["kind"] == "Release"
-    }] {
-        on_paused_time(move || async move {
-            let old = with_rival().await;
-            let mut saved = backup(&old, &KINDS, false);
-            unbind(&old, "rival", &TARGETS).await;
-            pass(MOMENT).await;
-            let is_late =
-                |it: &mut Value| is_last(it) && it["metadata"]["name"].to_string().contains("rival");
-            let late: Vec<_> = saved.iter_mut().flat_map(|kind| kind.extract_if(.., is_late)).collect();
-
-            let sim = restore(saved, old, Duration::ZERO).await;
-            pass(Duration::from_mins(10)).await;
-            edit(&sim, replicas(2)).await;
-            assert_eq!(workload(&sim, "r-1", "web").unwrap()["replicaCount"], 2);
-            for object in late {
-                sim.server.install(object).unwrap();
-            }
-            pass(Duration::from_mins(10)).await;
-            assert_rival_waits(&sim, "late");
-
-            confirm(&sim, &["fleet/db"]).await.unwrap();
-            assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec![], TARGETS.to_vec()));
-        });
-    }
-}
-
-#[test]
-fn a_rival_that_velero_restores_to_running_targets_waits_for_a_confirmation() {
-    for kind in ["ReleaseBinding", "Profile", "Release"] {
-        on_paused_time(move || async move {
-            let mut sim = with_rival().await;
-            let mut saved = match kind {
-                "ReleaseBinding" => backup(&sim, &[kind], false).pop().unwrap(),
-                "Profile" => {
-                    let spec = json!({ "releaseRef": { "name": "rival" }, "targetSelector": {} });
-                    vec![object(kind, "fleet", "rival", spec)]
-                }
-                _ => {
-                    let mut release =
-                        backed_up(&sim.server.get_object(kind, "fleet", "rival").unwrap(), false);
-                    release["spec"]["targetSelector"] = json!({});
-                    vec![release]
-                }
-            };
-            saved.retain(|it| it["metadata"]["name"].to_string().contains("rival"));
-            unbind(&sim, "rival", &TARGETS).await;
-            if kind == "Release" {
-                sim.delete(&format!("{HERE}/releases/rival")).await;
-            }
-            pass(MOMENT).await;
-            assert_eq!(having(&sim, "db"), TARGETS);
-
-            for mut object in saved {
-                object["metadata"]["labels"]["velero.io/restore-name"] = "last-night".into();
-                sim.server.install(object).unwrap();
-            }
-            pass(Duration::from_mins(10)).await;
-            assert_rival_waits(&sim, kind);
-            restart(&mut sim, "controller", "second");
-            edit(&sim, replicas(2)).await;
-            pass(Duration::from_mins(10)).await;
-            assert_rival_waits(&sim, kind);
-
-            confirm(&sim, &["fleet/db"]).await.unwrap();
-            assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec![], TARGETS.to_vec()), "{kind}");
-        });
-    }
-}
-
-#[test]
-fn a_rival_that_a_person_binds_again_displaces_a_workload_without_a_confirmation() {
-    on_paused_time(|| async {
-        let sim = with_rival().await;
-        unbind(&sim, "rival", &TARGETS).await;
-        pass(MOMENT).await;
-        assert_eq!(having(&sim, "db"), TARGETS);
-        bind(&sim, "r-1", "rival");
-        pass(2 * DELAY).await;
-        assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec!["c-1", "r-2", "r-3"], vec!["r-1"]));
-    });
-}
-
-#[test]
-fn a_confirmed_removal_is_only_taken_for_a_restore_if_the_target_is_younger() {
-    for is_restored in [false, true] {
-        on_paused_time(move || async move {
-            let mut sim = with_rival().await;
-            sim.patch("releases", "fleet", "rival", json!({ "spec": { "maxUninstalls": 1 } })).await;
-            pass(MOMENT).await;
-            unbind(&sim, "rival", &TARGETS).await;
-            pass(MOMENT).await;
-            confirm(&sim, &["fleet/rival"]).await.unwrap();
-            pass(MOMENT).await;
-            assert_eq!((having(&sim, "db"), having(&sim, "rival")), (TARGETS.to_vec(), vec![]));
-            if is_restored {
-                sim = restore(backup(&sim, &KINDS, false), sim, Duration::ZERO).await;
-                pass(Duration::from_mins(10)).await;
-            }
-            bind(&sim, "r-1", "rival");
-            pass(2 * DELAY).await;
-            assert_eq!(having(&sim, "db").contains(&"r-1"), is_restored);
-        });
-    }
-}
-
-#[test]
-fn a_rival_from_a_backup_is_not_installed_beside_a_workload_whose_release_is_missing() {
-    on_paused_time(|| async {
-        let old = with_rival().await;
-        let mut saved = backup(&old, &KINDS, false);
-        let is_of_db =
-            |it: &Value| it["metadata"]["name"] == "db" || it["spec"]["releaseRef"]["name"] == "db";
-        for objects in &mut saved {
-            objects.retain(|it| !is_of_db(it));
-        }
-        unbind(&old, "rival", &TARGETS).await;
-        pass(MOMENT).await;
-
-        let sim = restore(saved, old, Duration::ZERO).await;
-        pass(Duration::from_mins(10)).await;
-        edit(&sim, replicas(2)).await;
-        assert_eq!((having(&sim, "db"), having(&sim, "rival")), (TARGETS.to_vec(), vec![]));
-        let ready = said(&sim, "Release", "rival", "Ready");
-        assert!(ready.starts_with("False/Waiting") && ready.contains("confirm-removal fleet/db"), "{ready}");
-
-        confirm(&sim, &["fleet/db"]).await.unwrap();
-        assert_eq!((having(&sim, "db"), having(&sim, "rival")), (vec![], TARGETS.to_vec()));
-    });
-}
-
-#[test]
-fn a_rival_from_a_backup_does_not_take_over_a_workload_beside_the_one_that_it_displaces() {
-    on_paused_time(|| async {
-        let sim = with_rival().await;
-        let mut saved = backup(&sim, &["ReleaseBinding"], false).pop().unwrap();
-        saved.retain(|it| it["spec"]["releaseRef"]["name"] == "rival");
-        let next =
-            json!({ "uniqueName": "rival", "targetNamespace": "rival", "values": { "replicaCount": 7 } });
-        add(&sim, "successor", next, &TARGETS);
-        unbind(&sim, "rival", &TARGETS).await;
-        pass(2 * MOMENT).await;
-        assert_eq!(having(&sim, "db"), TARGETS);
-
-        for mut object in saved {
-            object["metadata"]["labels"]["velero.io/restore-name"] = "last-night".into();
-            sim.server.install(object).unwrap();
-        }
-        pass(Duration::from_mins(10)).await;
-        assert_eq!(having(&sim, "db"), TARGETS);
-        assert_eq!(workload(&sim, "r-1", "rival").unwrap()["replicaCount"], 7);
-
-        confirm(&sim, &["fleet/db"]).await.unwrap();
-        assert_eq!(having(&sim, "db"), [""; 0]);
-        assert_ne!(workload(&sim, "r-1", "rival").unwrap()["replicaCount"], 7);
-    });
-}
-
-#[test]
-fn the_dependents_of_a_rival_from_a_backup_wait_with_it() {
-    on_paused_time(|| async {
-        let old = with_rival().await;
-        add(&old, "client", json!({ "dependsOn": [{ "name": "rival" }] }), &TARGETS);
-        pass(MOMENT).await;
-        let saved = backup(&old, &KINDS, false);
-        unbind(&old, "client", &TARGETS).await;
-        unbind(&old, "rival", &TARGETS).await;
-        pass(2 * MOMENT).await;
-        assert_eq!((having(&old, "db"), having(&old, "client")), (TARGETS.to_vec(), vec![]));
-
-        let sim = restore(saved, old, Duration::ZERO).await;
-        pass(Duration::from_mins(10)).await;
-        edit(&sim, replicas(2)).await;
-        assert_rival_waits(&sim, "with a dependent");
-        assert_eq!(having(&sim, "client"), [""; 0]);
-
-        confirm(&sim, &["fleet/db"]).await.unwrap();
-        assert_eq!((having(&sim, "rival"), having(&sim, "client")), (TARGETS.to_vec(), TARGETS.to_vec()));
     });
 }
 

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
 
 use crate::scene::{HERE, RELEASE, install_platform, install_target, is_ready, object, pass, until_all_gone};
-use crate::support::{Simulation, on_paused_time, options, start, test_servers};
+use crate::support::{Simulation, api_server, on_paused_time, options, start, test_servers};
 
 /// In alphabetical order, as Velero restores them.
 pub const KINDS: [&str; 10] = [
@@ -198,10 +198,7 @@ async fn restored(old: Simulation, kinds: &[&str], with_finalizers: bool, pause:
 
 /// Restores one kind after another into an empty API server, with the same registry.
 pub async fn restore(backup: Vec<Vec<Value>>, old: Simulation, pause: Duration) -> Simulation {
-    let server = Server::builder().clock(Arc::new(TokioClock::starting_at(old.server.now()))).seed(1).build();
-    for crd in solar_api::crds() {
-        server.apply_crd(crd).unwrap();
-    }
+    let server = api_server(old.server.now());
     old.server.fence("controller");
     old.store.fence("controller");
     let running = start(&server, &old.store, options_keeping_charts(), "restored");

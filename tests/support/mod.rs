@@ -87,12 +87,17 @@ pub struct Simulation {
 
 /// An API server with the CRDs installed, and a registry with the password of the examples.
 pub fn test_servers() -> (Server, RegistryStore) {
-    let epoch = "2026-01-01T00:00:00Z".parse().unwrap();
-    let server = Server::builder().clock(Arc::new(TokioClock::starting_at(epoch))).seed(1).build();
+    let server = api_server("2026-01-01T00:00:00Z".parse().unwrap());
+    (server, RegistryStore::new(Behaviour::default(), Access::basic("solar", "solar-dev")))
+}
+
+/// An API server with the CRDs, whose clock starts at `now`.
+pub fn api_server(now: jiff::Timestamp) -> Server {
+    let server = Server::builder().clock(Arc::new(TokioClock::starting_at(now))).seed(1).build();
     for crd in solar_api::crds() {
         server.apply_crd(crd).unwrap();
     }
-    (server, RegistryStore::new(Behaviour::default(), Access::basic("solar", "solar-dev")))
+    server
 }
 
 /// Options for tests. The controller does not wait for a predecessor, does not check tags and Registries (so

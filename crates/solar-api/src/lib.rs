@@ -76,7 +76,7 @@ pub use rollout_status::{
     Withdrawal,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
-pub use target::{HeldRelease, Target, TargetSpec, TargetStatus};
+pub use target::{HeldRelease, NoticedRestore, Target, TargetSpec, TargetStatus};
 pub use target_report::{
     ChartState, Health, HealthState, ReportedChart, Restarts, StoppedRelease, TargetReport, TargetReportSpec,
     TargetReportStatus,

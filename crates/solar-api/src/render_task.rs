@@ -291,6 +291,9 @@ pub struct RemovalRecord {
     /// Whether a person confirmed the removal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub confirmed: bool,
+    /// Whether the removal had begun before the Target was restored or created again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub inherited: bool,
     /// Whether the workload stayed as a plain Helm release.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
@@ -363,7 +366,8 @@ pub struct BootstrapRelease {
     /// The versions that were withdrawn from this workload. A Release that continues it does not choose them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub withdrawn_versions: Vec<crate::WithdrawnVersion>,
-    /// Whether the entry only leaves after a confirmation, because a restore may have unbound or displaced it.
+    /// Whether the entry only leaves after a confirmation, because a restore may have unbound or displaced it. With `removal`:
+    /// whether that had begun before the Target was restored or created again.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub inherited: bool,
     /// The keys in `namespaceLabels` that only other Releases set.

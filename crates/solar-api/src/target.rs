@@ -119,6 +119,25 @@ pub struct TargetStatus {
     /// The Releases whose workloads stay as they are, while the others get their changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub held: Vec<HeldRelease>,
+    /// The restores that the Target has noticed. Until they are over, removals wait for a confirmation.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub restores: Vec<NoticedRestore>,
+}
+
+/// A restore in the namespace of a Target, or of one of its Releases.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
+pub struct NoticedRestore {
+    /// The namespace of the restored objects.
+    pub namespace: String,
+    /// Their label `velero.io/restore-name`, followed by `velero.io/backup-name` if they have that.
+    pub name: String,
+    /// When the Target noticed the restore, or when it was over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub time: Option<Time>,
+    /// Whether it is over. That takes a day, and longer while a removal waits.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub over: bool,
 }
 
 /// A Release that a Target holds.

@@ -242,7 +242,7 @@ fn bootstrap_input() -> Value {
     release["inherited"] = json!(true);
     let removed = json!([{
         "name": "db", "release": "default/db", "identity": "db/release-db", "afterVersion": 2,
-        "time": "2026-01-02T03:04:05Z", "confirmed": true, "keep": true,
+        "time": "2026-01-02T03:04:05Z", "confirmed": true, "inherited": true, "keep": true,
     }]);
     json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any(), "removed": removed, "held": ["shop"] } })
 }
@@ -474,6 +474,7 @@ fn rendering() -> Vec<Full> {
                 "chartURL": "oci://h/a/b:v0.0.3",
                 "certificates": { "first.crt": "PEM" },
                 "held": [{ "release": "default/db", "reason": "TooManyUninstalls", "message": "why", "identity": "db/release-db" }],
+                "restores": [{ "namespace": "default", "name": "last-night", "time": "2026-01-02T03:04:05Z", "over": true }],
                 "observedGeneration": 1,
                 "conditions": [
                     condition("RegistryResolved", "True", "Resolved"),

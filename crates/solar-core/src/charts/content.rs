@@ -124,7 +124,7 @@ fn by_host(by_address: Secrets) -> Secrets {
 
 /// Returns the content hash of the bootstrap chart with the name `chart`. `releases` are the rendered releases by unique name.
 ///
-/// The times and confirmations of the records are left out, so that a decision can be repeated. So is the list of held
+/// When and how a removal came about is left out, so that a decision can be repeated. So is the list of held
 /// Releases: a new Release that cannot be delivered must not give a whole fleet new charts.
 pub fn bootstrap_input(
     chart: &str,
@@ -138,8 +138,17 @@ pub fn bootstrap_input(
     for (name, release) in releases {
         lines.text("release", &format!("{} {}", quoted(name), PayloadHash::of(release).to_hex()));
     }
-    for api::RemovalRecord { name, release, identity, after_version, keep, time: _, confirmed: _ } in removed
-    {
+    for record in removed {
+        let api::RemovalRecord {
+            name,
+            release,
+            identity,
+            after_version,
+            keep,
+            time: _,
+            confirmed: _,
+            inherited: _,
+        } = record;
         lines.text("removed", &json!([name, release, identity, after_version, keep]).to_string());
     }
     lines.text("userdata", &userdata.to_hex());

@@ -100,8 +100,27 @@ impl fmt::Debug for ObjectName {
 /// A list that many cached objects share. It takes one word in each of them, where `Arc<[T]>` would take two.
 pub type SharedList<T> = Arc<Vec<T>>;
 
-/// Velero puts this label on each object that it restores.
+/// Velero puts these labels on each object that it restores.
 const RESTORE_LABEL: &str = "velero.io/restore-name";
+const BACKUP_LABEL: &str = "velero.io/backup-name";
+
+/// What shows that an object comes from a backup.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Restored {
+    /// The name of the restore. That of the backup follows, because a script may give all restores the same name.
+    pub by: Box<str>,
+    /// When the object was created, in seconds since 1970. A restore that overwrites it does not change that.
+    pub created: i64,
+}
+
+impl Restored {
+    fn of(object: &ObjectMeta) -> Option<Self> {
+        let labels = object.labels.as_ref()?;
+        let name = labels.get(RESTORE_LABEL)?;
+        let by = labels.get(BACKUP_LABEL).map_or_else(|| name.clone(), |backup| format!("{name}/{backup}"));
+        Some(Self { by: by.into(), created: creation_time(object) })
+    }
+}
 
 /// The metadata of a cached object.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,8 +135,8 @@ pub struct Meta {
     pub generation: i64,
     /// Whether deletion was requested.
     pub terminating: bool,
-    /// Whether Velero has restored the object from a backup.
-    pub is_restored: bool,
+    /// Present if the object has the label of a restore.
+    pub restored: Option<Box<Restored>>,
     /// The finalizers, in the order of the object.
     pub finalizers: SharedList<Box<str>>,
 }
@@ -148,7 +167,7 @@ impl Meta {
             resource_version: object.resource_version.as_deref().unwrap_or_default().into(),
             generation: object.generation.unwrap_or_default(),
             terminating: object.deletion_timestamp.is_some(),
-            is_restored: object.labels.as_ref().is_some_and(|labels| labels.contains_key(RESTORE_LABEL)),
+            restored: Restored::of(object).map(Box::new),
             finalizers: Arc::new(object.finalizers.iter().flatten().map(|f| f.as_str().into()).collect()),
         }
     }

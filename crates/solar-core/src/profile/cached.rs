@@ -7,7 +7,7 @@ use solar_api as api;
 
 use crate::actor::ActorKind;
 use crate::interner::Interner;
-use crate::object::{Meta, ObjectName, creation_time};
+use crate::object::{Meta, ObjectName};
 use crate::packed::Packed;
 use crate::table::{CachedObject, IndexKey};
 
@@ -21,8 +21,6 @@ pub const PROFILE_BINDINGS: ActorKind = ActorKind("ProfileBindings");
 pub struct CachedProfile {
     /// Metadata.
     pub meta: Meta,
-    /// When it was created, in seconds since 1970.
-    pub created: i64,
     /// Labels, which its ReleaseBindings may inherit.
     pub labels: BTreeMap<String, String>,
     /// The Release, in the Profile's namespace.
@@ -44,7 +42,6 @@ impl From<&api::Profile> for CachedProfile {
     fn from(profile: &api::Profile) -> Self {
         let meta = Meta::of(&profile.metadata);
         Self {
-            created: creation_time(&profile.metadata),
             labels: profile.metadata.labels.clone().unwrap_or_default(),
             release: meta.name.sibling(profile.spec.release_ref.name.as_str()),
             selector: profile.spec.target_selector.clone(),

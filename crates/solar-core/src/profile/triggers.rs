@@ -8,7 +8,7 @@ use crate::cache::Cache;
 use crate::profile::{self, CachedProfile, PROFILE, PROFILE_BINDINGS};
 use crate::protection::Protected;
 use crate::table::IndexKey;
-use crate::target::{HoldReason, TARGET};
+use crate::target::{HoldReason, TARGET, wake_for_restore};
 use crate::triggers::{Affected, Triggers, add, finalizer_changed, has_changed, protect};
 
 impl Triggers for CachedProfile {
@@ -19,6 +19,7 @@ impl Triggers for CachedProfile {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
+        wake_for_restore(cache, old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         protect(to, Protected::Release, old, new, |profile| Some(profile.release.clone()));
         let Some(profile) = new.or(old) else { return };
         if profile.is_generated() {

@@ -17,11 +17,12 @@ use crate::release_binding::RELEASE_BINDING;
 use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
 use crate::table::IndexKey;
-use crate::target::TARGET;
+use crate::target::{TARGET, wake_for_restore};
 use crate::triggers::{Affected, Triggers, add};
 
 impl Triggers for CachedGrant {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
+        wake_for_restore(cache, old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         if let (Some(old), Some(new)) = (old, new)
             && (&old.from, &old.to, &old.limits) == (&new.from, &new.to, &new.limits)
         {

@@ -14,7 +14,7 @@ use crate::release::{CachedRelease, RELEASE};
 use crate::release_binding::RELEASE_BINDING;
 use crate::rollout::{open_revision, wake_passed};
 use crate::table::IndexKey;
-use crate::target::{HoldReason, TARGET};
+use crate::target::{HoldReason, TARGET, wake_for_restore};
 use crate::triggers::{Affected, Triggers, add, existence_changed, finalizer_changed, has_changed, protect};
 
 impl Triggers for CachedRelease {
@@ -25,6 +25,7 @@ impl Triggers for CachedRelease {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
+        wake_for_restore(cache, old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         let Some(name) = old.or(new).map(|release| release.meta.name.clone()) else { return };
         let metas = (old.map(|r| &r.meta), new.map(|r| &r.meta));
         protect(to, Protected::ComponentVersion, old, new, |release| {

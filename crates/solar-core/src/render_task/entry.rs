@@ -162,6 +162,8 @@ pub struct RemovedRelease {
     /// When it was removed, in seconds since 1970.
     pub time: Option<i64>,
     confirmed: bool,
+    /// Whether the removal had begun before the Target was restored or created again.
+    pub inherited: bool,
     /// Whether the workload stayed as a plain Helm release.
     pub keep: bool,
 }
@@ -208,12 +210,14 @@ impl RemovedRelease {
 
 impl From<&api::RemovalRecord> for RemovedRelease {
     fn from(record: &api::RemovalRecord) -> Self {
-        let api::RemovalRecord { name, release, identity, after_version, time, confirmed, keep } = record;
+        let api::RemovalRecord { name, release, identity, after_version, time, confirmed, inherited, keep } =
+            record;
         Self {
             names: format!("{name} {} {identity}", release.as_deref().unwrap_or_default()).into(),
             after_version: *after_version,
             time: time.as_ref().map(|time| time.0.as_second()),
             confirmed: *confirmed,
+            inherited: *inherited,
             keep: *keep,
         }
     }
@@ -228,6 +232,7 @@ impl From<&RemovedRelease> for api::RemovalRecord {
             after_version: record.after_version,
             time: record.time.and_then(|second| Timestamp::from_second(second).ok()).map(Time),
             confirmed: record.confirmed,
+            inherited: record.inherited,
             keep: record.keep,
         }
     }

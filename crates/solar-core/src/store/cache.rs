@@ -15,7 +15,7 @@ use crate::release_binding::CachedReleaseBinding;
 use crate::render_binding::CachedRenderBinding;
 use crate::render_task::CachedRenderTask;
 use crate::table::{AnyTable, CachedObject, HasMeta, IndexKey, Table};
-use crate::target::{CachedTarget, Predecessors, ReadinessCounts};
+use crate::target::{CachedTarget, Predecessors, ReadinessCounts, RestoredObjects};
 use crate::target_report::{CachedReport, InstallationCounts};
 use crate::unreadable::UnreadableObjects;
 
@@ -41,6 +41,7 @@ macro_rules! tables {
             installations: InstallationCounts,
             readiness: ReadinessCounts,
             predecessors: Predecessors,
+            restored: RestoredObjects,
             interner: Interner,
         }
 
@@ -132,6 +133,7 @@ impl Cache {
 
     fn insert_shared<R: HasTable>(&mut self, cached: Arc<R>) -> Option<Arc<R>> {
         let old = R::table_mut(self).insert(cached.clone());
+        self.restored.changed(R::KIND, old.as_deref().map(HasMeta::meta), Some(cached.meta()));
         R::changed(self, old.as_deref(), Some(&cached));
         old
     }
@@ -140,6 +142,7 @@ impl Cache {
     pub fn remove<R: HasTable>(&mut self, name: &ObjectName) -> Option<Arc<R>> {
         let old = R::table_mut(self).remove(name)?;
         self.interner.changed();
+        self.restored.changed(R::KIND, Some(old.meta()), None);
         R::changed(self, Some(&old), None);
         Some(old)
     }
@@ -162,6 +165,11 @@ impl Cache {
     /// Returns what is known about the clusters of deleted Targets.
     pub fn predecessors(&self) -> &Predecessors {
         &self.predecessors
+    }
+
+    /// Returns the objects that have the label of a restore.
+    pub(crate) fn restored(&self) -> &RestoredObjects {
+        &self.restored
     }
 
     /// Returns the number of values that cached objects share. Unused values are removed with some delay.

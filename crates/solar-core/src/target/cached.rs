@@ -79,7 +79,7 @@ impl CachedTarget {
         self.confirmations
             .iter()
             .filter_map(|(_, it)| it.as_ref())
-            .filter(|it| it.target_uid == self.meta.uid)
+            .filter(|it| it.target == Confirmation::mark(&self.meta))
     }
 
     /// Returns the name in Chart.yaml of the bootstrap charts. It is that of the cluster's first Target.

@@ -7,12 +7,13 @@ use solar_api::names::REMOVAL_ANNOTATION_PREFIX;
 
 use crate::hash::hash8;
 use crate::identity::Identity;
+use crate::object::Meta;
 
 /// A person has confirmed that a workload may leave a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Confirmation {
-    /// The uid of the Target. A restored or copied annotation confirms nothing.
-    pub target_uid: Box<str>,
+    /// The [mark](Self::mark) of the Target. A restored or copied annotation confirms nothing.
+    pub target: Box<str>,
     /// The Target's bootstrap version at that time.
     pub version: i64,
     /// The identity of the workload.
@@ -20,24 +21,29 @@ pub struct Confirmation {
 }
 
 impl Confirmation {
+    /// Returns the uid of a Target. A restore that overwrites the Target keeps that, so the hash of its name follows.
+    pub fn mark(target: &Meta) -> Box<str> {
+        match &target.restored {
+            Some(restored) => format!("{}-{}", target.uid, hash8(&restored.by)).into(),
+            None => target.uid.clone(),
+        }
+    }
+
     /// Returns the key and the value of its annotation.
     pub fn annotation(&self) -> (String, String) {
-        let Self { target_uid, version, identity } = self;
-        (
-            format!("{REMOVAL_ANNOTATION_PREFIX}{}", hash8(identity)),
-            format!("{target_uid} {version} {identity}"),
-        )
+        let Self { target, version, identity } = self;
+        (format!("{REMOVAL_ANNOTATION_PREFIX}{}", hash8(identity)), format!("{target} {version} {identity}"))
     }
 
     /// Parses the value of an annotation.
     pub fn parse(value: &str) -> Option<Self> {
-        let [target_uid, version, identity] = value.split_whitespace().collect::<Vec<_>>()[..] else {
+        let [target, version, identity] = value.split_whitespace().collect::<Vec<_>>()[..] else {
             return None;
         };
         let version =
             version.parse().ok().filter(|it| (0..=crate::layout::MAX_BOOTSTRAP_VERSION).contains(it))?;
         let is_valid = Self::is_identity(identity);
-        is_valid.then(|| Self { target_uid: target_uid.into(), version, identity: identity.into() })
+        is_valid.then(|| Self { target: target.into(), version, identity: identity.into() })
     }
 
     /// Returns whether `text` is an identity that a record can contain.

@@ -16,6 +16,7 @@ use super::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::registry::{self, RenderRegistry};
 use super::release_charts::{self, ReleaseCharts};
 use super::releases::{self, Releases};
+use super::restores::Restores;
 use super::view::View;
 use super::{cause, condition_events, deletion, outdated, signing, status, workloads};
 use crate::cache::Cache;
@@ -85,12 +86,14 @@ impl Examined {
         let registry = registry::resolve(view);
         let usable = registry.usable.as_deref();
         let record = Record::of(view, &owned.tasks);
+        let restores = Restores::of(view, &record);
         let releases = releases::collect(view, owned, &record);
         let workloads = workloads::plan(view, &record, &releases);
         let release_charts = release_charts::plan(view, owned, usable, &releases, &workloads);
         let stages = Stages {
             owned,
             record: &record,
+            restores: &restores,
             releases: &releases,
             workloads: &workloads,
             charts: &release_charts,
@@ -122,6 +125,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     } else {
         status::of(view, owned, registry, parts, rendered, &bootstrap_chart)
     };
+    status.restores.clone_from(&next.restores);
     next.removals.set(view, &next.holds, &mut status);
     signing::set_certificates(owned, registry, &mut status);
     status.report_request_time =

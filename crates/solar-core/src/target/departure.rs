@@ -13,7 +13,7 @@ use super::plan::Missing;
 use super::releases::{BoundRelease, repository};
 use super::unaccepted::Standing;
 use super::view::{Timers, View};
-use super::{inheritance, removal, rivals};
+use super::{inheritance, removal};
 use crate::condition::{self, Status};
 use crate::object::ObjectName;
 use crate::profile::{self, CachedProfile};
@@ -78,7 +78,7 @@ pub(super) struct Departure<'a> {
     pub(super) release: ObjectName,
     /// Why it stays; `None` if its removal goes ahead.
     pub(super) hold: Option<(Cause, String)>,
-    /// Whether it was already unbound when this Target object found it, or gives way to a Release that may come from a backup.
+    /// Whether a restore may have unbound or displaced it.
     pub(super) is_inherited: bool,
     /// Whether it stays as a plain Helm release.
     pub(super) is_kept: bool,
@@ -227,7 +227,7 @@ fn has_waited(view: &View<'_>, successor: &BoundRelease, installed: &InstalledRe
 }
 
 /// Returns whether the removal delay has passed `since` that second. A time in the future means that the clock was set back.
-fn is_old(view: &View<'_>, since: i64) -> bool {
+pub(super) fn is_old(view: &View<'_>, since: i64) -> bool {
     view.now.as_second().abs_diff(since) >= view.options.removal_delay.as_secs()
 }
 
@@ -386,7 +386,7 @@ impl<'a> Departure<'a> {
                 let (change, doubt) = match self.winner {
                     Some(_) => (
                         format!("Release {release} has to give way"),
-                        "the other Release may come from a backup",
+                        "the conflict may come from a backup",
                     ),
                     None => (
                         format!("No ReleaseBinding names Release {release}"),
@@ -429,51 +429,6 @@ impl<'a> Departure<'a> {
 /// Returns the message for a Release whose removal goes ahead.
 pub(super) fn leaving(release: &ObjectName) -> String {
     format!("Release {release} is being removed")
-}
-
-/// Holds each new workload that must not run beside a workload that stays for now.
-pub(super) fn exclude_rivals(
-    view: &View<'_>,
-    stages: Stages<'_>,
-    bound: &mut [Bound<'_>],
-    departures: &Departures<'_>,
-) {
-    let unaccepted = bound.iter().filter(|it| it.accepted.is_none() && it.last.is_some());
-    let unaccepted = unaccepted.map(|it| (it.release, None, false));
-    let staying = departures.all.iter();
-    let staying = staying.filter_map(|it| Some((&it.release, Some(it.hold.as_ref()?.0), it.is_inherited)));
-    let staying: Vec<_> = staying.chain(unaccepted).collect();
-    if staying.is_empty() {
-        return;
-    }
-    let is_new = |it: &Bound<'_>| it.last.is_none_or(|last| last.release() != *it.release);
-    for it in bound.iter_mut().filter(|it| !it.is_held() && is_new(it)) {
-        let Some(new) = it.accepted else { continue };
-        let rival = staying.iter().find(|&&(name, cause, is_inherited)| {
-            match (view.cache.releases.get(name), it.last) {
-                (Some(release), None) => rivals::exclude_each_other(view, &new.release, release),
-                // It would take over a workload that has run beside the other one.
-                (Some(_), Some(_)) => is_inherited && rivals::displaces(view, it.release, name),
-                // Its labels are gone with it. A binding that was there before may have been filtered because of them.
-                (None, None) => {
-                    cause == Some(Cause::UnbindingNotSeen)
-                        && inheritance::may_displace(view, stages, it.release, name)
-                        || cause == Some(Cause::Delay) && is_old(view, new.binding.created)
-                }
-                (None, Some(_)) => false,
-            }
-        });
-        if let Some((rival, cause, _)) = rival {
-            let waits = format!("Release {} waits until the workload of Release {rival} is gone", it.release);
-            let message = if cause.is_some_and(|cause| cause.reason().awaits_confirmation()) {
-                let confirm = format!("solar-controller confirm-removal {rival} --target {}", view.name());
-                format!("{waits}. To remove that, run `{confirm}`")
-            } else {
-                waits
-            };
-            it.outcome = Outcome::Hold(Cause::Waits, message);
-        }
-    }
 }
 
 /// Holds each workload that gives way to a Release which has turned out to be held.

@@ -54,7 +54,7 @@ pub(super) enum Cause {
     StillBound,
     /// It is unbound, because another Target replaces this one.
     Replaced,
-    /// It was already unbound when this Target object found its workload, or gives way to a Release that may come from a backup.
+    /// It is unbound or gives way, and a restore may be the cause.
     UnbindingNotSeen,
     /// It is unbound, and the removal delay is not over.
     Delay,

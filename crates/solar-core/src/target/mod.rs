@@ -14,6 +14,8 @@
 //! | `dependencies`, `namespace_labels`, `target_values` | cycles, the labels of shared namespaces, and values from the Target |
 //! | `outcome`, `held` | whether a bound Release is delivered, awaited or held, and why |
 //! | `departure`, `limit`, `confirmation` | whether an unbound workload may leave: the delay, `maxUninstalls`, `confirm-removal` |
+//! | `restored`, `restores`, `inheritance` | restored objects, the restores that concern the Target, and the removals that one may have caused |
+//! | `rivals`, `exclusion` | Releases that cannot run together, and the new workloads that must wait |
 //! | `removal`, `records` | the steps of a removal, and its record for the cluster |
 //! | `next_chart` | the list of all these results |
 //! | `chart`, `release_charts`, `bootstrap_chart`, `version` | the progress of each chart, and the version of the bootstrap chart |
@@ -45,6 +47,7 @@ mod deletion;
 mod departure;
 mod dependencies;
 mod events;
+mod exclusion;
 mod grace;
 mod held;
 mod history;
@@ -68,6 +71,8 @@ mod registry;
 mod release_charts;
 mod releases;
 mod removal;
+mod restored;
+mod restores;
 mod rivals;
 mod signing;
 mod state;
@@ -103,6 +108,7 @@ pub use plan::{
 pub use predecessors::Predecessors;
 pub use preview::{Accepted, Preview, preview};
 pub use readiness::{Readiness, ReadinessCounts, since};
+pub(crate) use restored::{RestoredObjects, wake_for_restore};
 pub use state::{REPEAT_AFTER, RecentAction, TargetState};
 pub use status::{failure, has_current_chart, postponable};
 pub use task_spec::{OutdatedInput, bootstrap_task, release_task};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_api::{BootstrapRelease, RemovalRecord};
+use solar_api::{BootstrapRelease, NoticedRestore, RemovalRecord};
 
 use super::departure::{self, Departure};
 use super::held::{Cause, Held};
@@ -13,7 +13,7 @@ use super::plan::{Missing, Question};
 use super::removal::{self, Removals};
 use super::target_values::Checks;
 use super::view::{Timers, View};
-use super::{baseline, inheritance, limit, namespace_labels, records, version, workloads};
+use super::{baseline, exclusion, inheritance, limit, namespace_labels, records, version, workloads};
 use crate::fit::fit;
 use crate::hash::PayloadHash;
 use crate::object::ObjectName;
@@ -52,6 +52,8 @@ pub(super) struct NextChart {
     /// The workloads that wait for the removal delay, each with whether it is kept.
     pub(super) delayed: Vec<(Arc<str>, bool)>,
     pub(super) removals: Removals,
+    /// The restores for the status.
+    pub(super) restores: Vec<NoticedRestore>,
     pub(super) wait: Option<Wait>,
     /// Whether the Target needs a chart at all.
     pub(super) is_needed: bool,
@@ -74,7 +76,7 @@ pub(super) fn plan(view: &View<'_>, registry: Option<&CachedRegistry>, stages: S
     // A namespace that is restored may get its Registry back before its bindings.
     let mut departures = departure::plan(view, stages, (&bound, &unbound), registry.is_some(), &mut timers);
     if !departures.all.is_empty() || !stages.releases.unaccepted.is_empty() {
-        departure::exclude_rivals(view, stages, &mut bound, &departures);
+        exclusion::hold_rivals(view, stages, &mut bound, &departures);
         outcome::spread(view, stages.releases, &mut bound, &unbound);
         departure::await_winners(view, stages, &bound, &mut departures);
     }
@@ -83,10 +85,11 @@ pub(super) fn plan(view: &View<'_>, registry: Option<&CachedRegistry>, stages: S
 
     let mut entries = Entries::default();
     for it in &bound {
-        entries.add_bound(view, registry, it, &removals, inheritance::stays_inherited(view, stages, it));
+        entries.add_bound(view, registry, stages, it, &removals);
     }
     for it in &staying {
-        let entry = BootstrapRelease { inherited: it.is_inherited, ..it.entry.held(view.target.userdata) };
+        let inherited = it.is_inherited || inheritance::has_inherited_removal(record, it.entry);
+        let entry = BootstrapRelease { inherited, ..it.entry.held(view.target.userdata) };
         entries.carry(&it.release, &it.entry.name, entry);
     }
     let (mut new_records, mut dropped) = (Vec::new(), Vec::new());
@@ -107,6 +110,8 @@ pub(super) fn plan(view: &View<'_>, registry: Option<&CachedRegistry>, stages: S
     let has_news = !(entries.delivered.is_empty() && going.is_empty() && new_records.is_empty());
     let wait = wait(view, stages, (&bound, &staying), &entries, &mut timers)
         .or_else(|| without_news(record.is_own, &bound, &staying).filter(|_| !has_news));
+    let is_settled = registry.is_some() && wait.is_none() && !view.target.suspended && staying.is_empty();
+    let restores = stages.restores.next(view, is_settled, &mut timers);
     let (entries, carried) = entries.finish();
     let absent = bound.iter().filter(|it| it.is_held() && it.last.is_none()).filter_map(|it| it.name);
     let kept = bound
@@ -134,6 +139,7 @@ pub(super) fn plan(view: &View<'_>, registry: Option<&CachedRegistry>, stages: S
         dropped,
         delayed: delayed(&bound, &staying),
         removals,
+        restores,
         wait,
         timers,
         question,
@@ -264,10 +270,11 @@ impl<'a> Entries<'a> {
         &mut self,
         view: &View<'_>,
         registry: Option<&CachedRegistry>,
+        stages: Stages<'_>,
         bound: &Bound<'a>,
         removals: &Removals,
-        inherited: bool,
     ) {
+        let inherited = inheritance::stays_inherited(view, stages, bound);
         if let (Outcome::Deliver(digest), Some(chart), Some(registry)) =
             (&bound.outcome, bound.chart, registry)
         {
@@ -305,7 +312,11 @@ impl<'a> Entries<'a> {
             }
             // A removal that had begun does not count for a later unbinding.
             entry.removal.take_if(|removal| removal.step == solar_api::RemovalStep::Dependents);
-            self.carry(bound.release, &last.name, BootstrapRelease { inherited, ..entry });
+            // The doubt about a binding stays until its Release is there, which may come from a backup, too.
+            entry.inherited = inherited
+                || inheritance::has_inherited_removal(stages.record, last)
+                || entry.inherited && view.cache.releases.get(bound.release).is_none();
+            self.carry(bound.release, &last.name, entry);
         }
     }
 

@@ -13,6 +13,7 @@ use super::owned::Owned;
 use super::plan::Missing;
 use super::release_charts::{ReleaseChart, ReleaseCharts};
 use super::releases::{BoundRelease, Releases};
+use super::restores::Restores;
 use super::target_values::{Checked, Checks};
 use super::unaccepted::{Standing, Unaccepted};
 use super::view::{Timers, View};
@@ -164,6 +165,7 @@ fn held_back(hold: &Hold) -> (Cause, String) {
 pub(super) struct Stages<'a> {
     pub(super) owned: &'a Owned,
     pub(super) record: &'a Record,
+    pub(super) restores: &'a Restores,
     pub(super) releases: &'a Releases,
     pub(super) workloads: &'a Workloads,
     pub(super) charts: &'a ReleaseCharts,

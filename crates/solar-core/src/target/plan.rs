@@ -138,6 +138,8 @@ pub enum Missing {
     Dependents(Arc<str>),
     /// Whatever the cluster may run, because the content of the last bootstrap chart is unknown.
     UnknownReleases,
+    /// The last effects of a restore that is about to be over.
+    EffectsOfRestore,
     /// The pull secret for this host.
     PullSecret(Box<str>),
 }

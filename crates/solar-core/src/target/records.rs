@@ -6,6 +6,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::RemovalRecord;
 
 use super::confirmation::Confirmation;
+use super::inheritance::has_inherited_removal;
 use super::installation::Record;
 use super::owned::Owned;
 use super::view::View;
@@ -38,6 +39,7 @@ pub(super) fn of_entry(
         after_version: record.version().max(confirmed.map_or(0, |it| it.version)),
         time: Some(Time(second)),
         confirmed: confirmed.is_some(),
+        inherited: has_inherited_removal(record, entry),
         keep,
     }
 }
@@ -84,7 +86,7 @@ fn merged(
 /// `bound` identities again, or they were meant for another Target object.
 pub(super) fn used_confirmations(view: &View<'_>, owned: &Owned, bound: &BTreeSet<&str>) -> Vec<Box<str>> {
     let is_used = |confirmation: &Confirmation| {
-        confirmation.target_uid != view.target.meta.uid
+        confirmation.target != Confirmation::mark(&view.target.meta)
             || bound.contains(&*confirmation.identity)
             || owned.pushed_and_pending().0.is_some_and(|task| {
                 let has_entry = task.installs.iter().any(|entry| *entry.identity == *confirmation.identity);

@@ -16,6 +16,7 @@ use solar_api::{self as api, BootstrapRelease, Removal, RemovalStep};
 use super::cached::confirmation;
 use super::departure::Departure;
 use super::held::Held;
+use super::inheritance::has_inherited_removal;
 use super::installed::has_hidden_report;
 use super::outcome::Stages;
 use super::plan::Missing;
@@ -113,8 +114,9 @@ pub(super) fn plan(
             .removal
             .as_ref()
             .map(|it| Removal { after_version: it.after_version.min(installation.version), ..*it });
+        let inherited = has_inherited_removal(record, release);
         let mut next =
-            BootstrapRelease { keep: departure.is_kept, removal: begun, inherited: false, ..entry.clone() };
+            BootstrapRelease { keep: departure.is_kept, removal: begun, inherited, ..entry.clone() };
         let step = begun.map(|removal| Step { view, release, removal, dependents: &dependents, report });
         if step.is_none_or(|step| step.is_done(is_needed, &mut removals, timers)) {
             let has_dependents = is_needed || report.is_some_and(|report| shows_any(report, &dependents));

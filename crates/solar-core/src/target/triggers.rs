@@ -17,7 +17,7 @@ use crate::render_artifact::RENDER_ARTIFACT;
 use crate::render_task::RENDER_TASK;
 use crate::rollout::wake_rollouts_of;
 use crate::table::IndexKey;
-use crate::target::{CachedTarget, HoldReason, TARGET};
+use crate::target::{CachedTarget, HoldReason, TARGET, wake_for_restore};
 use crate::target_report::TARGET_REPORT;
 use crate::triggers::{Affected, Triggers, add, existence_changed, has_changed, protect};
 
@@ -29,6 +29,7 @@ impl Triggers for CachedTarget {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
+        wake_for_restore(cache, old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         let Some(name) = old.or(new).map(|target| target.meta.name.clone()) else { return };
         let metas = (old.map(|t| &t.meta), new.map(|t| &t.meta));
         let annotated = |target: &Self| {

@@ -96,6 +96,7 @@ proptest! {
         comes_back(api::TargetStatus {
             cause: cause.clone(),
             held: a.iter().map(|it| api::HeldRelease { release: it.clone(), reason: "Faulty".into(), message: b.clone(), identity: c.clone() }).collect(),
+            restores: a.iter().map(|it| api::NoticedRestore { namespace: it.clone(), name: "last-night".into(), time: time.clone(), over: b.is_some() }).collect(),
             bootstrap_version: numbers.0,
             certificates: a.clone().zip(b.clone()).into_iter().collect(),
             chart_url: a.clone(),

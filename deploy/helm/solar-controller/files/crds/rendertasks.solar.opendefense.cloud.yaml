@@ -159,9 +159,9 @@ spec:
                               description: Accepted for compatibility; has no effect. The cluster compares every identity.
                               type: boolean
                             inherited:
-                              description: >-
-                                Whether the entry only leaves after a confirmation, because a restore may have
-                                unbound or displaced it.
+                              description: |-
+                                Whether the entry only leaves after a confirmation, because a restore may have unbound or displaced it. With `removal`:
+                                whether that had begun before the Target was restored or created again.
                               type: boolean
                             insecure:
                               default: false
@@ -339,6 +339,9 @@ spec:
                               description: Its identity, as in its last entry.
                               maxLength: 1024
                               type: string
+                            inherited:
+                              description: Whether the removal had begun before the Target was restored or created again.
+                              type: boolean
                             keep:
                               description: Whether the workload stayed as a plain Helm release.
                               type: boolean
