@@ -1,14 +1,15 @@
 //! A backup of the cluster. It is restored as Velero does it: without status and owner references, sometimes without
-//! finalizers, with new uids and creation times, and without changing existing objects.
+//! finalizers, with new uids and creation times, and usually without changing existing objects.
 
 use std::collections::BTreeSet;
 
 use kube_embedded::Server;
 use serde_json::{Value, json};
 
-use crate::fleet::{OWN_KINDS, USER_KINDS};
+use crate::fleet::{OWN_KINDS, USER_KINDS, plural};
+use crate::support::Simulation;
 
-/// The label that Velero gives to what it restores. Here only RenderBindings and late objects have it.
+/// The label that Velero gives to what it restores. Here only RenderBindings, late objects and overwritten ones have it.
 pub const RESTORED: &str = "velero.io/restore-name";
 
 /// The objects that are not restored yet, in reverse order.
@@ -49,6 +50,36 @@ impl Backup {
             let (namespace, name) = (text(&metadata["namespace"]), text(&metadata["name"]));
             if server.get_object(&text(&object["kind"]), &namespace, &name).is_none() {
                 server.install(object).unwrap();
+            }
+        }
+    }
+
+    /// Restores the objects of users, overwriting existing ones, as `--existing-resource-policy=update` does. `name` is the
+    /// name of the restore.
+    pub async fn overwrite(self, sim: &Simulation, name: &str) {
+        let is_of_user = |it: &Value| USER_KINDS.iter().any(|(kind, _)| it["kind"] == *kind);
+        for mut object in self.0.into_iter().rev().filter(is_of_user) {
+            object["metadata"]["labels"][RESTORED] = json!(name);
+            let [kind, namespace, name] = ["/kind", "/metadata/namespace", "/metadata/name"]
+                .map(|at| object.pointer(at).unwrap().as_str().unwrap().to_owned());
+            if sim.server.get_object(&kind, &namespace, &name).is_none() {
+                sim.server.install(object).unwrap();
+                continue;
+            }
+            let path = format!(
+                "/apis/{}/namespaces/{namespace}/{}/{name}",
+                object["apiVersion"].as_str().unwrap(),
+                plural(&kind)
+            );
+            let patch = ["/spec", "/metadata/labels", "/metadata/annotations"]
+                .map(|at| json!({ "op": "add", "path": at, "value": object.pointer(at) }));
+            let request = http::Request::patch(path).header("content-type", "application/json-patch+json");
+            let request = request.body(json!(patch).to_string().into_bytes()).unwrap();
+            match sim.client.request::<Value>(request).await {
+                Ok(_) => {}
+                // Its deletion has just ended.
+                Err(kube::Error::Api(status)) if status.is_not_found() => {}
+                Err(error) => panic!("cannot overwrite {kind} {namespace}/{name}: {error}"),
             }
         }
     }

@@ -98,12 +98,16 @@ impl World {
             self.edit();
             self.pass(30).await;
         }
+        let is_plain = self.versions.is_none() && self.limits.is_none();
+        if is_plain && backup.len().is_multiple_of(3) {
+            return self.overwrite(backup).await;
+        }
         self.lose_management_cluster();
         self.note("the backup is restored");
         self.versions.iter_mut().for_each(Versions::restored);
         let pause = self.rng.choice([0, 30, 400]).unwrap();
         // What binds the proxy may only come back when the Targets are ready. It displaces the cache.
-        let is_slow = pause > LATE && self.versions.is_none() && self.limits.is_none();
+        let is_slow = pause > LATE && is_plain;
         let binds_proxy =
             |it: &Value| it["spec"]["releaseRef"]["name"].as_str().is_some_and(|it| it.starts_with(PROXY));
         let mut late = backup.split_off(|it| is_slow && binds_proxy(it) && it["kind"] != "ReleaseRevision");
@@ -115,6 +119,16 @@ impl World {
             self.note("the rest of the backup is restored");
             late.restore(&self.sim.server, usize::MAX);
         }
+    }
+
+    /// A backup overwrites the objects under the running controller. They stay that way for longer than the removal delay.
+    async fn overwrite(&mut self, backup: Backup) {
+        self.note("the backup overwrites the objects");
+        backup.overwrite(&self.sim, &format!("second-{}", self.second)).await;
+        self.git.doubt();
+        self.git.pause(LATE);
+        self.expect_delay(LATE + AFTER_RESTORE);
+        self.pass(LATE).await;
     }
 
     /// The management cluster is lost, and built again from git.
