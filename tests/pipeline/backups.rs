@@ -351,7 +351,7 @@ fn removals_need_no_confirmation_a_day_after_a_restore_until_the_next_one() {
         let mut sim = with_old_database().await;
         // Only the label changes, on an object that does not lead to the ring `r`.
         overwrite(&sim, ("releasebindings", "c-1-db"), json!({}), "monday").await;
-        pass(DAY - DELAY).await;
+        pass(DAY.saturating_sub(DELAY)).await;
         label(&sim, "r-1", "ring", "x").await;
         pass(3 * DELAY).await;
         restart(&mut sim, "controller", "second");

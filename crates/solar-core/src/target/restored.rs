@@ -24,9 +24,14 @@ pub(crate) struct RestoredObjects(BTreeMap<Arc<str>, BTreeMap<Box<str>, Ages>>);
 impl RestoredObjects {
     /// Notes the change of an object of `kind`.
     pub(crate) fn changed(&mut self, kind: &str, old: Option<&Meta>, new: Option<&Meta>) {
-        if KINDS.contains(&kind) {
-            new.into_iter().for_each(|it| self.add(it));
-            old.into_iter().for_each(|it| self.remove(it));
+        if !KINDS.contains(&kind) {
+            return;
+        }
+        if let Some(new) = new {
+            self.add(new);
+        }
+        if let Some(old) = old {
+            self.remove(old);
         }
     }
 
