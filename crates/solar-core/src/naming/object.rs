@@ -103,14 +103,16 @@ pub type SharedList<T> = Arc<Vec<T>>;
 /// Velero puts these labels on each object that it restores.
 const RESTORE_LABEL: &str = "velero.io/restore-name";
 const BACKUP_LABEL: &str = "velero.io/backup-name";
+/// The name of Velero in `managedFields`.
+const VELERO: &str = "velero-server";
 
 /// What shows that an object comes from a backup.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Restored {
     /// The name of the restore. That of the backup follows, because a script may give all restores the same name.
     pub by: Box<str>,
-    /// When the object was created, in seconds since 1970. A restore that overwrites it does not change that.
-    pub created: i64,
+    /// When the object was created, or last overwritten by Velero, in seconds since 1970. This shows a restore that is run again.
+    pub written: i64,
 }
 
 impl Restored {
@@ -118,7 +120,10 @@ impl Restored {
         let labels = object.labels.as_ref()?;
         let name = labels.get(RESTORE_LABEL)?;
         let by = labels.get(BACKUP_LABEL).map_or_else(|| name.clone(), |backup| format!("{name}/{backup}"));
-        Some(Self { by: by.into(), created: creation_time(object) })
+        let writes = object.managed_fields.iter().flatten();
+        let of_velero = writes.filter(|it| it.manager.as_deref() == Some(VELERO));
+        let times = of_velero.filter_map(|it| Some(it.time.as_ref()?.0.as_second()));
+        Some(Self { by: by.into(), written: times.fold(creation_time(object), i64::max) })
     }
 }
 

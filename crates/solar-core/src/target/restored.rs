@@ -14,7 +14,7 @@ use crate::triggers::{Affected, add};
 /// The kinds that decide which workloads a Target runs.
 const KINDS: [&str; 5] = ["Target", "Release", "ReleaseBinding", "Profile", "ReferenceGrant"];
 
-/// The number of objects by their creation time.
+/// The number of objects by the time at which they were restored.
 type Ages = BTreeMap<i64, usize>;
 
 /// The restored objects, by namespace and by the name of the restore.
@@ -38,15 +38,15 @@ impl RestoredObjects {
     fn add(&mut self, meta: &Meta) {
         let Some(restored) = &meta.restored else { return };
         let restores = self.0.entry(meta.name.namespace.clone()).or_default();
-        *restores.entry(restored.by.clone()).or_default().entry(restored.created).or_default() += 1;
+        *restores.entry(restored.by.clone()).or_default().entry(restored.written).or_default() += 1;
     }
 
     fn remove(&mut self, meta: &Meta) {
         let Some(restored) = &meta.restored else { return };
         let Some(restores) = self.0.get_mut(&meta.name.namespace) else { return };
         let Some(ages) = restores.get_mut(&restored.by) else { return };
-        if let Some(count) = ages.remove(&restored.created).filter(|count| *count > 1) {
-            ages.insert(restored.created, count - 1);
+        if let Some(count) = ages.remove(&restored.written).filter(|count| *count > 1) {
+            ages.insert(restored.written, count - 1);
         }
         if ages.is_empty() {
             restores.remove(&restored.by);
@@ -60,7 +60,7 @@ impl RestoredObjects {
         self.0.is_empty()
     }
 
-    /// Returns the namespace and the name of each restore in `namespace`, and when its youngest object was created.
+    /// Returns the namespace and the name of each restore in `namespace`, and when its last object was restored.
     pub(super) fn in_namespace<'a>(
         &'a self,
         namespace: &str,
@@ -75,7 +75,7 @@ impl RestoredObjects {
     /// Returns whether all other objects of this restore in `namespace` are older.
     fn is_youngest(&self, namespace: &str, restored: &Restored) -> bool {
         let ages = self.0.get(namespace).and_then(|restores| restores.get(&restored.by));
-        ages.and_then(Ages::last_key_value) == Some((&restored.created, &1))
+        ages.and_then(Ages::last_key_value) == Some((&restored.written, &1))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The restores that concern a Target. Until one is over, the Target cannot tell an unbinding from the state of the backup.
 //!
-//! The label of a restored object stays for good, and an overwritten object does not show when it got it. So the status
-//! remembers when the Target first saw it. That also covers a controller that was stopped during the restore.
+//! The label of a restored object stays for good, and the controller may have been stopped during the restore. So the status
+//! remembers when the Target first saw it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::{profile, retry};
 /// A restore lasts for at least this many seconds.
 const LASTS: i64 = 24 * 60 * 60;
 
-/// When the youngest object of each restore was created, by the namespace of the objects and the name of the restore.
+/// When the last object of each restore was written, by the namespace of the objects and the name of the restore.
 type Found<'a> = BTreeMap<(&'a str, &'a str), i64>;
 
 /// The restores in the namespaces of a Target and of its Releases.
@@ -106,7 +106,7 @@ fn found<'a>(view: &View<'a>, record: &Record) -> Found<'a> {
     namespaces.iter().flat_map(|namespace| restored.in_namespace(namespace)).collect()
 }
 
-/// Adds the restores that are new to the `stored` ones, and opens those again that have a new object. They replace those of
+/// Adds the restores that are new to the `stored` ones, and opens those again that have written again. They replace those of
 /// their namespace whose labels are gone, so the list stays short. `new_since`: when the Target was created, if it has no chart.
 fn noticed(
     mut stored: Vec<NoticedRestore>,
@@ -114,9 +114,9 @@ fn noticed(
     new_since: Option<i64>,
     now: i64,
 ) -> Vec<NoticedRestore> {
-    for (&(namespace, name), &created) in found {
+    for (&(namespace, name), &written) in found {
         let known = stored.iter().find(|it| it.namespace == namespace && it.name == name);
-        if known.is_some_and(|it| !it.over || created <= second(it)) {
+        if known.is_some_and(|it| !it.over || written <= second(it)) {
             continue;
         }
         stored.retain(|it| {
@@ -126,8 +126,8 @@ fn noticed(
             namespace: namespace.to_owned(),
             name: name.to_owned(),
             // The clock of the API server may be ahead.
-            time: time(now.max(created)),
-            over: new_since.is_some_and(|since| since > created.saturating_add(LASTS)),
+            time: time(now.max(written)),
+            over: new_since.is_some_and(|since| since > written.saturating_add(LASTS)),
         });
     }
     stored
