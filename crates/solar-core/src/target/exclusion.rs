@@ -20,9 +20,9 @@ struct Staying<'a> {
 /// How a Release starts on a Target.
 #[derive(Clone, Copy, Debug)]
 enum Start {
-    /// With a new workload.
+    /// It installs a new workload.
     Installs,
-    /// With the workload of another Release, which has run beside the one that stays.
+    /// It takes over the workload of another Release, which already runs beside the staying workload.
     TakesOver,
 }
 
