@@ -49,8 +49,8 @@ const FORMS: [(&str, &str); 13] = [
 /// Programs write these kinds, and often. They keep their patterns, which cost less than rules.
 const GENERATED: [&str; 3] = ["ReleaseRevision", "RenderTask", "TargetReport"];
 
-/// How many entries of a list without `maxItems` get a sentence. The controller accepts no more stages.
-const EXPLAINED_ENTRIES: usize = 20;
+/// How many entries of a list without `maxItems` are checked. The only such list has the stages, and the controller refuses more.
+const CHECKED_ENTRIES: usize = 20;
 
 /// Returns the sentence for `subject`, which does not match `pattern`.
 fn sentence(subject: &str, pattern: &str) -> Option<String> {
@@ -65,21 +65,24 @@ fn item(list: &JSONSchemaProps) -> Option<&JSONSchemaProps> {
     }
 }
 
-/// Adds a rule with a sentence for each pattern in `schema`, the root schema of `kind`. It accepts the same objects afterwards.
+/// Replaces each pattern in `schema`, the root schema of `kind`, with a rule that has a sentence. No valid object becomes invalid.
 pub(crate) fn explain(kind: &str, schema: &mut JSONSchemaProps) {
     if !GENERATED.contains(&kind) {
         replace_patterns(kind, schema);
     }
 }
 
+/// Takes the pattern from `schema` if it has a sentence, and returns both.
+fn take_pattern(subject: &str, schema: &mut JSONSchemaProps) -> Option<(String, String)> {
+    let message = sentence(subject, schema.pattern.as_deref()?)?;
+    Some((schema.pattern.take()?, message))
+}
+
 fn replace_patterns(subject: &str, schema: &mut JSONSchemaProps) {
     let mut rules = Vec::new();
-    if let Some(pattern) = schema.pattern.clone()
-        && let Some(message) = sentence(subject, &pattern)
-    {
+    if let Some((pattern, message)) = take_pattern(subject, schema) {
         let or_number = if pattern == SHARE { format!("{} || ", is_number("self")) } else { String::new() };
         rules.push((format!("{or_number}self.matches(r'{pattern}')"), message));
-        schema.pattern = None;
     }
     for (name, field) in schema.properties.iter_mut().flatten() {
         replace_patterns(name, field);
@@ -88,7 +91,7 @@ fn replace_patterns(subject: &str, schema: &mut JSONSchemaProps) {
         if schema.max_items.is_some() {
             replace_patterns(&format!("each entry of {subject}"), entry);
         } else {
-            let fields = entry.properties.iter().flatten();
+            let fields = entry.properties.iter_mut().flatten();
             rules.extend(fields.filter_map(|(name, field)| rule_for_first_entries(name, field)));
         }
     }
@@ -98,33 +101,28 @@ fn replace_patterns(subject: &str, schema: &mut JSONSchemaProps) {
     }
 }
 
-/// Returns a rule and its message for the field `name` in the entries of a list without `maxItems`.
+/// Takes the pattern from the field `name` in the entries of a list without `maxItems`, and returns a rule and its message.
 ///
-/// kube-apiserver refuses a rule for all entries because of its cost. So the field keeps its pattern, which decides, and the
-/// rule only adds the sentence. It never refuses what the pattern accepts.
-fn rule_for_first_entries(name: &str, field: &JSONSchemaProps) -> Option<(String, String)> {
+/// kube-apiserver refuses a rule for all entries because of its cost, so this one looks at the first ones.
+fn rule_for_first_entries(name: &str, field: &mut JSONSchemaProps) -> Option<(String, String)> {
     let value = format!("self[i].{name}");
-    let (test, message) = match field.pattern.as_deref() {
-        // It has no `maxLength`, so a regular expression would cost too much.
-        Some(SHARE) => (
-            format!(
-                "{} || {value} == '100%' || {value}.size() <= 3 && {value}.endsWith('%')",
-                is_number(&value)
-            ),
-            sentence(name, SHARE)?,
-        ),
-        Some(pattern) => (format!("{value}.matches(r'{pattern}')"), sentence(name, pattern)?),
+    let (test, message) = if let Some(JSONSchemaPropsOrArray::Schema(entry)) = &mut field.items {
+        let (pattern, message) = take_pattern(&format!("each entry of {name}"), entry)?;
+        let word = pattern.trim_start_matches('^').trim_end_matches('$');
         // The embedded API server would overestimate the cost of a second loop.
-        None => {
-            let pattern = item(field)?.pattern.as_deref()?;
-            let word = pattern.trim_start_matches('^').trim_end_matches('$');
-            (
-                format!("{value}.join(' ').matches(r'^({word}( |$))*$')"),
-                sentence(&format!("each entry of {name}"), pattern)?,
-            )
+        let are_words = format!("{value}.join(' ').matches(r'^({word}( |$))*$')");
+        (format!("{are_words} && !{value}.join('').contains(' ')"), message)
+    } else {
+        let (pattern, message) = take_pattern(name, field)?;
+        if pattern == SHARE {
+            // It has no `maxLength`, so a regular expression would cost too much.
+            let shares: Vec<_> = (0..=100).map(|percent| format!("'{percent}%'")).collect();
+            (format!("{} || {value} in [{}]", is_number(&value), shares.join(",")), message)
+        } else {
+            (format!("{value}.matches(r'{pattern}')"), message)
         }
     };
-    let indexes: Vec<usize> = (0..EXPLAINED_ENTRIES).collect();
+    let indexes: Vec<usize> = (0..CHECKED_ENTRIES).collect();
     Some((format!("{indexes:?}.all(i, i >= self.size() || !has({value}) || {test})"), message))
 }
 
@@ -171,26 +169,26 @@ fn first_malformed(path: &str, value: &Value, schema: &JSONSchemaProps) -> Optio
 mod tests {
     use super::*;
 
-    /// Adds the patterns below `schema` that neither a rule of its own nor one of its list explains.
-    fn unexplained(name: &str, schema: &JSONSchemaProps, above: &str, found: &mut Vec<String>) {
-        if schema.pattern.is_some() && !above.contains(&format!("{name} must be ")) {
+    /// Adds the names of the fields below `schema` that have a pattern.
+    fn unexplained(name: &str, schema: &JSONSchemaProps, found: &mut Vec<String>) {
+        if schema.pattern.is_some() {
             found.push(name.to_owned());
         }
         for (name, field) in schema.properties.iter().flatten() {
-            unexplained(name, field, above, found);
+            unexplained(name, field, found);
         }
         if let Some(entry) = item(schema) {
-            unexplained(name, entry, &format!("{above} {:?}", schema.x_kubernetes_validations), found);
+            unexplained(name, entry, found);
         }
     }
 
     #[test]
-    fn every_pattern_that_people_meet_has_a_sentence() {
+    fn every_pattern_that_people_meet_is_replaced_by_a_sentence() {
         let crds = crate::crds().into_iter().chain(crate::package_crds());
         for crd in crds.filter(|crd| !GENERATED.contains(&crd.spec.names.kind.as_str())) {
             let schema = crd.spec.versions[0].schema.as_ref().unwrap().open_api_v3_schema.as_ref().unwrap();
             let mut found = Vec::new();
-            unexplained("", schema, "", &mut found);
+            unexplained("", schema, &mut found);
             assert!(found.is_empty(), "{}: {found:?}", crd.spec.names.kind);
         }
     }

@@ -155,6 +155,20 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
     }
 }
 
+/// Returns the schema of an `entry` in which each field has the rule that `list` has for its form.
+fn with_rules_of_list(entry: &Value, list: &Value) -> Value {
+    let mut entry = entry.clone();
+    for validation in list["x-kubernetes-validations"].as_array().into_iter().flatten() {
+        let (_, test) = validation["rule"].as_str().unwrap().rsplit_once("|| self[i].").unwrap_or_default();
+        if let Some((name, pattern)) = test.split_once(".matches(")
+            && let Some(field) = entry["properties"].get_mut(name)
+        {
+            field["x-kubernetes-validations"] = json!([{ "rule": format!("self.matches({pattern}") }]);
+        }
+    }
+    entry
+}
+
 /// Returns all trials for an object. Schema and object are traversed together.
 fn trials(place: &Place, schema: &Value, found: &Value, all: &mut Vec<Trial>) {
     for (rule, limit) in schema.as_object().unwrap() {
@@ -166,7 +180,7 @@ fn trials(place: &Place, schema: &Value, found: &Value, all: &mut Vec<Trial>) {
         }
     }
     if let (Some(inner), Some(item)) = (schema.get("items"), found.get(0)) {
-        trials(&place.below("0"), inner, item, all);
+        trials(&place.below("0"), &with_rules_of_list(inner, schema), item, all);
     }
     if let (Some(inner), Some((key, value))) = (
         schema.get("additionalProperties").filter(|inner| inner.is_object()),

@@ -28,7 +28,10 @@ pub fn forms() -> Vec<(&'static str, &'static str, Value, Value, &'static str)> 
         in_stage("name", json!("eu-1"), json!("EU"), LABEL),
         in_stage("soak", json!("1h30m"), json!("5min"), DURATION),
         in_stage("checks", json!(["a", "b-c"]), json!(["a", "B"]), LABEL),
+        in_stage("checks", json!([]), json!(["a b"]), LABEL),
         in_stage("batchSize", json!(5), json!("5"), SHARE),
+        in_stage("batchSize", json!("0%"), json!("05%"), SHARE),
+        in_stage("batchSize", json!("99%"), json!("1x%"), SHARE),
         in_stage("maxFailed", json!("100%"), json!("101%"), SHARE),
         in_stage("maxSilent", json!("10%"), json!("2.5%"), SHARE),
         ("Release", "/maxUninstalls", json!(3), json!("3"), SHARE),
@@ -112,7 +115,7 @@ fn a_text_with_a_wrong_form_is_answered_with_a_sentence_and_an_example() {
 
             let wanted = format!(" must be {wanted}");
             let said = api.create(plural, &object(kind, "bad", &bad)).await.unwrap_err();
-            assert!(said.contains(&wanted), "{bad}: {said}");
+            assert!(said.contains(&wanted) && !said.contains("should match"), "{bad}: {said}");
             let said = malformed_text(kind, &bad).unwrap_or_default();
             assert!(said.starts_with("spec.") && said.ends_with(&wanted), "{bad}: {said}");
         }

@@ -583,12 +583,10 @@ spec:
                           description: The shortest time between the starts of two batches, such as `15m`.
                           maxLength: 32
                           nullable: true
-                          pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
                           type: string
                         batchSize:
                           description: How many Targets get the change together, such as `5` or `10%`; all by default.
                           nullable: true
-                          pattern: ^(100|[1-9]?[0-9])%$
                           x-kubernetes-int-or-string: true
                         checks:
                           description: >-
@@ -597,7 +595,6 @@ spec:
                           items:
                             maxLength: 63
                             minLength: 1
-                            pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                             type: string
                           maxItems: 16
                           type: array
@@ -607,7 +604,6 @@ spec:
                             failed; no limit by default.
                           maxLength: 32
                           nullable: true
-                          pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
                           type: string
                         gate:
                           description: When a Target of this stage is done, if that differs from `spec.rollout.gate`.
@@ -620,12 +616,10 @@ spec:
                         maxFailed:
                           description: How many Targets may fail, such as `2` or `1%`; none by default.
                           nullable: true
-                          pattern: ^(100|[1-9]?[0-9])%$
                           x-kubernetes-int-or-string: true
                         maxSilent:
                           description: How many Targets may be silent, suspended or without a report; none by default.
                           nullable: true
-                          pattern: ^(100|[1-9]?[0-9])%$
                           x-kubernetes-int-or-string: true
                         minTargets:
                           description: >-
@@ -639,13 +633,11 @@ spec:
                         name:
                           description: Name of the stage.
                           maxLength: 63
-                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
                           type: string
                         soak:
                           description: How long to watch the finished stage before going on, such as `30m` or `2d`.
                           maxLength: 32
                           nullable: true
-                          pattern: ^[1-9][0-9]{0,4}[smhd]([0-9]{1,2}[smh])*$
                           type: string
                         targetSelector:
                           description: >-
@@ -718,11 +710,11 @@ spec:
                     - message: >-
                         batchSize must be a number without quotes, or a whole percentage up to 100%,
                         such as 5 or 10%
-                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].batchSize) || [string(self[i].batchSize)] != [self[i].batchSize] || self[i].batchSize == '100%' || self[i].batchSize.size() <= 3 && self[i].batchSize.endsWith('%'))"
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].batchSize) || [string(self[i].batchSize)] != [self[i].batchSize] || self[i].batchSize in ['0%','1%','2%','3%','4%','5%','6%','7%','8%','9%','10%','11%','12%','13%','14%','15%','16%','17%','18%','19%','20%','21%','22%','23%','24%','25%','26%','27%','28%','29%','30%','31%','32%','33%','34%','35%','36%','37%','38%','39%','40%','41%','42%','43%','44%','45%','46%','47%','48%','49%','50%','51%','52%','53%','54%','55%','56%','57%','58%','59%','60%','61%','62%','63%','64%','65%','66%','67%','68%','69%','70%','71%','72%','73%','74%','75%','76%','77%','78%','79%','80%','81%','82%','83%','84%','85%','86%','87%','88%','89%','90%','91%','92%','93%','94%','95%','96%','97%','98%','99%','100%'])"
                     - message: >-
                         each entry of checks must be lower-case letters, digits and inner hyphens, such
                         as web-1
-                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].checks) || self[i].checks.join(' ').matches(r'^([a-z0-9]([-a-z0-9]*[a-z0-9])?( |$))*$'))"
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].checks) || self[i].checks.join(' ').matches(r'^([a-z0-9]([-a-z0-9]*[a-z0-9])?( |$))*$') && !self[i].checks.join('').contains(' '))"
                     - message: >-
                         deadline must be a duration above zero in whole s, m, h or d, such as 5m, 1h30m
                         or 2d
@@ -730,11 +722,11 @@ spec:
                     - message: >-
                         maxFailed must be a number without quotes, or a whole percentage up to 100%,
                         such as 5 or 10%
-                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].maxFailed) || [string(self[i].maxFailed)] != [self[i].maxFailed] || self[i].maxFailed == '100%' || self[i].maxFailed.size() <= 3 && self[i].maxFailed.endsWith('%'))"
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].maxFailed) || [string(self[i].maxFailed)] != [self[i].maxFailed] || self[i].maxFailed in ['0%','1%','2%','3%','4%','5%','6%','7%','8%','9%','10%','11%','12%','13%','14%','15%','16%','17%','18%','19%','20%','21%','22%','23%','24%','25%','26%','27%','28%','29%','30%','31%','32%','33%','34%','35%','36%','37%','38%','39%','40%','41%','42%','43%','44%','45%','46%','47%','48%','49%','50%','51%','52%','53%','54%','55%','56%','57%','58%','59%','60%','61%','62%','63%','64%','65%','66%','67%','68%','69%','70%','71%','72%','73%','74%','75%','76%','77%','78%','79%','80%','81%','82%','83%','84%','85%','86%','87%','88%','89%','90%','91%','92%','93%','94%','95%','96%','97%','98%','99%','100%'])"
                     - message: >-
                         maxSilent must be a number without quotes, or a whole percentage up to 100%,
                         such as 5 or 10%
-                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].maxSilent) || [string(self[i].maxSilent)] != [self[i].maxSilent] || self[i].maxSilent == '100%' || self[i].maxSilent.size() <= 3 && self[i].maxSilent.endsWith('%'))"
+                      rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].maxSilent) || [string(self[i].maxSilent)] != [self[i].maxSilent] || self[i].maxSilent in ['0%','1%','2%','3%','4%','5%','6%','7%','8%','9%','10%','11%','12%','13%','14%','15%','16%','17%','18%','19%','20%','21%','22%','23%','24%','25%','26%','27%','28%','29%','30%','31%','32%','33%','34%','35%','36%','37%','38%','39%','40%','41%','42%','43%','44%','45%','46%','47%','48%','49%','50%','51%','52%','53%','54%','55%','56%','57%','58%','59%','60%','61%','62%','63%','64%','65%','66%','67%','68%','69%','70%','71%','72%','73%','74%','75%','76%','77%','78%','79%','80%','81%','82%','83%','84%','85%','86%','87%','88%','89%','90%','91%','92%','93%','94%','95%','96%','97%','98%','99%','100%'])"
                     - message: name must be lower-case letters, digits and inner hyphens, such as web-1
                       rule: "[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18, 19].all(i, i >= self.size() || !has(self[i].name) || self[i].name.matches(r'^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'))"
                     - message: >-
