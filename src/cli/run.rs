@@ -9,7 +9,7 @@ use clap::Args;
 
 use crate::actors::app::Ports;
 use crate::actors::root::{self, Running};
-use crate::adapters::kubernetes::{Api, Cluster, Elector, LeaseName};
+use crate::adapters::kubernetes::{Api, Cluster, Elector, LeaseName, forget_renewal};
 use crate::adapters::leader_only::Writes;
 use crate::adapters::leadership::Leadership;
 use crate::adapters::rng;
@@ -80,6 +80,8 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
     ports.functions = args.controller.function_runner.port()?;
     ports.git = args.controller.git()?;
     let clock = ports.clock;
+    let _forgetting =
+        (!options.standby).then(|| spawner.spawn("old lease", forget_renewal(client.clone(), name.clone())));
     let elected = options.standby.then(|| {
         let identity = format!("{}_{:016x}", instance(), rng::seeded(options.seed, "identity").u64(..));
         Elector::new(client, name, identity, args.election.times(), clock, lead.clone())

@@ -261,6 +261,29 @@ fn status_with_check_fails_while_something_needs_attention() {
 }
 
 #[test]
+fn status_ignores_an_old_lease_once_a_controller_runs_without_an_election() {
+    let fleet = Fleet::new(&[]);
+    fleet.install_target("edge-1", "Ready");
+    let lease = json!({
+        "apiVersion": "coordination.k8s.io/v1",
+        "kind": "Lease",
+        "metadata": { "name": "solar-controller", "namespace": "fleet" },
+        "spec": { "holderIdentity": "killed", "renewTime": "2020-01-01T00:00:00.000000Z" },
+    });
+    fleet.server.install(lease).unwrap();
+    let ran = fleet.run(&["status", "--check"]);
+    assert!(!ran.status.success() && text(&ran.stdout).contains("no controller is working"), "{ran:?}");
+
+    // It has nothing to do, so no status shows that it works.
+    let line = "run --leader-elect=false --leader-election-namespace=fleet --watch-namespace=idle \
+                --health-bind-address=off --metrics-bind-address=off --debug-bind-address=off";
+    let mut run = fleet.command(&line.split(' ').collect::<Vec<_>>());
+    let _child = Guarded::spawn(run.stderr(Stdio::null()));
+    test_bed::wait_until("the check passes", || fleet.run(&["status", "--check"]).status.success()).unwrap();
+    assert_eq!(fleet.server.count_requests(Verb::Update, "leases"), 1);
+}
+
+#[test]
 fn status_reads_a_large_fleet_in_pages() {
     let fleet = Fleet::new(&[]);
     (0..1_100).for_each(|number| fleet.install_target(&format!("t{number}"), "Ready"));

@@ -334,6 +334,23 @@ impl Elector {
     }
 }
 
+/// Removes the time of the last renewal from the Lease `name`, which a process without an election does not renew. `status`
+/// would take that time for a stopped controller. A process that still holds the Lease writes it again.
+pub async fn forget_renewal(client: Client, name: LeaseName) {
+    let api: kube::Api<Lease> = kube::Api::namespaced(client, &name.namespace);
+    let forget = async {
+        let Some(mut lease) = api.get_opt(&name.name).await? else { return Ok(()) };
+        if lease.spec.as_mut().and_then(|spec| spec.renew_time.take()).is_some() {
+            api.replace(&name.name, &params(), &lease).await?;
+        }
+        Ok::<_, kube::Error>(())
+    };
+    // Such a process needs no permission for Leases.
+    if let Err(problem) = forget.await.map_err(Problem::from) {
+        tracing::debug!(lease = %name, %problem, "an old lease was not cleared");
+    }
+}
+
 fn params() -> PostParams {
     PostParams { field_manager: Some(FIELD_MANAGER.to_owned()), ..PostParams::default() }
 }

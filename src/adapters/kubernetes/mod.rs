@@ -25,7 +25,7 @@ pub use client::{bounded, metadata_only, with_token};
 pub use connect::{Cluster, ConnectError};
 pub use events::{EventSink, Regarding, deliver};
 pub(crate) use kubeconfig::certificates;
-pub use lease::{Elector, Holder, LeaseName, Taken};
+pub use lease::{Elector, Holder, LeaseName, Taken, forget_renewal};
 pub use patch::{add_finalizer, json_patch, merge_difference, remove_finalizer};
 pub use payloads::Payloads;
 pub use porch::has_porch;
