@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use actix_rt::ArbiterHandle;
 use clap::Args;
+use solar_core::target::TARGET;
 
 use crate::actors::app::Ports;
 use crate::actors::root::{self, Running};
@@ -80,8 +81,8 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
     ports.functions = args.controller.function_runner.port()?;
     ports.git = args.controller.git()?;
     let clock = ports.clock;
-    let _forgetting =
-        (!options.standby).then(|| spawner.spawn("old lease", forget_renewal(client.clone(), name.clone())));
+    let _forgetting = replaces_leader(&args)
+        .then(|| spawner.spawn("old lease", forget_renewal(client.clone(), name.clone())));
     let elected = options.standby.then(|| {
         let identity = format!("{}_{:016x}", instance(), rng::seeded(options.seed, "identity").u64(..));
         Elector::new(client, name, identity, args.election.times(), clock, lead.clone())
@@ -104,6 +105,14 @@ async fn controller(args: RunArgs, arbiters: Vec<ArbiterHandle>) -> Result<(), F
         tracing::info!("shutdown is complete");
     }
     ended
+}
+
+/// Returns whether this process delivers to all Targets without an election. A process with a part of the work must leave the
+/// Lease alone, because that may show that the main controller has stopped.
+fn replaces_leader(args: &RunArgs) -> bool {
+    let ControllerArgs { controllers, watch_namespace, .. } = &args.controller;
+    let has_targets = controllers.is_empty() || controllers.iter().any(|it| it.actors().contains(&TARGET));
+    !args.election.leader_elect && has_targets && watch_namespace.is_empty()
 }
 
 /// Waits for a signal, or for a part of the process to fail.
@@ -163,7 +172,29 @@ fn instance() -> String {
 
 #[cfg(test)]
 mod tests {
+    use clap::Parser;
+
     use super::*;
+
+    #[derive(Parser)]
+    struct Line {
+        #[command(flatten)]
+        args: RunArgs,
+    }
+
+    #[test]
+    fn only_a_process_for_all_targets_replaces_the_leader() {
+        for (line, expected) in [
+            ("run", false),
+            ("run --leader-elect=false", true),
+            ("run --leader-elect=false --controllers=release,target", true),
+            ("run --leader-elect=false --controllers=all", true),
+            ("run --leader-elect=false --controllers=PackageRevision", false),
+            ("run --leader-elect=false --watch-namespace=shop", false),
+        ] {
+            assert_eq!(replaces_leader(&Line::parse_from(line.split(' ')).args), expected, "{line}");
+        }
+    }
 
     #[test]
     fn two_calls_return_different_seeds() {

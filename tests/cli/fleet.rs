@@ -274,8 +274,9 @@ fn status_ignores_an_old_lease_once_a_controller_runs_without_an_election() {
     let ran = fleet.run(&["status", "--check"]);
     assert!(!ran.status.success() && text(&ran.stdout).contains("no controller is working"), "{ran:?}");
 
-    // It has nothing to do, so no status shows that it works.
-    let line = "run --leader-elect=false --leader-election-namespace=fleet --watch-namespace=idle \
+    // The controller cannot list everything, so it writes no status that would show that it works.
+    fleet.forbid(forbidden().resource("renderartifacts"));
+    let line = "run --leader-elect=false --leader-election-namespace=fleet \
                 --health-bind-address=off --metrics-bind-address=off --debug-bind-address=off";
     let mut run = fleet.command(&line.split(' ').collect::<Vec<_>>());
     let _child = Guarded::spawn(run.stderr(Stdio::null()));

@@ -345,7 +345,7 @@ pub async fn forget_renewal(client: Client, name: LeaseName) {
         }
         Ok::<_, kube::Error>(())
     };
-    // Such a process needs no permission for Leases.
+    // Such a process may lack the permission for Leases.
     if let Err(problem) = forget.await.map_err(Problem::from) {
         tracing::debug!(lease = %name, %problem, "an old lease was not cleared");
     }
