@@ -13,7 +13,7 @@ use crate::cli::flags::{more_than_zero, namespace};
 #[derive(Clone, Debug, Args)]
 pub struct ElectionArgs {
     /// Elect a leader with a Lease: one of several processes works, the others are on standby. Set it to false if there is
-    /// only one process
+    /// only one process. It then clears the renewal time of an old Lease, so that `status` does not take it for a stopped leader
     #[arg(
         long,
         default_value_t = true,
