@@ -25,12 +25,13 @@
 //! | … of the [charts of a package](actors::discovery::package::PackageChartsKind) | 1 for each Component that names a package | no messages | - |
 //! | … of a [PackageRevision](actors::package_revision::PackageRevisionKind) | 1 for each object | `package_revision`: Admission, JobEnded, NotPublished | Submit and Withdraw to the render pool |
 //! | … of a [package](actors::package::PackageKind) | 1 for all revisions of a package | no messages | NotPublished to PackageRevisions |
+//! | … of a [restore](actors::restore::RestoreKind) | 1 for each restore in a namespace, while objects have its label | no messages | wakes Targets |
 //! | [`RegistryActor`](actors::registry_actor::RegistryActor), which looks for component descriptors | 1 | `registry_actor`: CheckManifest, StopChecking | answers to ComponentVersions; CriticalPartDied to the root |
 //! | [`RenderPool`](actors::render_pool::RenderPool) | 1 | `render_pool`: Submit, Withdraw, StopRendering | RenderTasks, RenderArtifacts, Registries and PackageRevisions, through its jobs; CriticalPartDied to the root |
 //!
 //! The actors of objects run on the engine [`object_actors`], which wakes them when an object changes or a timer
-//! expires. [`actors::kinds`] lists these actors. ReferenceGrants, RenderBindings and PackageRevisionResources only have a
-//! watch; RenderBindings are written by the actors of RenderArtifacts. Actors start their async tasks with
+//! expires. [`actors::kinds`] lists these actors. ReferenceGrants, RenderBindings and PackageRevisionResources have no actors of
+//! their own; RenderBindings are written by the actors of RenderArtifacts. Actors start their async tasks with
 //! [`object_actors::Spawner`], so each task ends with the actor that started it.
 
 pub mod actors;

@@ -28,6 +28,7 @@ use solar_core::rollout::CachedRevision;
 use solar_core::rollout_check::CachedCheck;
 use solar_core::table::AnyTable;
 use solar_core::target::CachedTarget;
+use solar_core::target::restore_labels::RESTORE;
 use solar_core::target_report::CachedReport;
 use solar_core::triggers::Triggers;
 
@@ -45,6 +46,7 @@ use super::registry::RegistryStatusKind;
 use super::release::ReleaseKind;
 use super::render_artifact::RenderArtifactKind;
 use super::render_task::RenderTaskKind;
+use super::restore::RestoreKind;
 use super::target::TargetKind;
 use super::target_report::TargetReportKind;
 use super::watch;
@@ -232,7 +234,14 @@ static KINDS: LazyLock<Vec<ObjectKind>> = LazyLock::new(|| {
         ObjectKind::of::<api::RenderArtifact, CachedRenderArtifact>().with::<RenderArtifactKind>(CHARTS),
         ObjectKind::of::<api::RenderBinding, CachedRenderBinding>(),
         ObjectKind::of::<api::RenderTask, CachedRenderTask>().with::<RenderTaskKind>(CHARTS),
-        ObjectKind::of::<api::Target, CachedTarget>().with::<TargetKind>(CHARTS),
+        ObjectKind::of::<api::Target, CachedTarget>().with::<TargetKind>(CHARTS).with::<RestoreKind>(&[
+            "Profile",
+            "ReferenceGrant",
+            "Release",
+            "ReleaseBinding",
+            "RenderTask",
+            "Target",
+        ]),
         ObjectKind::of::<api::TargetReport, CachedReport>()
             .with::<TargetReportKind>(&["Target", "TargetReport"]),
         ObjectKind {
@@ -299,8 +308,14 @@ pub fn chosen_actors(options: &Options) -> Vec<&'static ActorsOfKind> {
 pub fn of_actor(actor: ActorKind) -> Option<&'static ObjectKind> {
     let name = if actor == PROFILE_BINDINGS { "Target" } else { actor.0 };
     let is_named = |kind: &&ObjectKind| kind.name == name || kind.actors.iter().any(|it| it.kind.0 == name);
-    // The actor of a package has the name of the package, which is not an object.
-    kinds().iter().find(is_named).filter(|_| actor != PACKAGE)
+    // Packages and restores are not objects.
+    kinds().iter().find(is_named).filter(|_| ![PACKAGE, RESTORE].contains(&actor))
+}
+
+/// Returns whether each object of their kind has one of these actors. A Target's actor for its Profile bindings only exists while
+/// there is work. Those of a package and of a restore are shared by many objects.
+pub fn is_of_every_object(actor: ActorKind) -> bool {
+    ![PROFILE_BINDINGS, PACKAGE, RESTORE].contains(&actor)
 }
 
 /// Returns the entry of these actors.

@@ -33,6 +33,7 @@ pub mod release;
 pub mod render_artifact;
 pub mod render_pool;
 pub mod render_task;
+pub mod restore;
 pub mod root;
 mod signing;
 pub mod target;

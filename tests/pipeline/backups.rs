@@ -11,9 +11,9 @@ use crate::rollouts::fleet::{MOMENT, edit, fleet, join, label, replicas};
 use crate::scene::{HERE, object, pass};
 use crate::support::{Simulation, on_paused_time};
 
-const LABEL: &str = "velero.io/restore-name";
-const DAY: Duration = Duration::from_hours(24);
-const OVER_A_DAY: Duration = Duration::from_hours(25);
+pub const LABEL: &str = "velero.io/restore-name";
+pub const DAY: Duration = Duration::from_hours(24);
+pub const OVER_A_DAY: Duration = Duration::from_hours(25);
 
 /// A fleet on which `db` has given way to `rival`.
 async fn with_rival() -> Simulation {
@@ -271,23 +271,23 @@ fn the_dependents_of_a_rival_from_a_backup_wait_with_it() {
 }
 
 /// Changes an existing object as a restore with `--existing-resource-policy=update` does.
-async fn overwrite(sim: &Simulation, (plural, name): (&str, &str), mut patch: Value, restore: &str) {
+pub async fn overwrite(sim: &Simulation, (plural, name): (&str, &str), mut patch: Value, restore: &str) {
     patch["metadata"]["labels"][LABEL] = restore.into();
     sim.patch(plural, "fleet", name, patch).await;
 }
 
-fn ring(name: &str) -> Value {
+pub fn ring(name: &str) -> Value {
     json!({ "matchLabels": { "ring": name } })
 }
 
-/// A fleet that is over a day old. A Profile binds `db` to the ring `r`, and a ReleaseBinding binds it to `c-1`.
-async fn with_old_database() -> Simulation {
+/// A fleet on which a Profile binds `db` to the ring `r`, and a ReleaseBinding binds it to `c-1`.
+pub async fn with_database() -> Simulation {
     let sim = fleet(&TARGETS).await;
     add(&sim, "db", json!({}), &["c-1"]);
     sim.patch("releases", "fleet", "db", json!({ "metadata": { "labels": { "role": "db" } } })).await;
     let spec = json!({ "releaseRef": { "name": "db" }, "targetSelector": ring("r") });
     sim.server.install(object("Profile", "fleet", "db", spec)).unwrap();
-    pass(OVER_A_DAY).await;
+    pass(2 * DELAY).await;
     assert_eq!(having(&sim, "db"), TARGETS);
     sim
 }
@@ -305,7 +305,7 @@ fn a_workload_that_an_overwritten_object_unbinds_waits_for_a_confirmation() {
         (("releasebindings", "c-1-db"), json!({ "spec": { "targetRef": { "name": "r-1" } } }), &TARGETS[1..]),
     ] {
         on_paused_time(move || async move {
-            let sim = with_old_database().await;
+            let sim = with_database().await;
             overwrite(&sim, changed, patch.clone(), "last-night").await;
             pass(OVER_A_DAY).await;
             assert_eq!(having(&sim, "db"), TARGETS, "{patch}");
@@ -329,7 +329,7 @@ fn a_workload_that_an_overwritten_object_displaces_waits_for_a_confirmation() {
         let rival =
             json!({ "priority": 9, "antiAffinity": excluded(role), "targetSelector": ring(selected) });
         on_paused_time(move || async move {
-            let sim = with_old_database().await;
+            let sim = with_database().await;
             bind(&sim, "r-1", "db");
             add(&sim, "rival", rival, &[]);
             pass(MOMENT).await;
@@ -348,12 +348,12 @@ fn a_workload_that_an_overwritten_object_displaces_waits_for_a_confirmation() {
 #[test]
 fn removals_need_no_confirmation_a_day_after_a_restore_until_the_next_one() {
     on_paused_time(|| async {
-        let mut sim = with_old_database().await;
+        let mut sim = with_database().await;
         // Only the label changes, on an object that does not lead to the ring `r`.
         overwrite(&sim, ("releasebindings", "c-1-db"), json!({}), "monday").await;
         pass(DAY.saturating_sub(DELAY)).await;
         label(&sim, "r-1", "ring", "x").await;
-        pass(3 * DELAY).await;
+        pass(Duration::from_mins(15)).await;
         restart(&mut sim, "controller", "second");
         label(&sim, "r-2", "ring", "x").await;
         pass(2 * DELAY).await;
@@ -388,7 +388,7 @@ fn a_restore_is_not_over_while_its_effects_are_stuck() {
     let suspend = |value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: value } } });
     for pause in [Pause::StoppedController, Pause::SuspendedTarget, Pause::EmptySelection] {
         on_paused_time(move || async move {
-            let mut sim = with_old_database().await;
+            let mut sim = with_database().await;
             overwrite(&sim, ("releases", "db"), json!({}), "friday").await;
             pass(MOMENT).await;
             match pause {
@@ -419,7 +419,7 @@ fn a_restore_ends_on_a_quiet_target_after_a_corrected_selector_and_after_a_late_
         sim.server.get_object("Target", "fleet", "r-1").unwrap()["status"]["restores"][0]["over"] == true
     };
     on_paused_time(move || async move {
-        let sim = with_old_database().await;
+        let sim = with_database().await;
         let selects = |name| json!({ "spec": { "targetSelector": ring(name) } });
         // Reports would wake the Target.
         label(&sim, "r-1", SIMULATE_LABEL, "silent").await;
@@ -435,7 +435,7 @@ fn a_restore_ends_on_a_quiet_target_after_a_corrected_selector_and_after_a_late_
         sim.server.install(late).unwrap();
         pass(MOMENT).await;
         assert!(!is_over(&sim));
-        pass(DAY + DELAY).await;
+        pass(OVER_A_DAY).await;
         assert!(is_over(&sim));
     });
 }
@@ -444,7 +444,7 @@ fn a_restore_ends_on_a_quiet_target_after_a_corrected_selector_and_after_a_late_
 fn a_confirmation_that_a_restore_brings_back_confirms_nothing() {
     let suspend = |value| json!({ "metadata": { "annotations": { SUSPEND_ANNOTATION: value } } });
     on_paused_time(move || async move {
-        let sim = with_old_database().await;
+        let mut sim = with_database().await;
         overwrite(&sim, ("targets", "r-1"), json!({ "metadata": { "labels": { "ring": "x" } } }), "monday")
             .await;
         pass(MOMENT).await;
@@ -458,7 +458,12 @@ fn a_confirmation_that_a_restore_brings_back_confirms_nothing() {
         pass(OVER_A_DAY).await;
 
         let patch = json!({ "metadata": { "labels": { "ring": "x" }, "annotations": saved } });
-        overwrite(&sim, ("targets", "r-1"), patch, "friday").await;
+        sim.server.fence("controller");
+        overwrite(&sim, ("targets", "r-1"), patch, "monday").await;
+        let early =
+            confirm(&sim, &["--target", "fleet/r-1", "--identity", "db/release-db"]).await.unwrap_err();
+        assert!(early.contains("Target fleet/r-1 is being restored"), "{early}");
+        restart(&mut sim, "controller", "second");
         pass(MOMENT).await;
         sim.patch("targets", "fleet", "r-1", suspend("false")).await;
         pass(2 * DELAY).await;

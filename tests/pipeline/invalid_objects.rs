@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
+use crate::backups::{LABEL, OVER_A_DAY};
 use crate::scene::{
     HERE, RELEASE, delete_target, install_platform, install_target, is_ready, kill_and_start, object, pass,
     ready, registry, until_all_gone,
@@ -324,6 +325,24 @@ fn an_unreadable_render_binding_protects_its_artifact_and_blocks_nothing_else() 
         sim.delete(&format!("{HERE}/renderbindings/strange")).await;
         until_all_gone(&sim).await;
         sim.shut_down().await;
+    });
+}
+
+#[test]
+fn the_label_of_a_restore_stays_for_an_unreadable_target() {
+    on_paused_time(|| async {
+        let sim = without_schema(&["Target"]);
+        install_platform(&sim);
+        sim.server.install(object("Target", "fleet", "strange", json!({ "formerNames": 1 }))).unwrap();
+        sim.patch("releases", "fleet", "web", json!({ "metadata": { "labels": { LABEL: "nightly" } } }))
+            .await;
+        let label =
+            || sim.server.get_object("Release", "fleet", "web").unwrap()["metadata"]["labels"][LABEL].take();
+        pass(OVER_A_DAY).await;
+        assert_eq!(label(), "nightly");
+        sim.delete(&format!("{HERE}/targets/strange")).await;
+        pass(OVER_A_DAY).await;
+        assert_eq!(label(), Value::Null);
     });
 }
 

@@ -42,6 +42,7 @@ mod replaced_charts;
 mod reports;
 mod request_counts;
 mod restore;
+mod restore_labels;
 mod rollouts;
 mod scene;
 mod settings;

@@ -465,7 +465,9 @@ fn explain_lists_the_next_steps_of_every_actor() {
             sim.server.install(object).unwrap();
         }
         for (plural, finalizer) in [("profiles", PROFILE_FINALIZER), ("releases", RELEASE_REF_FINALIZER)] {
-            sim.patch(plural, "fleet", "probe", json!({ "metadata": { "finalizers": [finalizer] } })).await;
+            let metadata =
+                json!({ "finalizers": [finalizer], "labels": { "velero.io/restore-name": "nightly" } });
+            sim.patch(plural, "fleet", "probe", json!({ "metadata": metadata })).await;
         }
         let has_all = |sim: &Simulation| {
             let cache = sim.running.app.cache.read();
@@ -496,6 +498,10 @@ fn explain_lists_the_next_steps_of_every_actor() {
             ("RenderTask/fleet/new", "Submit a job to the render pool."),
             ("PackageRevision/fleet/new", write),
             ("Package/fleet/shop/web", "None: the object waits for a change."),
+            (
+                "Restore/fleet/nightly",
+                "Wait up to 1440 min, then remove the label velero.io/restore-name from ",
+            ),
             ("Registry/platform/charts", write),
             ("RegistryDiscovery/platform/charts", "None: the object waits for a change."),
             ("ComponentDiscovery/fleet/new", "None: the object waits for a change."),

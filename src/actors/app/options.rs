@@ -94,6 +94,7 @@ impl Default for Options {
                 stale_grace: Duration::from_secs(3_600),
                 keep_bootstraps: 3,
                 removal_delay: Duration::from_secs(120),
+                restore_lasts: Duration::from_hours(24),
                 max_uninstalls: None,
                 watched: None,
             },

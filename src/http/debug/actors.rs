@@ -14,8 +14,6 @@ use object_actors::{ReconcileReason, Snapshot};
 use serde::Serialize;
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::condition::fit_text;
-use solar_core::package_revision::PACKAGE;
-use solar_core::profile::PROFILE_BINDINGS;
 use solar_core::table::CachedObject;
 use tokio::time::Instant;
 
@@ -151,12 +149,11 @@ pub fn visit(view: &View<'_>, mut add: impl FnMut(&ActorKey, Snapshot)) -> Total
     totals
 }
 
-/// Returns the kinds of actors that each object of a kind has. The others are a Target's actor for its Profile bindings,
-/// which exists only while there is work, and that of a package, which its revisions share.
+/// Returns the kinds of actors that each object of a kind has.
 fn actors_of_every_object(app: &App) -> impl Iterator<Item = (ActorKind, &'static ObjectKind)> {
     let kinds = kinds::kinds().iter();
     let actors = kinds.flat_map(|object| object.actors.iter().map(move |actors| (actors.kind, object)));
-    actors.filter(|(kind, _)| ![PROFILE_BINDINGS, PACKAGE].contains(kind) && app.options.runs(*kind))
+    actors.filter(|(kind, _)| kinds::is_of_every_object(*kind) && app.options.runs(*kind))
 }
 
 /// The page.

@@ -7,9 +7,9 @@ use serde::Serialize;
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::hash::PayloadHash;
 use solar_core::object::ObjectName;
-use solar_core::package_revision::PACKAGE;
 use solar_core::profile::PROFILE_BINDINGS;
 use solar_core::table::CachedObject;
+use solar_core::target::restore_labels::RESTORE;
 
 use super::actors::{COLUMNS, Row, stage};
 use super::compare::Comparison;
@@ -120,7 +120,7 @@ impl Subject {
         let name = ObjectName::new(namespace, name);
         if let Some(kind) = kinds::named(wanted) {
             let own = kind.actors.iter().map(|actors| actors.kind);
-            let own = own.filter(|kind| ![PROFILE_BINDINGS, PACKAGE].contains(kind));
+            let own = own.filter(|kind| kinds::is_of_every_object(*kind));
             let more = (kind.name == "Target").then_some(PROFILE_BINDINGS);
             return Ok(Self { actors: own.chain(more).collect(), name, kind });
         }
@@ -174,7 +174,7 @@ impl Story {
         Ok(Self {
             version: VERSION,
             time: times.of(times.now),
-            object: format!("{} {name}", kind.name),
+            object: format!("{} {name}", if actors[..] == [RESTORE] { RESTORE.0 } else { kind.name }),
             cached,
             waits,
             conditions,

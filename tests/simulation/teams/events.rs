@@ -122,9 +122,10 @@ impl World {
     }
 
     /// A backup overwrites the objects under the running controller. They stay that way for longer than the removal delay.
+    /// Every restore has the same name.
     async fn overwrite(&mut self, backup: Backup) {
         self.note("the backup overwrites the objects");
-        backup.overwrite(&self.sim, &format!("second-{}", self.second)).await;
+        backup.overwrite(&self.sim, "nightly").await;
         self.git.doubt();
         self.git.pause(LATE);
         self.expect_delay(LATE + AFTER_RESTORE);

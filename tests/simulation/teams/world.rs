@@ -59,7 +59,9 @@ pub struct World {
 
 fn options(seed: u64) -> Options {
     let passivate_after = Duration::from_secs([1, 60, 60][(seed % 3) as usize]);
-    let (target, max_concurrent_reconciles) = (Options::default().target, crate::slots(seed));
+    let (mut target, max_concurrent_reconciles) = (Options::default().target, crate::slots(seed));
+    // A story is much shorter than a day.
+    target.restore_lasts = Duration::from_mins(4);
     Options { seed, target, passivate_after, max_concurrent_reconciles, ..support::options() }
 }
 

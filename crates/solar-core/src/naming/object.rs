@@ -100,31 +100,16 @@ impl fmt::Debug for ObjectName {
 /// A list that many cached objects share. It takes one word in each of them, where `Arc<[T]>` would take two.
 pub type SharedList<T> = Arc<Vec<T>>;
 
-/// Velero puts these labels on each object that it restores.
-const RESTORE_LABEL: &str = "velero.io/restore-name";
+/// Velero puts this label on each object that it restores.
+pub const RESTORE_LABEL: &str = "velero.io/restore-name";
 const BACKUP_LABEL: &str = "velero.io/backup-name";
-/// The name of Velero in `managedFields`.
-const VELERO: &str = "velero-server";
 
-/// What shows that an object comes from a backup.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Restored {
-    /// The name of the restore. That of the backup follows, because a script may give all restores the same name.
-    pub by: Box<str>,
-    /// When the object was created, or last overwritten by Velero, in seconds since 1970. This shows a restore that is run again.
-    pub written: i64,
-}
-
-impl Restored {
-    fn of(object: &ObjectMeta) -> Option<Self> {
-        let labels = object.labels.as_ref()?;
-        let name = labels.get(RESTORE_LABEL)?;
-        let by = labels.get(BACKUP_LABEL).map_or_else(|| name.clone(), |backup| format!("{name}/{backup}"));
-        let writes = object.managed_fields.iter().flatten();
-        let of_velero = writes.filter(|it| it.manager.as_deref() == Some(VELERO));
-        let times = of_velero.filter_map(|it| Some(it.time.as_ref()?.0.as_second()));
-        Some(Self { by: by.into(), written: times.fold(creation_time(object), i64::max) })
-    }
+/// Returns the name of the restore whose label `object` has. That of the backup follows, because a script may give all restores
+/// the same name.
+fn restore_name(object: &ObjectMeta) -> Option<Box<str>> {
+    let labels = object.labels.as_ref()?;
+    let name = labels.get(RESTORE_LABEL)?;
+    Some(labels.get(BACKUP_LABEL).map_or_else(|| name.clone(), |backup| format!("{name}/{backup}")).into())
 }
 
 /// The metadata of a cached object.
@@ -140,8 +125,8 @@ pub struct Meta {
     pub generation: i64,
     /// Whether deletion was requested.
     pub terminating: bool,
-    /// Present if the object has the label of a restore.
-    pub restored: Option<Box<Restored>>,
+    /// The name of the restore, if the object has the label of one.
+    pub restored: Option<Box<str>>,
     /// The finalizers, in the order of the object.
     pub finalizers: SharedList<Box<str>>,
 }
@@ -172,7 +157,7 @@ impl Meta {
             resource_version: object.resource_version.as_deref().unwrap_or_default().into(),
             generation: object.generation.unwrap_or_default(),
             terminating: object.deletion_timestamp.is_some(),
-            restored: Restored::of(object).map(Box::new),
+            restored: restore_name(object),
             finalizers: Arc::new(object.finalizers.iter().flatten().map(|f| f.as_str().into()).collect()),
         }
     }

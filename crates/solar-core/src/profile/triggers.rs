@@ -19,7 +19,7 @@ impl Triggers for CachedProfile {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(cache, old.map(|it| &it.meta), new.map(|it| &it.meta), to);
+        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         protect(to, Protected::Release, old, new, |profile| Some(profile.release.clone()));
         let Some(profile) = new.or(old) else { return };
         if profile.is_generated() {

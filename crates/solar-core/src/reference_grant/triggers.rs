@@ -22,7 +22,7 @@ use crate::triggers::{Affected, Triggers, add};
 
 impl Triggers for CachedGrant {
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(cache, old.map(|it| &it.meta), new.map(|it| &it.meta), to);
+        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         if let (Some(old), Some(new)) = (old, new)
             && (&old.from, &old.to, &old.limits) == (&new.from, &new.to, &new.limits)
         {

@@ -25,7 +25,7 @@ impl Triggers for CachedRelease {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(cache, old.map(|it| &it.meta), new.map(|it| &it.meta), to);
+        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         let Some(name) = old.or(new).map(|release| release.meta.name.clone()) else { return };
         let metas = (old.map(|r| &r.meta), new.map(|r| &r.meta));
         protect(to, Protected::ComponentVersion, old, new, |release| {

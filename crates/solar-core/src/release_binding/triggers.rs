@@ -19,7 +19,7 @@ impl Triggers for CachedReleaseBinding {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(cache, old.map(|it| &it.meta), new.map(|it| &it.meta), to);
+        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         let metas = (old.map(|b| &b.meta), new.map(|b| &b.meta));
         let has_changed = has_changed(metas.0, metas.1);
         // The Target sends a lost verdict again. Another client may have removed it, or a write may have arrived late that

@@ -76,10 +76,7 @@ impl CachedTarget {
 
     /// Returns the confirmations that are meant for this Target object.
     pub(super) fn confirmed(&self) -> impl Iterator<Item = &Confirmation> {
-        self.confirmations
-            .iter()
-            .filter_map(|(_, it)| it.as_ref())
-            .filter(|it| it.target == Confirmation::mark(&self.meta))
+        self.confirmations.iter().filter_map(|(_, it)| it.as_ref()).filter(|it| it.is_for(self))
     }
 
     /// Returns the name in Chart.yaml of the bootstrap charts. It is that of the cluster's first Target.

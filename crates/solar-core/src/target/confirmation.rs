@@ -5,6 +5,8 @@
 
 use solar_api::names::REMOVAL_ANNOTATION_PREFIX;
 
+use super::cached::CachedTarget;
+use super::restores;
 use crate::hash::hash8;
 use crate::identity::Identity;
 use crate::object::Meta;
@@ -21,12 +23,20 @@ pub struct Confirmation {
 }
 
 impl Confirmation {
-    /// Returns the uid of a Target. A restore that overwrites the Target keeps that, so the hash of its name follows.
-    pub fn mark(target: &Meta) -> Box<str> {
-        match &target.restored {
-            Some(restored) => format!("{}-{}", target.uid, hash8(&restored.by)).into(),
-            None => target.uid.clone(),
-        }
+    /// Returns the uid of a Target. A restore that overwrites the Target keeps that, so a hash follows while the Target has its
+    /// label. It covers the name of the restore, and the time when it was noticed, because the name may be used again.
+    /// Returns `None` if the status does not list that restore yet.
+    pub fn mark(target: &CachedTarget) -> Option<Box<str>> {
+        let Meta { uid, name, restored: Some(restore), .. } = &target.meta else {
+            return Some(target.meta.uid.clone());
+        };
+        let since = restores::second(&restores::open_in(target, &name.sibling(&**restore))?);
+        Some(format!("{uid}-{}", hash8(&format!("{restore} {since}"))).into())
+    }
+
+    /// Returns whether it is meant for this Target object.
+    pub(super) fn is_for(&self, target: &CachedTarget) -> bool {
+        Self::mark(target).is_some_and(|mark| mark == self.target)
     }
 
     /// Returns the key and the value of its annotation.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use solar_api::NoticedRestore;
 use solar_api::conditions::accepted;
 
 use super::confirm::{self, StillBound};
@@ -83,6 +84,7 @@ pub(super) struct Departure<'a> {
     /// Whether it stays as a plain Helm release.
     pub(super) is_kept: bool,
     winner: Option<&'a ObjectName>,
+    restore: Option<&'a NoticedRestore>,
     obstacle: Option<(Obstacle, String)>,
     progress: Progress,
 }
@@ -340,7 +342,8 @@ impl<'a> Departure<'a> {
             Progress::Delayed
         };
         let is_kept = entry.entry().keep || removal::says_keep(view, &release);
-        Self { entry, release, hold: None, is_inherited, is_kept, winner, obstacle: None, progress }
+        let restore = inheritance::open_restore(view, stages, entry, winner);
+        Self { entry, release, hold: None, is_inherited, is_kept, winner, restore, obstacle: None, progress }
     }
 
     fn decide(&mut self, view: &View<'_>, needs_unwatched: &mut bool, timers: &mut Timers) {
@@ -393,9 +396,11 @@ impl<'a> Departure<'a> {
                         "its binding may only be missing after a restore or a rebuild",
                     ),
                 };
+                let restore = self.restore.map(|it| format!(" (a restore in {} is not over)", it.namespace));
+                let restore = restore.unwrap_or_default();
                 let message = format!(
-                    "{change}, but the workload {name} stays, because {doubt}. To keep it, {remedy}. To remove it, run \
-                     `{confirm}`"
+                    "{change}, but the workload {name} stays, because {doubt}{restore}. To keep it, {remedy}. To remove \
+                     it, run `{confirm}`"
                 );
                 (cause, message)
             }

@@ -1,6 +1,8 @@
 //! Workloads that only leave after a confirmation, because the objects that would remove them may come from a backup, and be
 //! older than the last chart.
 
+use solar_api::NoticedRestore;
+
 use super::installation::Record;
 use super::outcome::{Bound, Stages};
 use super::releases::repository;
@@ -20,13 +22,24 @@ pub(super) fn is_inherited(
     if entry.is_unbound {
         return false;
     }
-    // The restore of one team cannot unbind the Releases of another. But any Release can decide who wins a conflict.
-    let can_cause_it = |namespace: &str| {
-        winner.is_some() || *namespace == *entry.release().namespace || *namespace == *view.name().namespace
-    };
     is_found(stages.record, entry)
-        || stages.restores.open().any(can_cause_it)
+        || open_restore(view, stages, entry, winner).is_some()
         || winner.is_some_and(|winner| was_removed_before_restore(view, stages, winner))
+}
+
+/// Returns a restore that is not over, and can have caused the removal of `entry`.
+pub(super) fn open_restore<'a>(
+    view: &View<'_>,
+    stages: Stages<'a>,
+    entry: &InstalledRelease,
+    winner: Option<&ObjectName>,
+) -> Option<&'a NoticedRestore> {
+    // The restore of one team cannot unbind the Releases of another. But any Release can decide who wins a conflict.
+    stages.restores.open().find(|it| {
+        winner.is_some()
+            || *it.namespace == *entry.release().namespace
+            || *it.namespace == *view.name().namespace
+    })
 }
 
 /// Returns whether `entry` is as this Target object has found it in a chart of another one.

@@ -71,6 +71,7 @@ mod registry;
 mod release_charts;
 mod releases;
 mod removal;
+pub mod restore_labels;
 mod restored;
 mod restores;
 mod rivals;
@@ -108,6 +109,7 @@ pub use plan::{
 pub use predecessors::Predecessors;
 pub use preview::{Accepted, Preview, preview};
 pub use readiness::{Readiness, ReadinessCounts, since};
+pub use restored::{RestoredKind, RestoredObject};
 pub(crate) use restored::{RestoredObjects, wake_for_restore};
 pub use state::{REPEAT_AFTER, RecentAction, TargetState};
 pub use status::{failure, has_current_chart, postponable};

@@ -33,6 +33,8 @@ pub struct TargetOptions {
     /// How long a release or a pull secret must be missing before the next charts do without it. A renamed binding is
     /// deleted and created again.
     pub removal_delay: Duration,
+    /// For how long after a restore all removals wait for a confirmation.
+    pub restore_lasts: Duration,
     /// The limit for Releases without `spec.maxUninstalls`.
     pub max_uninstalls: Option<Share>,
     /// The watched namespaces; `None` means all.

@@ -86,7 +86,7 @@ fn merged(
 /// `bound` identities again, or they were meant for another Target object.
 pub(super) fn used_confirmations(view: &View<'_>, owned: &Owned, bound: &BTreeSet<&str>) -> Vec<Box<str>> {
     let is_used = |confirmation: &Confirmation| {
-        confirmation.target != Confirmation::mark(&view.target.meta)
+        !confirmation.is_for(view.target)
             || bound.contains(&*confirmation.identity)
             || owned.pushed_and_pending().0.is_some_and(|task| {
                 let has_entry = task.installs.iter().any(|entry| *entry.identity == *confirmation.identity);

@@ -1,55 +1,85 @@
-//! Counts the objects that have the label of a restore, so that no Target has to scan a namespace for them.
+//! Lists the objects that have the label of a restore, so that nothing has to scan a namespace for them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use solar_api::NoticedRestore;
-
-use super::TARGET;
+use super::restore_labels::RESTORE;
 use crate::cache::Cache;
-use crate::object::{Meta, Restored};
-use crate::table::IndexKey;
+use crate::object::{Meta, ObjectName};
 use crate::triggers::{Affected, add};
 
 /// The kinds that decide which workloads a Target runs.
-const KINDS: [&str; 5] = ["Target", "Release", "ReleaseBinding", "Profile", "ReferenceGrant"];
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum RestoredKind {
+    /// Its labels decide which selectors match it.
+    Target,
+    /// It may select Targets, and displace other Releases.
+    Release,
+    /// It binds a Release.
+    ReleaseBinding,
+    /// It selects Targets.
+    Profile,
+    /// It lets other namespaces bind Targets.
+    ReferenceGrant,
+}
 
-/// The number of objects by the time at which they were restored.
-type Ages = BTreeMap<i64, usize>;
+impl RestoredKind {
+    const ALL: [Self; 5] =
+        [Self::Target, Self::Release, Self::ReleaseBinding, Self::Profile, Self::ReferenceGrant];
+
+    /// Returns the name of the kind.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Target => "Target",
+            Self::Release => "Release",
+            Self::ReleaseBinding => "ReleaseBinding",
+            Self::Profile => "Profile",
+            Self::ReferenceGrant => "ReferenceGrant",
+        }
+    }
+
+    /// Returns the metadata of the object `name`.
+    pub fn meta<'a>(self, cache: &'a Cache, name: &ObjectName) -> Option<&'a Meta> {
+        match self {
+            Self::Target => cache.targets.get(name).map(|it| &it.meta),
+            Self::Release => cache.releases.get(name).map(|it| &it.meta),
+            Self::ReleaseBinding => cache.release_bindings.get(name).map(|it| &it.meta),
+            Self::Profile => cache.profiles.get(name).map(|it| &it.meta),
+            Self::ReferenceGrant => cache.grants.get(name).map(|it| &it.meta),
+        }
+    }
+}
+
+/// An object that has the label of a restore.
+pub type RestoredObject = (RestoredKind, ObjectName);
 
 /// The restored objects, by namespace and by the name of the restore.
 #[derive(Debug, Default)]
-pub(crate) struct RestoredObjects(BTreeMap<Arc<str>, BTreeMap<Box<str>, Ages>>);
+pub(crate) struct RestoredObjects(BTreeMap<Arc<str>, BTreeMap<Box<str>, BTreeSet<RestoredObject>>>);
 
 impl RestoredObjects {
     /// Notes the change of an object of `kind`.
     pub(crate) fn changed(&mut self, kind: &str, old: Option<&Meta>, new: Option<&Meta>) {
-        if !KINDS.contains(&kind) {
+        if restore_of(old) == restore_of(new) {
             return;
         }
-        if let Some(new) = new {
-            self.add(new);
-        }
+        let Some(kind) = RestoredKind::ALL.into_iter().find(|it| it.name() == kind) else { return };
         if let Some(old) = old {
-            self.remove(old);
+            self.remove(kind, old);
+        }
+        if let Some(Meta { name, restored: Some(restore), .. }) = new {
+            let restores = self.0.entry(name.namespace.clone()).or_default();
+            restores.entry(restore.clone()).or_default().insert((kind, name.clone()));
         }
     }
 
-    fn add(&mut self, meta: &Meta) {
-        let Some(restored) = &meta.restored else { return };
-        let restores = self.0.entry(meta.name.namespace.clone()).or_default();
-        *restores.entry(restored.by.clone()).or_default().entry(restored.written).or_default() += 1;
-    }
-
-    fn remove(&mut self, meta: &Meta) {
-        let Some(restored) = &meta.restored else { return };
+    fn remove(&mut self, kind: RestoredKind, meta: &Meta) {
+        let Some(restore) = &meta.restored else { return };
         let Some(restores) = self.0.get_mut(&meta.name.namespace) else { return };
-        let Some(ages) = restores.get_mut(&restored.by) else { return };
-        if let Some(count) = ages.remove(&restored.written).filter(|count| *count > 1) {
-            ages.insert(restored.written, count - 1);
-        }
-        if ages.is_empty() {
-            restores.remove(&restored.by);
+        let Some(objects) = restores.get_mut(restore) else { return };
+        objects.remove(&(kind, meta.name.clone()));
+        if objects.is_empty() {
+            restores.remove(restore);
         }
         if restores.is_empty() {
             self.0.remove(&meta.name.namespace);
@@ -60,40 +90,34 @@ impl RestoredObjects {
         self.0.is_empty()
     }
 
-    /// Returns the namespace and the name of each restore in `namespace`, and when its last object was restored.
+    /// Returns the namespace and the name of each restore in `namespace`.
     pub(super) fn in_namespace<'a>(
         &'a self,
         namespace: &str,
-    ) -> impl Iterator<Item = ((&'a str, &'a str), i64)> + use<'a> {
-        self.0.get_key_value(namespace).into_iter().flat_map(|(namespace, restores)| {
-            restores
-                .iter()
-                .filter_map(|(name, ages)| Some(((&**namespace, &**name), *ages.keys().next_back()?)))
-        })
+    ) -> impl Iterator<Item = (&'a str, &'a str)> + use<'a> {
+        let found = self.0.get_key_value(namespace).into_iter();
+        found.flat_map(|(namespace, restores)| restores.keys().map(|name| (&**namespace, &**name)))
     }
 
-    /// Returns whether all other objects of this restore in `namespace` are older.
-    fn is_youngest(&self, namespace: &str, restored: &Restored) -> bool {
-        let ages = self.0.get(namespace).and_then(|restores| restores.get(&restored.by));
-        ages.and_then(Ages::last_key_value) == Some((&restored.written, &1))
+    /// Returns the objects in `namespace` that have the label of `restore`, if there are any.
+    pub(super) fn of(&self, namespace: &str, restore: &str) -> Option<&BTreeSet<RestoredObject>> {
+        self.0.get(namespace)?.get(restore)
     }
 }
 
-/// Adds the Targets for which `new` may open a restore. A Target that noticed it months later would take an ordinary removal for
-/// its effect.
-pub(crate) fn wake_for_restore(cache: &Cache, old: Option<&Meta>, new: Option<&Meta>, to: &mut Affected) {
-    let Some(Meta { name, restored: Some(restored), .. }) = new else { return };
-    let own = &name.namespace;
-    if old.and_then(|old| old.restored.as_ref()) == Some(restored)
-        || !cache.restored().is_youngest(own, restored)
-    {
+fn restore_of(meta: Option<&Meta>) -> Option<&str> {
+    meta?.restored.as_deref()
+}
+
+/// Adds the actors of the restores whose label an object has gained or lost.
+pub(crate) fn wake_for_restore(old: Option<&Meta>, new: Option<&Meta>, to: &mut Affected) {
+    if restore_of(old) == restore_of(new) {
         return;
     }
-    let is_open = |it: &NoticedRestore| *it.namespace == **own && *it.name == *restored.by && !it.over;
-    let granting = cache.grants.by(&IndexKey::From(own.clone())).map(|it| &it.meta.name.namespace);
-    let targets = granting.chain([own]).flat_map(|it| cache.targets.by(&IndexKey::Namespace(it.clone())));
-    for target in targets.filter(|it| !it.status.get().restores.iter().any(is_open)) {
-        add(to, TARGET, &target.meta.name);
+    for meta in old.into_iter().chain(new) {
+        if let Some(restore) = &meta.restored {
+            add(to, RESTORE, &meta.name.sibling(&**restore));
+        }
     }
 }
 
@@ -104,31 +128,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_restore_is_known_for_as_long_as_one_of_its_objects_is() {
-        let meta = |created: &str, backup: Option<&str>| {
-            let mut labels = json!({ "velero.io/restore-name": "a" });
-            if let Some(backup) = backup {
-                labels["velero.io/backup-name"] = backup.into();
-            }
-            let created = format!("1970-01-01T00:00:{created}Z");
-            let meta = json!({ "namespace": "shop", "creationTimestamp": created, "labels": labels });
+    fn a_restore_is_known_for_as_long_as_one_of_its_objects_has_the_label() {
+        let meta = |labels| {
+            let meta = json!({ "namespace": "shop", "name": "db", "labels": labels });
             Meta::of(&serde_json::from_value(meta).unwrap())
         };
-        let (early, late, other) = (meta("10", None), meta("20", None), meta("10", Some("daily")));
+        let restored = meta(json!({ "velero.io/restore-name": "a" }));
+        let other = meta(json!({ "velero.io/restore-name": "a", "velero.io/backup-name": "daily" }));
+        let plain = meta(json!({ "velero.io/backup-name": "daily" }));
         let mut objects = RestoredObjects::default();
         for (kind, old, new, expected) in [
-            ("RenderTask", None, Some(&early), vec![]),
-            ("Release", None, Some(&early), vec![("a", 10)]),
-            ("Profile", None, Some(&early), vec![("a", 10)]),
-            ("Target", None, Some(&late), vec![("a", 20)]),
-            ("Target", Some(&late), Some(&late), vec![("a", 20)]),
-            ("Target", Some(&late), None, vec![("a", 10)]),
-            ("Release", Some(&early), Some(&other), vec![("a", 10), ("a/daily", 10)]),
-            ("Profile", Some(&early), None, vec![("a/daily", 10)]),
-            ("Release", Some(&other), None, vec![]),
+            ("RenderTask", None, Some(&restored), vec![]),
+            ("Release", None, Some(&restored), vec![("a", 1)]),
+            ("Profile", Some(&plain), Some(&restored), vec![("a", 2)]),
+            ("Profile", Some(&restored), Some(&restored), vec![("a", 2)]),
+            ("Release", Some(&restored), Some(&other), vec![("a", 1), ("a/daily", 1)]),
+            ("Profile", Some(&restored), None, vec![("a/daily", 1)]),
+            ("Release", Some(&other), Some(&plain), vec![]),
         ] {
             objects.changed(kind, old, new);
-            let found: Vec<_> = objects.in_namespace("shop").map(|((_, name), at)| (name, at)).collect();
+            let count = |(namespace, name)| (name, objects.of(namespace, name).unwrap().len());
+            let found: Vec<_> = objects.in_namespace("shop").map(count).collect();
             assert_eq!((objects.is_empty(), &found), (expected.is_empty(), &expected), "{kind}");
         }
     }

@@ -1,9 +1,8 @@
 //! The restores that concern a Target. Until one is over, the Target cannot tell an unbinding from the state of the backup.
 //!
-//! The label of a restored object stays for good, and the controller may have been stopped during the restore. So the status
-//! remembers when the Target first saw it.
+//! The controller may have been stopped during the restore, so the status remembers when the Target first saw its label.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,31 +10,34 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::NoticedRestore;
 
+use super::cached::CachedTarget;
 use super::installation::Record;
 use super::plan::Missing;
 use super::view::{Timers, View};
+use crate::cache::Cache;
+use crate::object::ObjectName;
+use crate::profile::{self, CachedProfile};
+use crate::render_task::InstalledRelease;
+use crate::retry;
 use crate::table::IndexKey;
-use crate::{profile, retry};
 
-/// A restore lasts for at least this many seconds.
-const LASTS: i64 = 24 * 60 * 60;
+/// A stored time that is more than this many seconds ahead comes from a wrong clock.
+const MOST_SKEW: i64 = 3_600;
 
-/// When the last object of each restore was written, by the namespace of the objects and the name of the restore.
-type Found<'a> = BTreeMap<(&'a str, &'a str), i64>;
+/// The restores whose label is on an object: the namespace of the object, and the name of the restore.
+type Found<'a> = BTreeSet<(&'a str, &'a str)>;
 
 /// The restores in the namespaces of a Target and of its Releases.
 pub(super) struct Restores(Vec<NoticedRestore>);
 
 impl Restores {
     pub(super) fn of(view: &View<'_>, record: &Record) -> Self {
-        let status = view.target.status.get();
-        let new_since = status.chart_url.is_none().then_some(view.target.created);
-        Self(noticed(status.restores, &found(view, record), new_since, view.now.as_second()))
+        Self(noticed(view.target.status.get().restores, &found(view, record), view.now))
     }
 
-    /// Returns the namespaces in which a restore is not over.
-    pub(super) fn open(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().filter(|it| !it.over).map(|it| &*it.namespace)
+    /// Returns the restores that are not over.
+    pub(super) fn open(&self) -> impl Iterator<Item = &NoticedRestore> {
+        self.0.iter().filter(|it| !it.over)
     }
 
     /// Returns whether objects in `namespace` have been restored, however long ago.
@@ -45,42 +47,55 @@ impl Restores {
 
     /// Returns the list for the next status. `is_settled`: the Target makes charts, and no removal waits.
     ///
-    /// Time alone does not end a restore, because its effects may be stuck. The Target must also be settled for the removal
-    /// delay, so that the other actors have caught up after a start.
+    /// Time alone does not end a restore, because its effects may be stuck. Its [labels](super::restore_labels) must be gone.
+    /// The Target must also be settled for the removal delay, so that the other actors have caught up after a start.
     pub(super) fn next(&self, view: &View<'_>, is_settled: bool, timers: &mut Timers) -> Vec<NoticedRestore> {
-        let (mut all, now) = (self.0.clone(), view.now.as_second());
+        let mut all = self.0.clone();
         let mut due = Vec::new();
         for restore in all.iter_mut().filter(|it| !it.over) {
-            match seconds_left(restore, now) {
-                0 => due.push(restore),
-                left => timers.wake_after(Duration::from_secs(left)),
+            match time_left(restore, view.options.restore_lasts, view.now) {
+                // The label of another object does not wake the Target.
+                Duration::ZERO if view.cache.restored().of(&restore.namespace, &restore.name).is_some() => {
+                    timers.wake_after(retry::LONGEST);
+                }
+                Duration::ZERO => due.push(restore),
+                left => timers.wake_after(left),
             }
         }
         if due.is_empty() || !is_settled {
             return all;
         }
-        if has_leftover_binding(view) {
+        if has_leftover_binding(view) || lacks_binding(view) {
             // A corrected selector changes no binding, so it does not wake the Target.
             timers.wake_after(retry::LONGEST);
         } else if !timers.delays(view, Missing::EffectsOfRestore) {
             for restore in due {
-                (restore.over, restore.time) = (true, time(now));
+                (restore.over, restore.time) = (true, time(view.now));
             }
         }
         all
     }
 }
 
-fn time(second: i64) -> Option<Time> {
-    Timestamp::from_second(second).ok().map(Time)
+/// Returns the item of `restore` in the stored status of `target`, unless it is over.
+pub(super) fn open_in(target: &CachedTarget, restore: &ObjectName) -> Option<NoticedRestore> {
+    let mut all = target.status.get().restores.into_iter();
+    all.find(|it| *it.namespace == *restore.namespace && *it.name == *restore.name && !it.over)
 }
 
-fn second(restore: &NoticedRestore) -> i64 {
+/// Returns `now` in whole seconds, as the API server stores it.
+fn time(now: Timestamp) -> Option<Time> {
+    Timestamp::from_second(now.as_second()).ok().map(Time)
+}
+
+pub(super) fn second(restore: &NoticedRestore) -> i64 {
     restore.time.as_ref().map_or(0, |time| time.0.as_second())
 }
 
-fn seconds_left(restore: &NoticedRestore, now: i64) -> u64 {
-    u64::try_from(second(restore).saturating_add(LASTS).saturating_sub(now)).unwrap_or_default()
+/// Returns how much longer an open restore lasts at least.
+pub(super) fn time_left(restore: &NoticedRestore, lasts: Duration, now: Timestamp) -> Duration {
+    let end = second(restore).saturating_add_unsigned(lasts.as_secs());
+    Duration::from_secs(u64::try_from(end.saturating_sub(now.as_second())).unwrap_or_default())
 }
 
 /// Returns whether a Profile keeps a binding that it does not ask for, as when its selector matches no Target.
@@ -91,43 +106,58 @@ fn has_leftover_binding(view: &View<'_>) -> bool {
     })
 }
 
+/// Returns whether a Profile has not created its binding yet, as when a quota refuses it.
+fn lacks_binding(view: &View<'_>) -> bool {
+    let bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
+    let bound: BTreeSet<_> = bindings.map(|it| &it.release).collect();
+    selecting(view.cache, view.target)
+        .any(|it| !bound.contains(&it.release) && view.cache.releases.get(&it.release).is_some())
+}
+
+fn selecting<'a>(cache: &'a Cache, target: &'a CachedTarget) -> impl Iterator<Item = &'a Arc<CachedProfile>> {
+    let profiles = profile::over(cache, &target.meta.name.namespace);
+    profiles.filter(|it| !it.meta.terminating && profile::selects(it, Some(target)))
+}
+
 /// Returns the restores in whole namespaces, because what a restore has changed may no longer lead to this Target.
 fn found<'a>(view: &View<'a>, record: &Record) -> Found<'a> {
     let restored = view.cache.restored();
     if restored.is_empty() {
         return Found::new();
     }
-    let bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
-    let namespaces: BTreeSet<Arc<str>> = bindings
-        .map(|it| it.release.namespace.clone())
-        .chain(record.entries().iter().map(|it| it.release().namespace.clone()))
-        .chain([view.name().namespace.clone()])
-        .collect();
+    let mut namespaces = namespaces(view.cache, view.target);
+    namespaces.extend(record.entries().iter().map(|it| it.release().namespace.clone()));
     namespaces.iter().flat_map(|namespace| restored.in_namespace(namespace)).collect()
 }
 
-/// Adds the restores that are new to the `stored` ones, and opens those again that have written again. They replace those of
-/// their namespace whose labels are gone, so the list stays short. `new_since`: when the Target was created, if it has no chart.
-fn noticed(
-    mut stored: Vec<NoticedRestore>,
-    found: &Found<'_>,
-    new_since: Option<i64>,
-    now: i64,
-) -> Vec<NoticedRestore> {
-    for (&(namespace, name), &written) in found {
-        let known = stored.iter().find(|it| it.namespace == namespace && it.name == name);
-        if known.is_some_and(|it| !it.over || written <= second(it)) {
+/// Returns the namespace of `target`, and those of the Releases that are bound to it, select it, or are in its charts.
+pub(super) fn namespaces(cache: &Cache, target: &CachedTarget) -> BTreeSet<Arc<str>> {
+    let name = &target.meta.name;
+    let bound = cache.release_bindings.by(&IndexKey::Target(name.clone())).map(|it| it.release.clone());
+    let selected = selecting(cache, target).map(|it| it.release.clone());
+    let tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone()));
+    let installed = tasks.flat_map(|task| task.installs.iter()).map(InstalledRelease::release);
+    bound.chain(selected).chain(installed).chain([name.clone()]).map(|it| it.namespace.clone()).collect()
+}
+
+/// Opens each restore that is `found`, unless the `stored` ones have it open. It replaces those of its namespace whose labels are
+/// gone, so the list stays short.
+fn noticed(mut stored: Vec<NoticedRestore>, found: &Found<'_>, now: Timestamp) -> Vec<NoticedRestore> {
+    for ahead in stored.iter_mut().filter(|it| !it.over && second(it) > now.as_second() + MOST_SKEW) {
+        ahead.time = time(now);
+    }
+    for &(namespace, name) in found {
+        if stored.iter().any(|it| it.namespace == namespace && it.name == name && !it.over) {
             continue;
         }
         stored.retain(|it| {
-            it.namespace != namespace || it.name != name && found.contains_key(&(namespace, &*it.name))
+            it.namespace != namespace || it.name != name && found.contains(&(namespace, &*it.name))
         });
         stored.push(NoticedRestore {
             namespace: namespace.to_owned(),
             name: name.to_owned(),
-            // The clock of the API server may be ahead.
-            time: time(now.max(written)),
-            over: new_since.is_some_and(|since| since > written.saturating_add(LASTS)),
+            time: time(now),
+            over: false,
         });
     }
     stored
@@ -142,46 +172,48 @@ mod tests {
     /// The namespace, the name and the time of each restore, and whether it is over.
     type Items = &'static [(&'static str, &'static str, i64, bool)];
 
+    fn at(second: i64) -> Timestamp {
+        Timestamp::from_second(second).unwrap()
+    }
+
     fn restores(items: Items) -> Vec<NoticedRestore> {
         let restore = |&(namespace, name, second, over): &(&str, &str, i64, bool)| NoticedRestore {
             namespace: namespace.to_owned(),
             name: name.to_owned(),
-            time: time(second),
+            time: time(at(second)),
             over,
         };
         items.iter().map(restore).collect()
     }
 
     #[test]
-    fn a_restore_opens_if_its_name_or_one_of_its_objects_is_new() {
+    fn a_restore_is_open_while_an_object_has_its_label() {
         let (a, b) = (("shop", "a"), ("shop", "b"));
         let (open, over): (Items, Items) = (&[("shop", "a", 50, false)], &[("shop", "a", 50, true)]);
         let opened: Items = &[("shop", "a", NOW, false)];
-        for (stored, found, new_since, expected) in [
-            (open, vec![], None, open),
-            (&[], vec![(a, 10)], None, opened),
-            (&[], vec![(a, NOW + 5)], None, &[("shop", "a", NOW + 5, false)]),
-            (&[], vec![(a, 10)], Some(10 + LASTS), opened),
-            (&[], vec![(a, 10)], Some(11 + LASTS), &[("shop", "a", NOW, true)]),
-            (open, vec![(a, 51)], None, open),
-            (over, vec![(a, 50)], None, over),
-            (over, vec![(a, 51)], None, opened),
-            (over, vec![(b, 10)], None, &[("shop", "b", NOW, false)]),
-            (over, vec![(a, 10), (b, 10)], None, &[("shop", "a", 50, true), ("shop", "b", NOW, false)]),
-            (open, vec![(("bank", "a"), 10)], None, &[("shop", "a", 50, false), ("bank", "a", NOW, false)]),
+        for (stored, found, expected) in [
+            (open, vec![], open),
+            (over, vec![], over),
+            (&[("shop", "a", 2 * NOW, false)], vec![], opened),
+            (&[], vec![a], opened),
+            (open, vec![a], open),
+            (over, vec![a], opened),
+            (over, vec![b], &[("shop", "b", NOW, false)]),
+            (open, vec![a, b], &[("shop", "a", 50, false), ("shop", "b", NOW, false)]),
+            (open, vec![("bank", "a")], &[("shop", "a", 50, false), ("bank", "a", NOW, false)]),
         ] {
             let found: Found<'_> = found.into_iter().collect();
-            let first = noticed(restores(stored), &found, new_since, NOW);
-            assert_eq!(first, restores(expected), "{stored:?} {found:?} {new_since:?}");
-            assert_eq!(noticed(first.clone(), &found, None, NOW + 99), first, "{found:?} again");
+            let first = noticed(restores(stored), &found, at(NOW));
+            assert_eq!(first, restores(expected), "{stored:?} {found:?}");
+            assert_eq!(noticed(first.clone(), &found, at(NOW + 99)), first, "{found:?} again");
         }
     }
 
     #[test]
-    fn a_restore_lasts_a_day() {
+    fn the_time_of_a_restore_counts_from_when_it_was_noticed() {
         let restore = &restores(&[("shop", "a", 1_000, false)])[0];
         for (now, expected) in [(990, 86_410), (87_399, 1), (87_400, 0), (NOW, 0)] {
-            assert_eq!(seconds_left(restore, now), expected, "{now}");
+            assert_eq!(time_left(restore, Duration::from_hours(24), at(now)).as_secs(), expected, "{now}");
         }
     }
 }

@@ -29,7 +29,7 @@ impl Triggers for CachedTarget {
     }
 
     fn affected(cache: &Cache, old: Option<&Self>, new: Option<&Self>, to: &mut Affected) {
-        wake_for_restore(cache, old.map(|it| &it.meta), new.map(|it| &it.meta), to);
+        wake_for_restore(old.map(|it| &it.meta), new.map(|it| &it.meta), to);
         let Some(name) = old.or(new).map(|target| target.meta.name.clone()) else { return };
         let metas = (old.map(|t| &t.meta), new.map(|t| &t.meta));
         let annotated = |target: &Self| {

@@ -34,7 +34,6 @@ mod pull_secrets;
 mod registries;
 mod render_tasks;
 mod resolver;
-mod restored;
 mod selectors;
 mod summaries;
 mod support;
