@@ -25,7 +25,7 @@ pub struct Confirmation {
 impl Confirmation {
     /// Returns the uid of a Target. A restore that overwrites the Target keeps that, so a hash follows while the Target has its
     /// label. It covers the name of the restore, and the time when it was noticed, because the name may be used again.
-    /// Returns `None` if the status does not list that restore yet.
+    /// Returns `None` until the status lists the restore.
     pub fn mark(target: &CachedTarget) -> Option<Box<str>> {
         let Meta { uid, name, restored: Some(restore), .. } = &target.meta else {
             return Some(target.meta.uid.clone());

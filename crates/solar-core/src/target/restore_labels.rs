@@ -1,7 +1,7 @@
 //! Decides when the objects of a restore lose its label.
 //!
-//! The label is the only trace that every restore leaves. One that is run again under the same name may only remove fields,
-//! just as a person would. So the label must be gone before a restore is over, and its return shows the next one.
+//! A restore that is run again under the same name may only remove fields, just as a person would. Its only trace is then
+//! the label. So the label must be gone before a restore is over, and its return shows the next one.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
