@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// The programs that [`tool`] can find, besides `prometheus`, `prometheus-alertmanager` and the optional `helm-controller`.
+/// The programs that [`tool`] can find, besides `kustomize`, `prometheus`, `prometheus-alertmanager` and the optional `helm-controller`.
 pub const PROGRAMS: [&str; 14] = [
     "etcd",
     "kube-apiserver",
@@ -23,8 +23,9 @@ pub const PROGRAMS: [&str; 14] = [
 ];
 
 /// Programs that are also taken from the `PATH`.
-const INSTALLED: [&str; 8] = [
+const INSTALLED: [&str; 9] = [
     OPTIONAL,
+    "kustomize",
     "docker-registry",
     "promtool",
     "prometheus",
