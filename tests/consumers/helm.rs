@@ -192,6 +192,10 @@ fn ranges_and_versions_mean_what_they_mean_to_helm() {
     assert_eq!(theirs.len(), ranges.len());
     for (text, theirs) in ranges.iter().zip(theirs) {
         let range = Range::parse(text).unwrap();
+        // Helm ignores build metadata. Here it only equals itself, which a table in `range.rs` tests.
+        if ["1.2.3+b", "=1.2.3+b", "!=1.2.3+b"].contains(&text.as_str()) {
+            continue;
+        }
         let within = versions.iter().filter(|it| range.contains(&version(it).unwrap()));
         assert_eq!(format!("{text}:{};", within.flat_map(|it| [" ", it]).collect::<String>()), theirs);
     }

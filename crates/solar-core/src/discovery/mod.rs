@@ -31,7 +31,7 @@ pub use existing::{
     Change, Origin, best_two, change, components_at, deleted, location_key, versions_at, worth_reading,
 };
 pub use hints::{Hint, Hints, copier_of, forwarded, hint_for, parse_event, receivers};
-pub use range::{Range, version};
+pub use range::{Range, content_version, names_content, version};
 pub use scan::{Done, Job, Outcome, Scan, Skip, SkipReason};
 pub use scope::{Location, Owner, Scope, Settings, Source, State};
 pub use status::{PROBLEM_EVENT, status};

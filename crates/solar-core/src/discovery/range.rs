@@ -10,6 +10,20 @@ pub fn version(text: &str) -> Option<Version> {
     partial(text, &[]).map(|(version, _)| version)
 }
 
+/// How the build metadata begins with which `build` names the content of a chart.
+const CONTENT: &str = "content.";
+
+/// Returns `base` with the `hash` of a chart's content as its build metadata.
+pub fn content_version(base: &Version, hash: &str) -> String {
+    format!("{}+{CONTENT}{hash}", Version { build: BuildMetadata::EMPTY, ..base.clone() })
+}
+
+/// Returns whether `version` is a [`content_version`].
+pub fn names_content(version: &Version) -> bool {
+    let hash = version.build.strip_prefix(CONTENT);
+    hash.is_some_and(|hash| hash.len() >= 16 && hash.bytes().all(|byte| byte.is_ascii_hexdigit()))
+}
+
 /// Returns a version, and how many of its numbers come before the first of the `wildcards` or the end.
 fn partial(text: &str, wildcards: &[&str]) -> Option<(Version, usize)> {
     let text = text.strip_prefix('v').unwrap_or(text);
@@ -73,13 +87,21 @@ impl Bound {
         partial(written, &["x", "X", "*"]).map(|(base, given)| Self { operator, base, given })
     }
 
-    /// Has Helm's results even where they surprise, such as `~0.0.0` for all versions, and `<=*` for 0.0.x.
+    /// Returns whether it asks for one build of a version.
+    fn names_build(&self) -> bool {
+        self.operator == Operator::Is && !self.base.build.is_empty()
+    }
+
+    /// Has Helm's results even where they surprise, such as `~0.0.0` for all versions, and `<=*` for 0.0.x. But build
+    /// metadata only equals itself, because it may name any commit.
     fn allows(&self, version: &Version) -> bool {
         let Self { operator, base, given } = self;
         let [own, other] = [base, version].map(|it| [it.major, it.minor, it.patch]);
         let first = |count: usize| other[..count].cmp(&own[..count]);
         let whole = version.cmp_precedence(base);
         match (operator, *given) {
+            (Operator::Is, _) if !base.build.is_empty() => version == base,
+            (Operator::IsNot, _) if !base.build.is_empty() => version != base,
             (Operator::Is, 3) => whole.is_eq(),
             (Operator::Is | Operator::Tilde, 0 | 3) if own == [0; 3] => whole.is_ge(),
             (Operator::Is | Operator::Tilde, given) => whole.is_ge() && first(given.min(2)).is_eq(),
@@ -129,17 +151,36 @@ impl Range {
     }
 
     /// Returns whether `version` is in the range. A pre-release needs a bound with a pre-release, such as `>=1.0.0-0`.
+    /// A [`content_version`] must be named, because the highest of several would be an arbitrary commit.
     pub fn contains(&self, version: &Version) -> bool {
         self.alternatives.iter().any(|bounds| {
             (version.pre.is_empty() || bounds.iter().any(|bound| !bound.base.pre.is_empty()))
+                && (!names_content(version) || bounds.iter().any(Bound::names_build))
                 && bounds.iter().all(|bound| bound.allows(version))
         })
     }
 
+    /// Returns whether `one` is a lower version than `other`. Build metadata only counts for a range that chooses among
+    /// builds. For a range that names one, it may be a hash, which is neither higher nor lower.
+    pub fn is_lower(&self, one: &str, other: &str) -> bool {
+        let names_build = self.alternatives.iter().flatten().any(Bound::names_build);
+        match (version(one), version(other)) {
+            (Some(one), Some(other)) if names_build || names_content(&one) || names_content(&other) => {
+                one.cmp_precedence(&other).is_lt()
+            }
+            (one, other) => one < other,
+        }
+    }
+
     /// Returns whether the range names `version`, and leaves no choice.
     pub fn names(&self, version: &str) -> bool {
+        self.text == version || self.is_exact()
+    }
+
+    /// Returns whether it is one version with all three numbers.
+    pub fn is_exact(&self) -> bool {
         let is_exact = |bounds: &[Bound]| matches!(bounds, [Bound { operator: Operator::Is, given: 3, .. }]);
-        self.text == version || matches!(&self.alternatives[..], [only] if is_exact(only))
+        matches!(&self.alternatives[..], [only] if is_exact(only))
     }
 
     /// Returns the `listed` versions that Helm would take, the best first, and each once. A version that is listed exactly as
@@ -169,12 +210,37 @@ mod tests {
             ("1.4.0+build.7", "1.4.0+build.7 1.4.0+build.8", "1.4.0+build.7"),
             ("1.4.0", "1.4.0+build.7 1.4.0 v1.4.0", "1.4.0"),
             ("1.4.0", "1.4.0+build.7 1.4.0+build.8", "1.4.0+build.8 1.4.0+build.7"),
+            ("1.0.0+abc", "1.0.0 1.0.0+abd 1.0.0+abb", ""),
+            ("=v1.0.0+abc", "1.0.0+abc 1.0.0+abd", "1.0.0+abc"),
+            ("1.0+abc", "1.0.0+abd 1.0.1", ""),
+            ("1.x !=1.0.0+b", "1.0.0+a 1.0.0+b", "1.0.0+a"),
+            ("1.x", "1.0.0 1.1.0+content.0123456789abcdef", "1.0.0"),
+            ("1.1.0", "1.1.0+content.0123456789abcdef", ""),
+            (
+                "1.1.0+content.0123456789abcdef",
+                "1.1.0+content.0123456789abcdef",
+                "1.1.0+content.0123456789abcdef",
+            ),
             ("1.2", "1.2 1.2.5", "1.2"),
             ("1.2", "1.2.0 1.2.5", "1.2.5 1.2.0"),
             ("3.x", "1.0.0", ""),
         ] {
             let found = Range::parse(range).unwrap().candidates(listed.split(' '));
             assert_eq!(found.join(" "), expected, "{range} in {listed}");
+        }
+    }
+
+    #[test]
+    fn a_hash_is_neither_higher_nor_lower() {
+        for (range, one, other, expected) in [
+            ("1.0.0+c", "1.0.0+a", "1.0.0+b", false),
+            ("1.0.0+c", "1.0.0+b", "1.0.0+a", false),
+            ("1.0.0+c", "1.0.0+b", "1.0.1+a", true),
+            ("1.x", "1.0.0", "1.0.0+content.0123456789abcdef", false),
+            ("1.x", "1.0.0+build.7", "1.0.0+build.8", true),
+            ("1.x", "1.1.0", "1.0.0", false),
+        ] {
+            assert_eq!(Range::parse(range).unwrap().is_lower(one, other), expected, "{range} {one} {other}");
         }
     }
 

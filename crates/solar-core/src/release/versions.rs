@@ -56,7 +56,7 @@ pub fn choose(
     let no = |reason, message| NoVersion { condition: Wanted::no(TYPE, reason, message), likely: None };
     let range = chart.component_spec().and_then(|_| Range::parse(&chart.source.version));
     let range = range.map_err(|why| no(INVALID_CHART, why))?;
-    let (known, history) = (known(cache, chart), History { cache, release });
+    let (known, history) = (known(cache, chart), History { cache, release, range: &range });
     let (versions, running) = (range.candidates(known.keys().copied()), history.running());
     let candidate = |version: &&str| Candidate {
         is_gone: is_gone(cache, chart, version),
@@ -64,8 +64,7 @@ pub fn choose(
         runs: running.contains(&*known[version].meta.name.name),
     };
     let candidates: Vec<_> = versions.iter().map(candidate).collect();
-    let likely =
-        choice::choose(&candidates, history.demand(&range, &versions)).map(|at| known[versions[at]].clone());
+    let likely = choice::choose(&candidates, history.demand(&versions)).map(|at| known[versions[at]].clone());
 
     let lookup = Lookup::of(cache, chart);
     // After an edit of the range, a known version need not be the highest match. If the lookup fails, only the highest
@@ -103,6 +102,7 @@ pub fn choose(
 struct History<'a> {
     cache: &'a Cache,
     release: &'a CachedRelease,
+    range: &'a Range,
 }
 
 impl<'a> History<'a> {
@@ -143,9 +143,9 @@ impl<'a> History<'a> {
                 && self.revision(id).is_some_and(|it| it.content.has_settings_of(&content))
         });
         let is_current = withdrawal.revision == state.revision;
-        let stable = self.revision(&state.stable).map(|it| discovery::version(&it.version.chart_version));
+        let stable = self.revision(&state.stable).map(|it| &it.version.chart_version);
         let is_outdated =
-            !is_current && stable.as_ref().is_some_and(|stable| *stable > discovery::version(&version.tag));
+            !is_current && stable.is_some_and(|stable| self.range.is_lower(&version.tag, stable));
         if withdrawal.blame.is_none_or(|blame| blame.settings) && !has_gone_on && !is_outdated {
             return Some(Record::FailedWithSettings);
         }
@@ -154,7 +154,8 @@ impl<'a> History<'a> {
         (is_current && !needs_another).then_some(Record::Failed)
     }
 
-    fn demand(&self, range: &Range, matches: &[&str]) -> Demand {
+    fn demand(&self, matches: &[&str]) -> Demand {
+        let range = self.range;
         let stable = self.release.rollout_state().and_then(|it| self.revision(&it.stable));
         if matches.first().is_some_and(|best| range.names(best)) {
             Demand::Names

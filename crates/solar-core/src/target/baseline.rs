@@ -127,7 +127,7 @@ pub(super) fn objection(
 ) -> Option<String> {
     let (release, (name, version)) = (&bound.release, chosen(bound)?);
     // A plan does not know the version of a new address.
-    discovery::version(version)?;
+    let is_built = discovery::names_content(&discovery::version(version)?);
     let running = match last {
         Some(last) => Some(last.entry().chart?.strip_prefix(name)?.strip_prefix(':')?.to_owned()),
         None => None,
@@ -153,6 +153,15 @@ pub(super) fn objection(
     let records = last.map(|last| withdrawn_in(last, &release.meta.name)).unwrap_or_default();
     let is_recorded =
         blame::is_withdrawn(&records, name, version) || view.cache.render_tasks.by(&key).any(is_newest);
+    // `build` names every version, so that is no request. Without a stable revision, nothing could repair the canary.
+    let lacks_stable = release.rollout_state().is_none_or(|state| state.unproven || state.stable.is_empty());
+    let is_resumed = own.iter().any(|it| it.chart == name && it.version == version && it.resumed);
+    if is_built && is_recorded && lacks_stable && !is_resumed {
+        return Some(format!(
+            "Release {} has version {version}, which was withdrawn from this workload: revert its commit, or correct its folder",
+            release.meta.name
+        ));
+    }
     let has_failed = is_recorded && !own.iter().any(|it| it.chart == name && it.version == version);
     if running.is_none() && !has_failed {
         return None;
@@ -190,7 +199,7 @@ impl Step<'_> {
             );
         }
         let running = self.running.filter(|_| !self.is_leaving)?;
-        (discovery::version(self.version) < discovery::version(running)).then(|| {
+        range.is_lower(self.version, running).then(|| {
             format!("but the Target runs {running}: to go back, exclude that from spec.chart.version")
         })
     }
