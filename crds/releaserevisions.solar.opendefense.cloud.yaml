@@ -538,8 +538,15 @@ spec:
                 items:
                   description: A value that is copied from the Target.
                   properties:
+                    format:
+                      description: >-
+                        A text with the same sources in braces, such as
+                        `shop.{name}.{labels.site}.example.org`. Double a literal brace.
+                      maxLength: 512
+                      nullable: true
+                      type: string
                     from:
-                      description: "`name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`."
+                      description: "`name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`. An entry has either this or `format`."
                       maxLength: 512
                       type: string
                     optional:
@@ -552,7 +559,6 @@ spec:
                       maxLength: 512
                       type: string
                   required:
-                  - from
                   - to
                   type: object
                 type: array

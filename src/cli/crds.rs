@@ -13,6 +13,9 @@ pub struct CrdsArgs {
     /// Write each definition to a file of its own in this directory, instead of printing it
     #[arg(long, value_name = "DIR")]
     pub output_dir: Option<PathBuf>,
+    /// Write JSON schemas for editors and kubeconform to this directory instead, with the fields of `build`
+    #[arg(long, value_name = "DIR", conflicts_with = "output_dir")]
+    pub json_schema: Option<PathBuf>,
     /// Use the definitions of the kinds for packages instead. Do not install them in a cluster with Porch
     #[arg(long)]
     pub packages: bool,
@@ -23,14 +26,20 @@ pub struct CrdsArgs {
 /// # Errors
 /// Names the file or directory that cannot be written.
 pub fn run(args: &CrdsArgs) -> Result<(), String> {
-    let files = if args.packages { solar_api::package_crd_files() } else { solar_api::crd_files() };
+    let files = match (args.json_schema.is_some(), args.packages) {
+        (false, false) => solar_api::crd_files(),
+        (false, true) => solar_api::package_crd_files(),
+        (true, false) => Ok(solar_api::json_schema_files()),
+        (true, true) => Ok(solar_api::package_json_schema_files()),
+    };
     let files = files.map_err(|error| error.to_string())?;
-    if let Some(directory) = &args.output_dir {
+    let output = args.json_schema.as_ref().or(args.output_dir.as_ref());
+    if let Some(directory) = output {
         fs::create_dir_all(directory)
             .map_err(|error| format!("cannot create {}: {error}", directory.display()))?;
     }
     for (name, yaml) in files {
-        match &args.output_dir {
+        match output {
             None => say(&format!("---\n{}", yaml.trim_end())),
             Some(directory) => {
                 let path = directory.join(name);

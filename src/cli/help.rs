@@ -7,7 +7,7 @@ use clap::Command;
 /// Each heading with its commands. A command that this build lacks is left out.
 const GROUPS: [(&str, &[&str]); 5] = [
     ("For everyone", &["status", "trace", "ui", "docs", "completions"]),
-    ("For application teams", &["plan", "rollout", "confirm-removal", "render", "package"]),
+    ("For application teams", &["build", "plan", "rollout", "confirm-removal", "render", "package"]),
     (
         "For operators of target clusters",
         &["connect", "bootstrap", "agent-account", "agent", "report", "export", "import"],

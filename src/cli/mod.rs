@@ -2,6 +2,7 @@
 
 pub mod agent;
 pub mod bootstrap;
+pub mod build;
 pub mod completions;
 pub mod confirm_removal;
 pub mod connect;
@@ -18,7 +19,6 @@ pub mod flags;
 pub mod function_runner;
 mod help;
 pub mod import;
-mod input;
 mod mirror;
 pub mod package;
 mod package_get;
@@ -41,11 +41,13 @@ use std::process::ExitCode;
 
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
+use solar_build::input;
 use solar_explain::escape;
 
 use self::agent::AgentArgs;
 use self::agent::account::AccountArgs;
 use self::bootstrap::BootstrapArgs;
+use self::build::BuildArgs;
 use self::completions::CompletionsArgs;
 use self::confirm_removal::ConfirmRemovalArgs;
 use self::connect_cluster::ConnectClusterArgs;
@@ -104,6 +106,8 @@ pub enum Command {
     Trace(TraceArgs),
     /// Serve a page that shows the fleet in a browser, and can steer rollouts
     Ui(UiArgs),
+    /// Push a chart for each folder that a Release names, merge its values files, and print the manifests to apply
+    Build(BuildArgs),
     /// Show what manifests would install, upgrade and uninstall. Exits with 1 if anything would change, and 2 on an error
     Plan(PlanArgs),
     /// Follow and steer the staged rollout of a Release
@@ -193,6 +197,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Status(args) => return status::run(&args).unwrap_or_else(|why| finished(Err(why))),
         Command::Trace(args) => return checked(args.reference().map(drop), || trace::run(&args)),
         Command::Ui(args) => return checked(args.check(), || ui::run(&args)),
+        Command::Build(args) => return build::run(&args),
         Command::Plan(args) => return plan::run(&args),
         Command::Rollout(command) => return rollout::run(&command),
         Command::ConfirmRemoval(args) => return checked(args.check(), || confirm_removal::run(&args)),

@@ -38,6 +38,8 @@ pub const PAGES: &[Page] = &[
     page!("install"),
     page!("first-cluster"),
     page!("applications"),
+    page!("folders"),
+    page!("moving-in"),
     page!("workloads"),
     page!("mistakes"),
     page!("discovery"),

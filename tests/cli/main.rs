@@ -1,6 +1,7 @@
 //! The program as users start it.
 
 mod browser;
+mod build;
 mod connections;
 mod data_dir;
 mod debug;
@@ -20,6 +21,8 @@ mod package_git;
 mod package_sync;
 #[path = "../support/published.rs"]
 mod published;
+#[path = "../support/repository.rs"]
+mod repository;
 mod sites;
 mod team;
 mod ui;
@@ -126,6 +129,7 @@ fn dev_prints_commands_keeps_running_and_exits_cleanly_on_ctrl_c() {
     let own = dev
         .printed
         .iter()
+        .filter(|line| !line.contains(" | kubectl "))
         .filter_map(|line| line.trim().strip_prefix(env!("CARGO_BIN_EXE_solar-controller")));
     let own: Vec<String> = own
         .map(|arguments| {

@@ -10,6 +10,7 @@ mod discovery;
 #[path = "../fixtures/mod.rs"]
 mod fixtures;
 mod flux;
+mod folders;
 #[path = "../../crates/git-folder/tests/server/mod.rs"]
 mod git;
 mod helm;
@@ -21,6 +22,8 @@ mod packages;
 mod program;
 mod readme;
 mod reports;
+#[path = "../support/repository.rs"]
+mod repository;
 mod rollouts;
 mod settings;
 #[path = "../support/signing.rs"]

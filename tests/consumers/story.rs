@@ -629,6 +629,19 @@ impl Story {
         String::from_utf8(printed.stdout).unwrap()
     }
 
+    /// Runs a line of a pipeline in `repository`, with access to the cluster and the registry. Returns its exit code and output.
+    pub fn pipeline(&self, repository: &crate::repository::Repository, line: &str) -> (Option<i32>, String) {
+        let mut command = repository.command("bash");
+        command
+            .args(["-o", "pipefail", "-c", line])
+            .env("KUBECONFIG", self.servers.cluster.kubeconfig(ADMIN));
+        command
+            .env("HTTP_PROXY", format!("http://{}", self.servers.registry.host()))
+            .env("NO_PROXY", "127.0.0.1");
+        let ran = command.output().unwrap();
+        (ran.status.code(), String::from_utf8([ran.stdout, ran.stderr].concat()).unwrap())
+    }
+
     /// Runs a command from the message of a refusal. It must succeed.
     pub fn obey(&self, program: &str) {
         let message = self.refusal().unwrap();

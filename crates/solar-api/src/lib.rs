@@ -12,6 +12,7 @@ mod component;
 mod component_version;
 mod discovery;
 mod forms;
+mod json_schema;
 mod package_revision;
 mod package_revision_resources;
 mod profile;
@@ -31,6 +32,7 @@ mod schema;
 mod shared;
 mod target;
 mod target_report;
+mod unbuilt;
 mod values;
 mod workload;
 mod yaml;
@@ -46,6 +48,7 @@ pub use component_version::{
 };
 pub use discovery::{DiscoveryFilter, DiscoveryStatus, SkippedVersion};
 pub use forms::malformed_text;
+pub use json_schema::{json_schema_files, package_json_schema_files};
 pub use package_revision::{
     GitLock, GitPackage, Lifecycle, PackageCondition, PackageInit, PackageLocator, PackageMetadata,
     PackageRevision, PackageRevisionSpec, PackageRevisionStatus, PackageSource, PackageUpgrade,
@@ -136,6 +139,10 @@ fn complete(crd: &mut CustomResourceDefinition) {
         mark_unobserved(schema);
         schema::bound_integers(schema);
         forms::explain(&crd.spec.names.kind, schema);
+        if crd.spec.names.kind == "Release" {
+            unbuilt::declare(schema);
+            unbuilt::refuse(schema);
+        }
     }
 }
 
@@ -156,7 +163,11 @@ fn mark_unobserved(schema: &mut JSONSchemaProps) {
 ///
 /// They are optional, and must not be installed where Porch serves these kinds.
 pub fn package_crds() -> Vec<CustomResourceDefinition> {
-    let mut crds = vec![PackageRevisionResources::crd(), PackageRevision::crd()];
+    let mut crds = derived_package_crds();
     crds.iter_mut().for_each(complete);
     crds
+}
+
+fn derived_package_crds() -> Vec<CustomResourceDefinition> {
+    vec![PackageRevisionResources::crd(), PackageRevision::crd()]
 }

@@ -49,6 +49,16 @@ pub const REPLACED_AT_ANNOTATION: &str = "solar.opendefense.cloud/replaced-at";
 pub const ROLLOUT_ANNOTATION: &str = "solar.opendefense.cloud/rollout";
 /// On a Release: the last request of `rollout undo` or `rollout resume`, as JSON.
 pub const ROLLOUT_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/rollout-request";
+/// On a Release from `build`, and on the revision that came with it: the commit, with `-dirty` if tracked files had changed.
+pub const SOURCE_COMMIT_ANNOTATION: &str = "solar.opendefense.cloud/source-commit";
+/// Beside [`SOURCE_COMMIT_ANNOTATION`]: the subject of the commit.
+pub const SOURCE_SUBJECT_ANNOTATION: &str = "solar.opendefense.cloud/source-subject";
+/// Beside [`SOURCE_COMMIT_ANNOTATION`]: the address of the repository, without credentials.
+pub const SOURCE_REPOSITORY_ANNOTATION: &str = "solar.opendefense.cloud/source-repository";
+/// On a Release whose chart `build` has made: the folder, from the root of the checkout.
+pub const SOURCE_FOLDER_ANNOTATION: &str = "solar.opendefense.cloud/source-folder";
+/// Beside [`SOURCE_FOLDER_ANNOTATION`]: the file with the Release.
+pub const SOURCE_FILE_ANNOTATION: &str = "solar.opendefense.cloud/source-file";
 /// On a Release: further images that `export` takes, separated by commas or white space.
 pub const IMAGES_ANNOTATION: &str = "solar.opendefense.cloud/images";
 /// On a Release: the images that `export` leaves out. A name without a tag or a digest stands for all versions.

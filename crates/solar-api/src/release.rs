@@ -91,6 +91,10 @@ pub struct ReleaseSpec {
     /// Values that are copied from each Target, over `values` and `overrides`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
+    #[x_kube(
+        validation = Rule::new("self.all(entry, has(entry.from) != has(entry.format))")
+            .message("each entry of valuesFromTarget needs either from or format: set exactly one")
+    )]
     pub values_from_target: Vec<ValueFromTarget>,
     /// Values from Secrets and ConfigMaps on each cluster, in the namespace of Flux. They are applied last.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -210,6 +210,8 @@ impl ReportedChart {
     pub const MAX_NAME: usize = 253;
     /// The longest message.
     pub const MAX_MESSAGE: usize = 1_024;
+    /// The word in the message of a chart from `build` that lacks the variant of its cluster. Pushed charts contain it.
+    pub const NO_SUCH_VARIANT: &str = "NoSuchVariant:";
 }
 
 /// The state of a chart on a cluster.

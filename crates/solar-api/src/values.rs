@@ -25,9 +25,14 @@ pub struct Override {
 /// A value that is copied from the Target.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 pub struct ValueFromTarget {
-    /// `name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`.
+    /// `name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`. An entry has either this or `format`.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     #[schemars(length(max = 512))]
     pub from: String,
+    /// A text with the same sources in braces, such as `shop.{name}.{labels.site}.example.org`. Double a literal brace.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 512))]
+    pub format: Option<String>,
     /// The path in the values, such as `ingress.host` or `ingress.hosts[0].host`. Write a dot in a key as `\.`.
     #[schemars(length(max = 512))]
     pub to: String,
@@ -43,7 +48,7 @@ pub struct TargetValues {
     pub release: String,
     /// Its `spec.valuesFromTarget`.
     pub rules: Vec<ValueFromTarget>,
-    /// The name, namespace and labels that the rules refer to, by their `from`.
+    /// The name, namespace and labels that the rules refer to, by their source.
     #[serde(default)]
     pub metadata: BTreeMap<String, String>,
     /// The lists that the rules write into, at their paths in the Release's values.

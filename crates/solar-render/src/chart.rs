@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use serde::Serialize;
 use solar_api::ChartConfig;
@@ -103,14 +104,17 @@ pub(crate) fn pack(
 
 const SMALLER: &str = "make the values, the values template or the userdata smaller";
 
-fn check_sizes(files: &ChartFiles, advice: &str) -> Result<(), RenderError> {
-    if let Some((file, bytes)) = files.iter().find(|(_, bytes)| bytes.len() > MAX_FILE) {
-        let size = bytes.len();
+pub(crate) fn check_sizes(
+    files: &BTreeMap<impl Display, impl AsRef<[u8]>>,
+    advice: &str,
+) -> Result<(), RenderError> {
+    if let Some((file, bytes)) = files.iter().find(|(_, bytes)| bytes.as_ref().len() > MAX_FILE) {
+        let size = bytes.as_ref().len();
         return Err(RenderError(format!(
             "the chart's {file} has {size} bytes, more than the {MAX_FILE} that Helm and Flux read: {advice}"
         )));
     }
-    let size: usize = files.values().map(|bytes| bytes.len()).sum();
+    let size: usize = files.values().map(|bytes| bytes.as_ref().len()).sum();
     if size > MAX_CHART {
         return Err(RenderError(format!(
             "the chart has {size} bytes, more than the {MAX_CHART} that Flux reads: {advice}"

@@ -26,7 +26,11 @@ pub(crate) struct Repeated<'a> {
 
 /// Checks a chart with a package of `tgz` bytes.
 pub(crate) fn check(tgz: usize, repeated: Repeated<'_>, advice: &str) -> Result<(), RenderError> {
-    let size = release_size(tgz, repeated);
+    check_size(release_size(tgz, repeated), advice)
+}
+
+/// Checks a release of `size` compressed bytes.
+pub(crate) fn check_size(size: usize, advice: &str) -> Result<(), RenderError> {
     if size - size * TOLERANCE_PERCENT / 100 <= MAX_RELEASE {
         return Ok(());
     }
@@ -40,8 +44,12 @@ fn release_size(tgz: usize, Repeated { text, times }: Repeated<'_>) -> usize {
     if text.len() <= WINDOW {
         return 2 * tgz;
     }
+    let packed = compressed_size(text.as_bytes());
+    (2 * tgz + times * packed).saturating_sub(packed)
+}
+
+pub(crate) fn compressed_size(bytes: &[u8]) -> usize {
     let mut encoder = DeflateEncoder::new(Vec::new(), LEVEL);
     // Writing to a vector cannot fail.
-    let packed = encoder.write_all(text.as_bytes()).and_then(|()| encoder.finish()).map_or(0, |it| it.len());
-    (2 * tgz + times * packed).saturating_sub(packed)
+    encoder.write_all(bytes).and_then(|()| encoder.finish()).map_or(0, |it| it.len())
 }

@@ -32,6 +32,7 @@ mod chart;
 mod check;
 mod data_file;
 mod error;
+pub mod folder;
 mod helm_storage;
 pub mod limits;
 mod package;

@@ -1,6 +1,6 @@
 //! Packages charts reproducibly, and unpacks them.
 
-use std::borrow::Cow;
+use std::borrow::{Borrow, Cow};
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 
@@ -23,16 +23,21 @@ pub(crate) const LEVEL: Compression = Compression::new(6);
 ///
 /// Equal files give equal bytes on every machine: Chart.yaml comes first and the others follow by path, all with mode
 /// 0644, owner 0 and time 0. The gzip header has no time, name or operating system.
-pub(crate) fn pack(name: &str, files: &ChartFiles) -> io::Result<Vec<u8>> {
+pub(crate) fn pack<P, B>(name: &str, files: &BTreeMap<P, B>) -> io::Result<Vec<u8>>
+where
+    P: Borrow<str> + Ord,
+    B: AsRef<[u8]>,
+{
     let mut archive = tar::Builder::new(GzEncoder::new(Vec::new(), LEVEL));
     let first = files.get_key_value(CHART_YAML).into_iter();
-    let others = files.iter().filter(|(path, _)| **path != CHART_YAML);
+    let others = files.iter().filter(|(path, _)| (*path).borrow() != CHART_YAML);
     for (path, bytes) in first.chain(others) {
+        let (path, bytes): (&str, &[u8]) = (path.borrow(), bytes.as_ref());
         let mut header = tar::Header::new_gnu();
         header.set_size(bytes.len() as u64);
         header.set_mode(0o644);
         header.set_mtime(0);
-        archive.append_data(&mut header, format!("{name}/{path}"), bytes.as_ref())?;
+        archive.append_data(&mut header, format!("{name}/{path}"), bytes)?;
     }
     archive.into_inner()?.finish()
 }

@@ -36,19 +36,11 @@ pub fn render_package(
 ) -> Result<RenderedChart, RenderError> {
     let (mut contained, mut used) = (BTreeSet::new(), BTreeSet::new());
     for (name, resource) in &mut resources {
-        let has = |key, text: &str| resource.get(key).is_some_and(|it| it == text);
-        let is_namespace = has("apiVersion", "v1") && has("kind", "Namespace");
-        let Some(metadata) = resource.get_mut("metadata").filter(|it| it.is_object()) else { continue };
-        let (names, key) = if is_namespace { (&mut contained, "name") } else { (&mut used, "namespace") };
+        protect(name, resource)?;
+        let Some(metadata) = resource.get("metadata").filter(|it| it.is_object()) else { continue };
+        let (names, key) =
+            if is_namespace(resource) { (&mut contained, "name") } else { (&mut used, "namespace") };
         names.insert(metadata[key].as_str().unwrap_or_default().to_owned());
-        if is_namespace || AGAINST_DELETION.iter().any(|(key, value)| metadata["annotations"][key] == *value)
-        {
-            let annotations = &mut metadata["annotations"];
-            if !annotations.is_object() && !annotations.is_null() {
-                return Err(RenderError(format!("{name}: metadata.annotations must be a map")));
-            }
-            annotations["helm.sh/resource-policy"] = "keep".into();
-        }
     }
     let namespaces = json!({ "contained": contained, "used": used }).to_string();
     let files = ChartFiles::from([
@@ -58,6 +50,36 @@ pub fn render_package(
     pack(config, &resources, files)
 }
 
+fn is_namespace(resource: &JsonObject) -> bool {
+    let has = |key, text: &str| resource.get(key).is_some_and(|it| it == text);
+    has("apiVersion", "v1") && has("kind", "Namespace")
+}
+
+pub(crate) fn is_crd(resource: &JsonObject) -> bool {
+    resource.get("kind").is_some_and(|kind| kind == "CustomResourceDefinition")
+}
+
+/// Tells Helm never to delete `resource`, if it is a Namespace or has kpt's annotations against deletion.
+pub(crate) fn protect(name: &str, resource: &mut JsonObject) -> Result<(), RenderError> {
+    let is_namespace = is_namespace(resource);
+    let Some(metadata) = resource.get_mut("metadata").filter(|it| it.is_object()) else { return Ok(()) };
+    if is_namespace || AGAINST_DELETION.iter().any(|(key, value)| metadata["annotations"][key] == *value) {
+        let annotations = &mut metadata["annotations"];
+        if !annotations.is_object() && !annotations.is_null() {
+            return Err(RenderError(format!("{name}: metadata.annotations must be a map")));
+        }
+        annotations["helm.sh/resource-policy"] = "keep".into();
+    }
+    Ok(())
+}
+
+/// Returns `resource` as a document that a template can print.
+pub(crate) fn document(name: &str, resource: &JsonObject) -> Result<String, RenderError> {
+    // Helm removes this text from what templates print. In JSON it can only be inside a string.
+    let json = to_json(resource, &format!("{name}: resource"))?.replace("<no value>", "\\u003cno value>");
+    Ok(format!("---\n{json}\n"))
+}
+
 fn pack(
     config: &ChartConfig,
     resources: &[(String, JsonObject)],
@@ -65,10 +87,7 @@ fn pack(
 ) -> Result<RenderedChart, RenderError> {
     let (mut crds, mut others) = (String::new(), String::new());
     for (name, resource) in resources {
-        let is_crd = resource.get("kind").is_some_and(|kind| kind == "CustomResourceDefinition");
-        // Helm removes this text from what templates print. In JSON it can only be inside a string.
-        let json = to_json(resource, &format!("{name}: resource"))?.replace("<no value>", "\\u003cno value>");
-        if is_crd { &mut crds } else { &mut others }.extend(["---\n", &json, "\n"]);
+        if is_crd(resource) { &mut crds } else { &mut others }.push_str(&document(name, resource)?);
     }
     files.insert("templates/resources.yaml", Cow::Borrowed(TEMPLATE.as_bytes()));
     files.insert("resources.yaml", Cow::Owned(others.into_bytes()));

@@ -1,5 +1,7 @@
 //! The message for a failed HelmRelease. It says what to do, and contains nothing from a Secret.
 
+use solar_api::ReportedChart;
+
 use crate::objects::{Condition, HelmRelease};
 
 /// Returns the message for the condition `failed`. Advice comes first, because long messages are cut.
@@ -8,6 +10,8 @@ pub(crate) fn message(release: &HelmRelease, failed: &Condition) -> String {
         if release.has_secret_values { without_values(release, failed) } else { failed.message.clone() };
     let advice = if !release.is_workload {
         return cause;
+    } else if release.has_secret_values && failed.message.contains(ReportedChart::NO_SUCH_VARIANT) {
+        format!("{} The chart has no variant for this cluster", ReportedChart::NO_SUCH_VARIANT)
     } else if let Some(object) = foreign_object(&failed.message) {
         let object = if release.has_secret_values { "An object" } else { object };
         format!("{object} has another owner: rename it in the values, or set spec.helm.takeOwnership")

@@ -302,6 +302,11 @@ fn with_values_from_a_secret_no_message_quotes_a_value() {
             "Invalid value: \"hunter2\"".to_owned(),
             "UpgradeFailed. Flux's message may quote a Secret",
         ),
+        (
+            "UpgradeFailed",
+            "execution error at (a.yaml:1): NoSuchVariant: The chart has no variant \"hunter2\"".to_owned(),
+            "NoSuchVariant: The chart has no variant for this cluster",
+        ),
         ("UpgradeFailed", "hunter2: timeout waiting for".to_owned(), "UpgradeFailed after the timeout"),
     ] {
         let secret = json!({ "spec": { "valuesFrom": [{ "kind": "ConfigMap" }, { "kind": "Secret" }] } });

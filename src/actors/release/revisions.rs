@@ -1,5 +1,8 @@
 //! Stores the revisions of a Release. Their values are not in the cache.
 
+use std::collections::BTreeMap;
+
+use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
 use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RenderTask};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::release::{Answers, CachedRelease, Halt, Question};
@@ -10,6 +13,12 @@ use crate::actors::error::ReconcileError;
 use crate::actors::references::owned_by;
 use crate::adapters::kubernetes::{ApiError, Problem};
 use crate::adapters::memory::Reservation;
+
+/// The annotations of `build` that a revision keeps.
+const OF_COMMIT: [&str; 3] =
+    [SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION];
+
+type Annotations = BTreeMap<String, String>;
 
 /// Why a revision was not stored.
 #[derive(Debug)]
@@ -57,8 +66,10 @@ async fn store_live(
     version: &CachedComponentVersion,
 ) -> Result<(), Failure> {
     let _reservation = reserve(app, release).await?;
+    let (spec, mut annotations) = live(app, release, version).await?;
     let change_cause = release.rollout.as_ref().and_then(|rollout| rollout.change_cause.clone());
-    store(app, release, live(app, release, version).await?, change_cause).await.map(drop)
+    annotations.extend(change_cause.map(|cause| (rollout::CHANGE_CAUSE.to_owned(), cause)));
+    store(app, release, spec, annotations).await.map(drop)
 }
 
 /// Stores the revision that yields the charts of the `samples`, and returns its id.
@@ -79,9 +90,10 @@ async fn recover(
     }
     let specs: Vec<_> =
         tasks.iter().map(|(wanted, own, bootstrap)| (*wanted, &own.spec, &bootstrap.spec)).collect();
-    let live = live(app, release, version).await?;
+    let (live, _) = live(app, release, version).await?;
     let recovered = rollout::recover(&app.cache.read(), release, live, &specs);
-    store(app, release, recovered.map_err(|why| Failure::Halt(Halt::NoCommonRevision(why)))?, None).await
+    let spec = recovered.map_err(|why| Failure::Halt(Halt::NoCommonRevision(why)))?;
+    store(app, release, spec, Annotations::new()).await
 }
 
 /// Waits for the memory that the values of `release` take.
@@ -90,12 +102,12 @@ async fn reserve(app: &App, release: &CachedRelease) -> Result<Reservation, Fail
     app.memory.reserve_values(&release.meta.name.namespace, release.content.memory).await.map_err(too_large)
 }
 
-/// Returns the revision of the current specs.
+/// Returns the revision of the current specs, and the annotations that name the commit with which they came.
 async fn live(
     app: &App,
     release: &CachedRelease,
     version: &CachedComponentVersion,
-) -> Result<ReleaseRevisionSpec, Failure> {
+) -> Result<(ReleaseRevisionSpec, Annotations), Failure> {
     let (name, payloads) = (&release.meta.name, &app.payloads);
     let whole = payloads.get::<Release>(&app.api, name, &release.meta.revision()).await?;
     let whole_version =
@@ -107,7 +119,9 @@ async fn live(
     }
     // Otherwise one of them has changed again, which wakes this actor.
     if rollout::id_of_spec(&name.namespace, &spec) == wanted {
-        Ok(spec)
+        let recorded =
+            |key: &&str| Some(((*key).to_owned(), whole.metadata.annotations.as_ref()?.get(*key)?.clone()));
+        Ok((spec, OF_COMMIT.iter().filter_map(recorded).collect()))
     } else {
         Err(Failure::Halt(Halt::Storing(wanted)))
     }
@@ -118,7 +132,7 @@ async fn store(
     app: &App,
     release: &CachedRelease,
     spec: ReleaseRevisionSpec,
-    change_cause: Option<String>,
+    annotations: Annotations,
 ) -> Result<String, Failure> {
     let id = rollout::id_of_spec(&release.meta.name.namespace, &spec);
     let name = rollout::name(&release.meta.name, &id);
@@ -131,8 +145,7 @@ async fn store(
     let owner = owned_by::<Release>(&release.meta.name, &release.meta.uid);
     revision.metadata.namespace = Some(name.namespace.to_string());
     revision.metadata.owner_references = Some(vec![owner]);
-    revision.metadata.annotations =
-        change_cause.map(|cause| [(rollout::CHANGE_CAUSE.to_owned(), cause)].into());
+    revision.metadata.annotations = Some(annotations).filter(|all| !all.is_empty());
     match app.api.create(&revision).await {
         Ok(created) => drop(app.payloads.keep(created)),
         Err(ApiError { problem: Problem::AlreadyExists, .. }) => {}

@@ -141,6 +141,7 @@ struct Stack {
     /// ComponentVersions that get the condition `Available`.
     versions: Vec<ObjectName>,
     kubeconfig: PathBuf,
+    registry_login: PathBuf,
     registry_address: String,
     /// Where the debug pages are, unless they are off.
     debug_url: Option<String>,
@@ -179,7 +180,10 @@ impl Stack {
         }
         marks.push(("definitions", Instant::now()));
         let servers = serve(&spawner, &server, api_listener, &store, registry_listener);
-        let kubeconfig = folder.write_kubeconfig(&server.kubeconfig(&api_url))?;
+        let kubeconfig = folder.write("kubeconfig", &server.kubeconfig(&api_url))?;
+        let login = serde_json::json!({ "username": REGISTRY_USER, "password": REGISTRY_PASSWORD });
+        let logins = serde_json::json!({ "auths": { &registry_address: login } });
+        let registry_login = folder.write("registry-login.json", &logins.to_string())?;
         let [.., webhooks, debug_pages] = endpoints.addresses();
         let scheme = if args.controller.is_debug_remote() { "https" } else { "http" };
         let debug_url = (debug_pages != "off").then(|| format!("{scheme}://{debug_pages}"));
@@ -221,6 +225,7 @@ impl Stack {
             running,
             expected,
             kubeconfig,
+            registry_login,
             registry_address,
             debug_url,
             server,
@@ -407,7 +412,11 @@ fn next_steps(stack: &Stack) -> String {
     ];
     let commands: Vec<_> = commands.into_iter().flatten().collect();
     let commands = commands.join("\n  ");
-    let own_chart = if has("Registry", "own-charts") { own_chart_steps(registry) } else { String::new() };
+    let own_chart = if has("Registry", "own-charts") {
+        own_chart_steps(registry) + &folder_steps(&program, registry, &stack.registry_login)
+    } else {
+        String::new()
+    };
     format!("\nkubeconfig: {kubeconfig}\n\nLook around:\n  {commands}\n\n{own_chart}Ctrl-C ends it.")
 }
 
@@ -427,6 +436,15 @@ fn own_chart_steps(registry: &str) -> String {
       targetNamespace: hello' | kubectl apply -f -
 
 "#
+    )
+}
+
+/// Returns the command that delivers the folders of the example repository.
+fn folder_steps(program: &str, registry: &str, login: &std::path::Path) -> String {
+    format!(
+        "Deliver folders from git:\n  {program} build -R -f examples/repository/fleet --push oci://{registry}/charts \
+         --plain-http --registry-config {} | kubectl apply -f -\n\n",
+        login.display()
     )
 }
 

@@ -3,6 +3,7 @@
 //! | file | what it holds |
 //! | --- | --- |
 //! | `kubeconfig` | how to reach the API of the current run |
+//! | `registry-login.json` | the credentials for its registry, in the format of Docker |
 //! | `api.log` | the objects |
 //! | `registry/` | blobs, manifests and tags; created before `api.log` |
 //! | `lock` | locked while a `dev` uses the folder |
@@ -130,10 +131,10 @@ impl Folder {
         }
     }
 
-    /// Writes the kubeconfig of this run, and returns its path.
-    pub(super) fn write_kubeconfig(&self, kubeconfig: &str) -> Result<PathBuf, String> {
-        let path = self.path().join("kubeconfig");
-        private::write(&path, kubeconfig.as_bytes()).map_err(unusable(&path))?;
+    /// Writes a file that only holds for this run, such as the kubeconfig, and returns its path.
+    pub(super) fn write(&self, name: &str, text: &str) -> Result<PathBuf, String> {
+        let path = self.path().join(name);
+        private::write(&path, text.as_bytes()).map_err(unusable(&path))?;
         Ok(path)
     }
 

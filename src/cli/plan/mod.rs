@@ -2,6 +2,7 @@
 
 mod apply;
 mod changes;
+mod folders;
 mod manifests;
 mod own;
 mod print;
@@ -14,10 +15,13 @@ use std::process::ExitCode;
 
 use clap::Args;
 use kube::Client;
+use solar_build::Sources;
+use solar_core::hostname::Hostname;
 use solar_explain::Notice;
 
 use self::manifests::Manifest;
 use self::world::World;
+use super::build::{self, FolderArgs};
 use super::connect::ConnectArgs;
 use super::warn;
 use crate::adapters::clock::Clock;
@@ -44,6 +48,12 @@ pub struct PlanArgs {
     /// Format of the output
     #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
     pub output: Output,
+    /// The --push of `build`; by default that of the stored Releases. Nothing is pushed
+    #[arg(long, value_name = "PREFIX", value_parser = build::prefix)]
+    pub push: Option<Hostname>,
+    /// How to read folders.
+    #[command(flatten)]
+    pub folders: FolderArgs,
     /// Which cluster.
     #[command(flatten)]
     pub connect: ConnectArgs,
@@ -86,13 +96,29 @@ pub fn run(args: &PlanArgs) -> ExitCode {
 /// Names the manifest or the kind that cannot be read.
 pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Plan, String> {
     let namespace = args.namespace.as_deref().unwrap_or(client.default_namespace());
-    let manifests = manifests::read(&args.files, args.recursive, namespace)?;
+    let sources = Sources::list(&args.files, args.recursive)?;
+    let (objects, warnings) = if sources.need_build() {
+        folders::build(args, &sources, client, namespace).await?
+    } else {
+        (sources.objects()?, Vec::new())
+    };
+    drop(sources);
+    let plan = compare(args, client, &manifests::of(objects, namespace)?, clock).await?;
+    Ok(Plan { warnings: [warnings, plan.warnings].concat(), ..plan })
+}
+
+async fn compare(
+    args: &PlanArgs,
+    client: &Client,
+    manifests: &[Manifest],
+    clock: &Clock,
+) -> Result<Plan, String> {
     let now = clock.wall();
     let (world, crds) =
-        tokio::join!(biased; World::list(client, &manifests), solar_fleet::outdated_crds(client));
+        tokio::join!(biased; World::list(client, manifests), solar_fleet::outdated_crds(client));
     let mut world = match world {
         Ok(world) => world,
-        Err(why) if why.is_forbidden => return own::show(args, client, &manifests, &why.message, now).await,
+        Err(why) if why.is_forbidden => return own::show(args, client, manifests, &why.message, now).await,
         Err(why) => return Err(why.message),
     };
     let outdated = |Notice { subject, message, advice }| {
@@ -100,7 +126,7 @@ pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Pla
     };
     let mut warnings: Vec<_> = crds.into_iter().map(outdated).chain(world.unreadable()).collect();
     let (before, weak_before) = (world.outcome(now), world.weak_grants());
-    for manifest @ Manifest { file, kind, name, .. } in &manifests {
+    for manifest @ Manifest { file, kind, name, .. } in manifests {
         let applied = world.apply(manifest, args.server_side, now);
         warnings.extend(applied.map_err(|why| format!("{file}: {kind} {name}: {why}"))?.iter().map(|path| {
             format!("{kind} {name}: client-side `kubectl apply` drops the null at {path}: apply and plan with --server-side")
@@ -109,7 +135,7 @@ pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Pla
     let after = world.outcome(now);
     warnings.extend(manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)));
     warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
-    warnings.extend(after.open_rollouts(&before, &manifests));
+    warnings.extend(after.open_rollouts(&before, manifests));
     let groups = changes::between(&before, &after);
     let doubts: Vec<_> = manifests.iter().filter_map(|manifest| world.doubt(manifest)).collect();
     let text = match args.output {

@@ -11,7 +11,7 @@ use solar_core::hostname::Hostname;
 use solar_core::object::ObjectName;
 use solar_core::release::shorthand::{self, Chart};
 use solar_core::release::{self, CachedRelease, Lookup, versions};
-use solar_core::{host, profile, registry};
+use solar_core::{discovery, host, profile, registry};
 
 /// Refuses a spec that the API server or the controller would refuse.
 pub(super) fn check(name: &ObjectName, spec: &api::ReleaseSpec) -> Result<(), String> {
@@ -56,7 +56,9 @@ pub(super) fn expand(
 pub(super) fn doubt(cache: &Cache, release: &CachedRelease) -> Option<String> {
     let (name, chart) = (&release.meta.name, release.chart.as_deref()?);
     let range = &chart.source.version;
-    let is_named = cache.component_versions.get(release.version()?).is_some_and(|it| *it.tag == **range);
+    // `build` pushes the version of a folder before its Release is applied.
+    let is_named = cache.component_versions.get(release.version()?).is_some_and(|it| *it.tag == **range)
+        || discovery::version(range).is_some_and(|it| discovery::names_content(&it));
     let copies = cache.components.get(&chart.component).and_then(|it| it.helm_repository.as_ref());
     if copies.is_some_and(|it| it.copy_to != chart.source.copy_to) {
         return Some(format!(
@@ -108,7 +110,10 @@ pub(super) fn mistake(cache: &Cache, release: &CachedRelease) -> Option<String> 
 
 /// Returns a sentence if no Registry serves the chart of the Release `name`. The controller looks up no version without one.
 pub(super) fn unserved(cache: &Cache, name: &ObjectName, source: &api::ChartSource) -> Option<String> {
-    let spec = Chart::new(name, source).component_spec().ok()?;
+    let spec = Chart::new(name, source)
+        .component_spec()
+        .ok()
+        .filter(|_| !source.url.starts_with(solar_build::NO_PREFIX))?;
     let (namespace, address) = (&name.namespace, Hostname::parse(&spec.registry).host);
     let repository = match spec.helm_repository {
         Some(index) => host::split_repository(&index.url).1.to_lowercase(),

@@ -137,7 +137,8 @@ impl Workload {
             for rule in &taken.rules {
                 let alone = TargetValues { rules: vec![rule.clone()], ..taken.clone() };
                 if !values::from_target(&alone, userdata).is_ok_and(|values| values.is_empty()) {
-                    sources.insert(format!("values.{}", rule.to), format!("<{}>", rule.from));
+                    let source = rule.format.as_ref().unwrap_or(&rule.from);
+                    sources.insert(format!("values.{}", rule.to), format!("<{source}>"));
                 }
             }
         }

@@ -1,10 +1,14 @@
 //! `rollout history` and `rollout diff`: the revisions of a Release, and what they change.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 use kube::ResourceExt as _;
 use serde::Serialize;
 use serde_json::json;
+use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
 use solar_api::{CheckRecord, ReleaseRevision, RolloutStatus};
+use solar_core::condition::{MAX_NOTE, fit_text};
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_fleet::Authors;
@@ -68,12 +72,39 @@ struct Entry<'a> {
     version: Option<&'a str>,
     created: Option<Timestamp>,
     change_cause: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    source: Option<Origin<'a>>,
     /// The Targets that have it.
     targets: i32,
     /// The Targets that are still getting it.
     pending: i32,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     checks: Vec<&'a Checked<'a>>,
+}
+
+/// The commit with which `build` has brought a revision.
+#[derive(Serialize)]
+struct Origin<'a> {
+    commit: &'a str,
+    subject: Option<&'a str>,
+    repository: Option<&'a str>,
+}
+
+impl<'a> Origin<'a> {
+    fn of(revision: &'a ReleaseRevision) -> Option<Self> {
+        let annotation = |key| revision.annotations().get(key).map(String::as_str);
+        Some(Self {
+            commit: annotation(SOURCE_COMMIT_ANNOTATION)?,
+            subject: annotation(SOURCE_SUBJECT_ANNOTATION),
+            repository: annotation(SOURCE_REPOSITORY_ANNOTATION),
+        })
+    }
+
+    /// Returns the start of the hash, with its suffix, and the subject.
+    fn summary(&self) -> String {
+        let (hash, suffix) = self.commit.split_at(self.commit.find('-').unwrap_or(self.commit.len()));
+        fit_text(&format!("{hash:.10}{suffix} {}", self.subject.unwrap_or_default()), MAX_NOTE)
+    }
 }
 
 /// The result of a check in the history.
@@ -111,6 +142,7 @@ impl<'a> Entry<'a> {
             component_version: &revision.spec.component_version_ref.name,
             created: revision.creation_timestamp().map(|time| time.0),
             change_cause: rollout::change_cause(&revision.metadata),
+            source: Origin::of(revision),
             version: revision.spec.chart.as_ref().map(|chart| &*chart.version),
             targets: count.map_or(0, |it| it.targets) - pending,
             pending,
@@ -145,17 +177,24 @@ impl Subject<'_> {
         }
         let version = if self.release.spec.chart.is_some() { "VERSION" } else { "COMPONENTVERSION" };
         let mut rows = vec![["REVISION", "ROLE", version, "AGE", "TARGETS", "CHANGE-CAUSE"].map(Cell::from)];
+        let repositories: BTreeSet<_> =
+            entries.iter().filter_map(|it| it.source.as_ref()?.repository).collect();
         for it in entries {
             let age = it.created.map(|time| age(time, now)).unwrap_or_default();
             let targets = match it.pending {
                 0 => it.targets.to_string(),
                 pending => format!("{} (+{pending} pending)", it.targets),
             };
+            let causes = it.source.map(|source| source.summary()).into_iter().chain(it.change_cause);
             let (version, cause) =
-                (it.version.unwrap_or(it.component_version), it.change_cause.unwrap_or_default());
+                (it.version.unwrap_or(it.component_version), causes.collect::<Vec<_>>().join("; "));
             rows.push([it.revision, it.role.word(), version, &age, &targets, &cause].map(Cell::from));
         }
-        let revisions = table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() });
+        let mut revisions = table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() });
+        if !repositories.is_empty() {
+            let all = escape::line(&Vec::from_iter(repositories).join(", "));
+            revisions = format!("{}\nThe commits are from {all}\n", revisions.trim_end());
+        }
         Ok(if checks.is_empty() { revisions } else { format!("{revisions}\n{results}") })
     }
 

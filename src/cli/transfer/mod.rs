@@ -1,4 +1,4 @@
-//! What `export` and `import` share: access to registries, parallel transfers, and their progress.
+//! What `export`, `import` and `build` share: access to registries, parallel transfers, and their progress.
 
 mod label;
 mod login;
@@ -84,12 +84,10 @@ impl Registries {
 
     /// Describes a failed request. If it lacked credentials or failed at TLS, the text says what to do.
     pub fn explain(&self, error: &OciError) -> String {
-        let has_cause =
-            |word| matches!(&error.kind, OciErrorKind::Unreachable { cause } if cause.contains(word));
         match self.logins.get(&error.host, &error.repository) {
             Ok(Login::Without(why)) if error.is_unauthorized() => format!("{error}. {why}"),
-            _ if has_cause("UnknownIssuer") => format!("{error}. Pass its CA with --registry-ca-file"),
-            _ if has_cause("InvalidContentType") => {
+            _ if has_cause(error, "UnknownIssuer") => format!("{error}. Pass its CA with --registry-ca-file"),
+            _ if lacks_tls(error) => {
                 format!(
                     "{error}. If it has no TLS, write http:// before its host, or mark the resource as insecure"
                 )
@@ -124,6 +122,15 @@ impl Registries {
         });
         results.into_inner().unwrap_or_else(PoisonError::into_inner).into_values().collect()
     }
+}
+
+fn has_cause(error: &OciError, word: &str) -> bool {
+    matches!(&error.kind, OciErrorKind::Unreachable { cause } if cause.contains(word))
+}
+
+/// Returns whether the registry has answered a TLS handshake with plain HTTP.
+pub(super) fn lacks_tls(error: &OciError) -> bool {
+    has_cause(error, "InvalidContentType")
 }
 
 /// Reads the structure of a file of `export`.

@@ -20,12 +20,31 @@ struct State {
     /// How many bytes each transfer has reached.
     reached: Vec<u64>,
     total: u64,
+    unit: Unit,
     is_shown: bool,
     began: Instant,
     drawn: Option<Instant>,
 }
 
+#[derive(Clone, Copy)]
+enum Unit {
+    Bytes,
+    Charts,
+}
+
 impl Progress {
+    /// Starts to follow work on a number of charts.
+    pub fn counting(verb: &'static str, charts: usize) -> Self {
+        let progress = Self::new(verb, [charts as u64].into_iter());
+        progress.0.lock().unwrap_or_else(PoisonError::into_inner).unit = Unit::Charts;
+        progress
+    }
+
+    /// Notes that this many charts are done.
+    pub fn count(&self, done: usize) {
+        self.reach(0, done as u64);
+    }
+
     /// Starts to follow transfers with `sizes` in bytes.
     pub fn new(verb: &'static str, sizes: impl Iterator<Item = u64>) -> Self {
         let sizes: Vec<u64> = sizes.collect();
@@ -34,6 +53,7 @@ impl Progress {
             verb,
             reached: vec![0; sizes.len()],
             total: sizes.iter().sum(),
+            unit: Unit::Bytes,
             is_shown: io::stderr().is_terminal() && !is_dumb,
             began: Instant::now(),
             drawn: None,
@@ -46,7 +66,11 @@ impl Progress {
         state.reached[number] = bytes;
         if state.is_shown && state.drawn.is_none_or(|drawn| drawn.elapsed() >= INTERVAL) {
             state.drawn = Some(Instant::now());
-            let mut line = line(state.verb, state.reached.iter().sum(), state.total, state.began.elapsed());
+            let (verb, done, total) = (state.verb, state.reached.iter().sum(), state.total);
+            let mut line = match state.unit {
+                Unit::Bytes => line(verb, done, total, state.began.elapsed()),
+                Unit::Charts => format!("{verb} [{}] {done} of {total}", bar(done, total)),
+            };
             // A line that wraps could not be replaced.
             let columns = rustix::termios::tcgetwinsize(io::stderr()).map_or(0, |size| size.ws_col);
             line.truncate(usize::from(columns).checked_sub(1).unwrap_or(usize::MAX));
@@ -63,9 +87,13 @@ impl Progress {
     }
 }
 
-fn line(verb: &str, done: u64, total: u64, elapsed: Duration) -> String {
+fn bar(done: u64, total: u64) -> String {
     let filled = (done * BAR).checked_div(total).unwrap_or(BAR);
-    let bar: String = (0..BAR).map(|at| if at < filled { '#' } else { '-' }).collect();
+    (0..BAR).map(|at| if at < filled { '#' } else { '-' }).collect()
+}
+
+fn line(verb: &str, done: u64, total: u64, elapsed: Duration) -> String {
+    let bar = bar(done, total);
     let millis = u64::try_from(elapsed.as_millis()).ok().filter(|millis| *millis >= 1000);
     let rate = millis.map(|millis| format!(", {}/s", size(done.saturating_mul(1000) / millis)));
     format!("{verb} [{bar}] {} of {}{}", size(done), size(total), rate.unwrap_or_default())

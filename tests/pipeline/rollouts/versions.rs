@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 
 use clap::Parser as _;
 use serde_json::{Value, json};
-use solar_api::names::{RECONCILE_ANNOTATION, SIMULATE_LABEL};
+use solar_api::names::{
+    RECONCILE_ANNOTATION, SIMULATE_LABEL, SOURCE_COMMIT_ANNOTATION, SOURCE_SUBJECT_ANNOTATION,
+};
 use solar_controller::cli::{Cli, Command, rollout, trace};
 
 use super::applications::{SCAN, TARGETS, chart, user, versions};
@@ -310,5 +312,118 @@ fn trace_leads_from_a_missing_version_to_the_component_whose_discovery_fails() {
             let text = trace::show(&args, &sim.client, "", &sim.running.app.clock).await.unwrap();
             assert!(text.contains("Component fleet/hello") && !text.contains("Create it"), "{text}");
         }
+    });
+}
+
+/// Returns the version that `build` gives a chart whose hash repeats `digit`.
+fn built(digit: char) -> String {
+    format!("1.0.0+content.{}", digit.to_string().repeat(16))
+}
+
+/// Applies what `build` prints for a commit with this chart and this number of replicas.
+async fn commit(sim: &Simulation, digit: char, count: u64) {
+    let mut spec = chart(&built(digit));
+    spec["values"] = json!({ "replicaCount": count });
+    let annotations = json!({
+        SOURCE_COMMIT_ANNOTATION: digit.to_string().repeat(40),
+        SOURCE_SUBJECT_ANNOTATION: format!("Run {count}"),
+    });
+    sim.patch(
+        "releases",
+        "fleet",
+        "web",
+        json!({ "metadata": { "annotations": annotations }, "spec": spec }),
+    )
+    .await;
+    pass(MOMENT).await;
+}
+
+/// Returns a fleet with stages that runs the build `5`. The registry also has `1` and `9`.
+async fn with_builds() -> Simulation {
+    let sim = fleet(&TARGETS).await;
+    for digit in ['1', '5', '9'] {
+        user(&sim).chart(&built(digit), "").await;
+    }
+    commit(&sim, '5', 5).await;
+    let mut spec = stages(json!({}), json!({}));
+    spec["rollout"]["undoAfter"] = "1s".into();
+    edit(&sim, spec).await;
+    sim
+}
+
+fn both(digit: char, count: u64) -> ([Value; 2], Vec<u64>) {
+    ([built(digit).into(), built(digit).into()], vec![count; 2])
+}
+
+#[test]
+fn a_build_that_is_missing_matches_no_other_and_holds_its_values_until_it_is_pushed() {
+    on_paused_time(|| async {
+        let sim = with_builds().await;
+        commit(&sim, '7', 7).await;
+        pass(SCAN).await;
+        assert_eq!((versions(&sim), counts(&sim)), both('5', 5));
+        assert_eq!(reason(&sim, "ComponentVersionResolved"), "LookupFailed");
+        publish(&sim, &built('7')).await;
+        assert_eq!((versions(&sim), counts(&sim)), both('7', 7));
+    });
+}
+
+#[test]
+fn builds_follow_commits_whether_their_hashes_rise_or_fall_and_the_history_names_the_commits() {
+    on_paused_time(|| async {
+        let sim = with_builds().await;
+        for (digit, count) in [('1', 1), ('9', 9), ('5', 5)] {
+            commit(&sim, digit, count).await;
+            assert_eq!((versions(&sim), counts(&sim)), both(digit, count));
+        }
+        let (before, annotations) =
+            (revision(&sim), json!({ SOURCE_SUBJECT_ANNOTATION: "Edit another Release" }));
+        sim.patch("releases", "fleet", "web", json!({ "metadata": { "annotations": annotations } })).await;
+        pass(MOMENT).await;
+        assert_eq!((revision(&sim), sim.server.objects("ReleaseRevision").count()), (before, 3));
+
+        let line = ["solar-controller", "rollout", "history", "fleet/web"];
+        let Command::Rollout(history) = Cli::parse_from(line).command else { unreachable!() };
+        let mut text = String::new();
+        rollout::execute_with(&history, &sim.client, &sim.running.app.clock, |it| text.push_str(it))
+            .await
+            .unwrap();
+        let has_all =
+            ["1111111111 Run 1", "5555555555 Run 5", "9999999999 Run 9"].iter().all(|it| text.contains(it));
+        assert!(has_all && !text.contains("another Release"), "{text}");
+    });
+}
+
+#[test]
+fn a_withdrawn_build_returns_to_the_stable_one_and_a_revert_or_a_fix_ends_that() {
+    for (bad, next) in [('9', '5'), ('1', '5'), ('9', '1'), ('1', '9')] {
+        on_paused_time(move || async move {
+            let sim = with_builds().await;
+            label(&sim, "c-1", SIMULATE_LABEL, "failing").await;
+            commit(&sim, bad, 2).await;
+            label(&sim, "c-1", SIMULATE_LABEL, "running").await;
+            pass(MOMENT).await;
+            assert_eq!(reason(&sim, "RolledOut"), "Withdrawn");
+            assert_eq!((versions(&sim), counts(&sim)), both('5', 5));
+            commit(&sim, next, 5).await;
+            assert_eq!((versions(&sim), counts(&sim)), both(next, 5));
+            assert_eq!(reason(&sim, "Installed"), "UpToDate");
+        });
+    }
+}
+
+#[test]
+fn a_new_release_does_not_try_a_build_again_that_was_withdrawn_from_its_workload() {
+    on_paused_time(|| async {
+        let sim = with_builds().await;
+        label(&sim, "c-1", SIMULATE_LABEL, "failing").await;
+        commit(&sim, '9', 5).await;
+        label(&sim, "c-1", SIMULATE_LABEL, "running").await;
+        pass(MOMENT).await;
+        rename(&sim, json!({})).await;
+        assert_eq!(versions(&sim), both('5', 5).0);
+        sim.patch("releases", "fleet", "shop", json!({ "spec": chart(&built('1')) })).await;
+        pass(SCAN).await;
+        assert_eq!(versions(&sim), both('1', 5).0);
     });
 }

@@ -339,7 +339,8 @@ fn validations(schema: &Value, field: &str, all: &mut Vec<(String, String)>) {
 fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
     let rows = rules().into_iter().map(|(kind, _, _, _, fault)| (kind, fault));
     let changes = on_change().into_iter().map(|(kind, _, _, fault)| (kind, fault.to_owned()));
-    let rows: Vec<(&str, String)> = rows.chain(changes).collect();
+    let charts = crate::rules::refused_charts().map(|(_, fault)| ("Release", fault));
+    let rows: Vec<(&str, String)> = rows.chain(changes).chain(charts).collect();
     let (forms, mut count) = (forms(), 0);
     for crd in definitions() {
         let kind = crd.spec.names.kind.as_str();
@@ -355,5 +356,5 @@ fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
             count += 1;
         }
     }
-    assert_eq!(count, 26);
+    assert_eq!(count, 31);
 }

@@ -120,7 +120,7 @@ fn overrides() -> Value {
 }
 
 fn rules() -> Value {
-    json!([{ "from": "labels.region", "to": "region", "optional": true }])
+    json!([{ "from": "labels.region", "to": "region", "optional": true }, { "format": "{name}.eu", "to": "host" }])
 }
 
 fn rollout() -> Value {

@@ -37,6 +37,26 @@ fn no_host(text: &str) -> String {
     )
 }
 
+/// The error for a Release that still has `what` at `field`.
+fn not_built(field: &str, what: &str) -> String {
+    format!(
+        "{field}: Invalid value: the Release has not been built, and still has {what}: apply the output of \
+         `solar-controller build` instead of this file"
+    )
+}
+
+/// Charts that a Release cannot name, each with its error.
+pub fn refused_charts() -> [(Value, String); 3] {
+    let folder = not_built("spec.chart", "a folder as its chart");
+    let no_version =
+        "spec.chart: Invalid value: spec.chart.version is required: name a version, or a range such as 6.7.x";
+    [
+        (json!({ "url": "file://../shop" }), folder.clone()),
+        (json!({ "url": "oci://h/web", "version": "1.x", "variants": "overlays/*" }), folder),
+        (json!({ "url": "oci://h/web" }), no_version.to_owned()),
+    ]
+}
+
 const ONE_INPUT: &str = "spec: Invalid value: spec.release is required with type release and \
                          spec.bootstrap with type bootstrap: set exactly the one that spec.type names";
 const NO_FLAVOR: &str = "spec: Invalid value: spec.flavor is required with spec.webhookPath: set flavor to \
@@ -44,6 +64,7 @@ const NO_FLAVOR: &str = "spec: Invalid value: spec.flavor is required with spec.
 
 const ONE_CHART: &str =
     "spec: Invalid value: a Release needs either spec.chart or spec.componentVersionRef: set exactly one";
+const ONE_ORIGIN: &str = "spec.valuesFromTarget: Invalid value: each entry of valuesFromTarget needs either from or format: set exactly one";
 const ONE_TARGET: &str =
     "spec: Invalid value: a RegistryBinding needs exactly one of spec.targetRef and spec.targetSelector";
 const ONE_SOURCE: &str =
@@ -119,6 +140,10 @@ pub fn rules() -> Vec<Rule> {
         ("Component", "/repository", json!("a"), Value::Null, "spec: Invalid value: a Component needs spec.repository or spec.helmRepository, or spec.package without spec.semver".into()),
         ("Release", "/componentVersionRef", json!({ "name": "a" }), Value::Null, ONE_CHART.into()),
         ("Release", "/chart", Value::Null, json!({ "url": "oci://h/web", "version": "1.x" }), ONE_CHART.into()),
+        ("Release", "/valuesFiles", Value::Null, json!(["a.yaml"]), not_built("spec", "valuesFiles")),
+        ("Release", "/overrides", json!([{ "targetSelector": {} }]), json!([{ "targetSelector": {}, "valuesFiles": [] }]), not_built("spec.overrides", "valuesFiles")),
+        ("Release", "/valuesFromTarget", json!([{ "format": "{name}", "to": "a" }]), json!([{ "to": "a" }]), ONE_ORIGIN.into()),
+        ("Release", "/valuesFromTarget", json!([{ "from": "name", "to": "a" }]), json!([{ "from": "name", "format": "a", "to": "a" }]), ONE_ORIGIN.into()),
         ("RegistryBinding", "/targetRef", json!({ "name": "a" }), Value::Null, ONE_TARGET.into()),
         ("RegistryBinding", "/targetSelector", Value::Null, json!({}), ONE_TARGET.into()),
         ("Registry", "/hostname", json!("a.io"), json!("*.io"), no_host("*.io")),
@@ -222,6 +247,16 @@ fn each_rule_accepts_valid_values_and_names_the_field_of_invalid_ones() {
     run(async |api| {
         for (number, rule) in rules().into_iter().enumerate() {
             check(&api, number, rule).await;
+        }
+    });
+}
+
+#[test]
+fn a_folder_is_refused_with_the_name_of_the_command_that_builds_it() {
+    run(async |api| {
+        for (chart, fault) in refused_charts() {
+            let said = api.create("releases", &object("Release", "bad", &json!({ "chart": chart }))).await;
+            assert_eq!(said, Err(refusal("Release", "bad", &[&fault])));
         }
     });
 }

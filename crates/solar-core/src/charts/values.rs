@@ -24,7 +24,7 @@ const MAX_KEYS: usize = 32;
 type Labels = BTreeMap<String, String>;
 
 /// Merges as Helm merges values files: maps key by key, and everything else by replacement. A null is kept.
-fn merge(base: &mut JsonObject, other: &JsonObject) {
+pub fn merge(base: &mut JsonObject, other: &JsonObject) {
     for (key, value) in other {
         match (base.get_mut(key), value) {
             (Some(Value::Object(base)), Value::Object(other)) => merge(base, other),
@@ -104,6 +104,64 @@ impl<'a> Source<'a> {
     }
 }
 
+/// A part of what a rule writes.
+#[derive(Debug, PartialEq, Eq)]
+enum Part<'a> {
+    Text(&'a str),
+    Source(&'a str),
+}
+
+/// Splits a `format` such as `shop.{name}.example.org`. A doubled brace stands for itself.
+fn parts(format: &str) -> Result<Vec<Part<'_>>, String> {
+    let (mut parts, mut rest) = (Vec::new(), format);
+    while let Some(at) = rest.find(['{', '}']) {
+        parts.push(Part::Text(&rest[..at]));
+        let (brace, after) = rest[at..].split_at(1);
+        if let Some(after) = after.strip_prefix(brace) {
+            parts.push(Part::Text(brace));
+            rest = after;
+            continue;
+        }
+        let closed = after.split_once('}').filter(|(source, _)| brace == "{" && !source.contains('{'));
+        let (source, after) =
+            closed.ok_or("has a single brace: write a source as {name}, and a brace as {{ or }}")?;
+        parts.push(Part::Source(source));
+        rest = after;
+    }
+    parts.push(Part::Text(rest));
+    Ok(parts)
+}
+
+/// Returns the sources that `rule` reads.
+fn sources(rule: &ValueFromTarget) -> Vec<&str> {
+    let Some(format) = &rule.format else { return vec![&rule.from] };
+    let parts = parts(format).unwrap_or_default().into_iter();
+    parts.filter_map(|part| if let Part::Source(source) = part { Some(source) } else { None }).collect()
+}
+
+/// Returns what is wrong with the `from` or the `format` of a rule, after the name of its entry.
+fn check_sources(rule: &ValueFromTarget) -> Result<(), String> {
+    let from = &rule.from;
+    let Some(format) = &rule.format else {
+        return Source::parse(from).map(drop).map_err(|why| format!(".from {from:?} {why}"));
+    };
+    if !from.is_empty() {
+        return Err(" has both from and format: remove one".to_owned());
+    }
+    parts(format).map_err(|why| format!(".format {format:?} {why}"))?;
+    for source in sources(rule) {
+        let why = match Source::parse(source) {
+            Ok(Source::Userdata(path)) if path.is_empty() => {
+                "is no text: name a key, as in {userdata.domain}".to_owned()
+            }
+            Ok(_) => continue,
+            Err(why) => why,
+        };
+        return Err(format!(".format {format:?} has {{{source}}}, which {why}"));
+    }
+    Ok(())
+}
+
 /// The value at a path.
 enum Found<'a> {
     Value(&'a Value),
@@ -174,9 +232,9 @@ fn check(spec: &ReleaseSpec) -> Result<(), String> {
     }
     let layers = || spec.values.iter().chain(spec.overrides.iter().map(|layer| &layer.values));
     let mut paths: Vec<Vec<Step>> = Vec::new();
-    for (at, ValueFromTarget { from, to, .. }) in spec.values_from_target.iter().enumerate() {
+    for (at, rule @ ValueFromTarget { to, .. }) in spec.values_from_target.iter().enumerate() {
         let field = format!("spec.valuesFromTarget[{at}]");
-        Source::parse(from).map_err(|why| format!("{field}.from {from:?} {why}"))?;
+        check_sources(rule).map_err(|why| format!("{field}{why}"))?;
         let wrong = |why: &str| format!("{field}.to {to:?} {why}");
         let path = steps(to).map_err(|why| wrong(&why))?;
         if let Some(other) =
@@ -208,6 +266,58 @@ fn size(object: &JsonObject) -> usize {
     serde_json::to_vec_pretty(object).map_or(0, |text| text.len())
 }
 
+/// Why a source gives no value.
+enum Lack<'a> {
+    Missing(&'a str),
+    Unusable(&'a str, String),
+}
+
+fn read<'a>(source: &'a str, wanted: &TargetValues, userdata: &JsonObject) -> Result<Value, Lack<'a>> {
+    match Source::parse(source).map_err(|why| Lack::Unusable(source, why))? {
+        Source::Userdata(path) if path.is_empty() => Ok(userdata.clone().into()),
+        Source::Userdata(path) => match find(userdata, &path) {
+            Found::Value(value) => Ok(value.clone()),
+            Found::Nothing => Err(Lack::Missing(source)),
+            Found::InList => Err(Lack::Unusable(
+                source,
+                "leads through a list: name an item, as in hosts[0].name".to_owned(),
+            )),
+        },
+        _ => wanted.metadata.get(source).map(|text| text.as_str().into()).ok_or(Lack::Missing(source)),
+    }
+}
+
+/// Returns the value that `rule` writes. That of a `format` is always a string.
+fn value_of<'a>(
+    rule: &'a ValueFromTarget,
+    wanted: &TargetValues,
+    userdata: &JsonObject,
+) -> Result<Value, Lack<'a>> {
+    let Some(format) = &rule.format else { return read(&rule.from, wanted, userdata) };
+    let mut text = String::new();
+    for part in parts(format).map_err(|why| Lack::Unusable(format, why))? {
+        match part {
+            Part::Text(literal) => text.push_str(literal),
+            Part::Source(source) => match read(source, wanted, userdata)? {
+                Value::String(value) => text.push_str(&value),
+                value @ (Value::Number(_) | Value::Bool(_)) => text.push_str(&value.to_string()),
+                Value::Null => return Err(Lack::Missing(source)),
+                Value::Array(_) | Value::Object(_) => {
+                    return Err(Lack::Unusable(
+                        source,
+                        "is a list or a map: format needs text or a number".to_owned(),
+                    ));
+                }
+            },
+        }
+        // The caller refuses it, and each further source could add as much again.
+        if text.len() > MAX_FROM_TARGET {
+            break;
+        }
+    }
+    Ok(text.into())
+}
+
 /// Returns the values that a Release takes from a Target with this userdata.
 ///
 /// They contain each list that a rule writes into as a whole, because Flux does not merge lists.
@@ -217,25 +327,18 @@ fn size(object: &JsonObject) -> usize {
 pub fn from_target(wanted: &TargetValues, userdata: &JsonObject) -> Result<JsonObject, String> {
     let release = &wanted.release;
     let (mut taken, mut rules) = (Vec::new(), Vec::new());
-    for (at, rule @ ValueFromTarget { from, to, optional }) in wanted.rules.iter().enumerate() {
-        let wrong = |why: &str| format!("{from}, which Release {release} needs for {to}, {why}");
-        let value = match Source::parse(from).map_err(|why| wrong(&why))? {
-            Source::Userdata(path) if path.is_empty() => Some(userdata.clone().into()),
-            Source::Userdata(path) => match find(userdata, &path) {
-                Found::Value(value) => Some(value.clone()),
-                Found::Nothing => None,
-                Found::InList => {
-                    return Err(wrong("leads through a list: name an item, as in hosts[0].name"));
-                }
-            },
-            _ => wanted.metadata.get(from).map(|text| text.as_str().into()),
+    for (at, rule @ ValueFromTarget { to, optional, .. }) in wanted.rules.iter().enumerate() {
+        let wrong =
+            |source: &str, why: &str| format!("{source}, which Release {release} needs for {to}, {why}");
+        let value = match value_of(rule, wanted, userdata) {
+            Ok(value) => value,
+            Err(Lack::Missing(_)) if *optional => continue,
+            Err(Lack::Missing(source)) => {
+                return Err(wrong(source, "is missing in the Target: add it, or mark it as optional"));
+            }
+            Err(Lack::Unusable(source, why)) => return Err(wrong(source, &why)),
         };
-        let value = match value {
-            Some(value) => value,
-            None if *optional => continue,
-            None => return Err(wrong("is missing in the Target: add it, or mark it as optional")),
-        };
-        let path = steps(to).map_err(|why| wrong(&why))?;
+        let path = steps(to).map_err(|why| wrong(rule.format.as_ref().unwrap_or(&rule.from), &why))?;
         if !has_items(&wanted.lists, &path) {
             return Err(format!(
                 "spec.valuesFromTarget[{at}].to {to:?} of Release {release} names a list item that the values for this \
@@ -271,7 +374,11 @@ pub fn of_entry(entry: &BootstrapRelease, userdata: &JsonObject) -> Result<Optio
 
 /// Returns whether one of the rules takes a part of the userdata.
 pub fn reads_userdata(wanted: &TargetValues) -> bool {
-    wanted.rules.iter().any(|rule| matches!(Source::parse(&rule.from), Ok(Source::Userdata(_))))
+    wanted
+        .rules
+        .iter()
+        .flat_map(sources)
+        .any(|source| matches!(Source::parse(source), Ok(Source::Userdata(_))))
 }
 
 fn writes_lists(rules: &[ValueFromTarget]) -> bool {
@@ -357,14 +464,14 @@ impl PerCluster {
 
     /// Returns what `release` takes from `target`. Other labels are left out, so that they cause no new chart.
     pub fn wanted_from(&self, release: &ObjectName, target: &CachedTarget) -> Option<TargetValues> {
-        let metadata = self.rules.iter().filter_map(|rule| {
-            let text = match Source::parse(&rule.from).ok()? {
+        let metadata = self.rules.iter().flat_map(sources).filter_map(|source| {
+            let text = match Source::parse(source).ok()? {
                 Source::Name => &*target.meta.name.name,
                 Source::Namespace => &*target.meta.name.namespace,
                 Source::Label(key) => target.labels.get(key)?.as_str(),
                 Source::Userdata(_) => return None,
             };
-            Some((rule.from.clone(), text.to_owned()))
+            Some((source.to_owned(), text.to_owned()))
         });
         let (release, rules) = (release.to_string(), self.rules.clone());
         let lists = writes_lists(&rules).then(|| self.variant(self.applying(&target.labels)).lists);
@@ -453,6 +560,65 @@ mod tests {
     }
 
     #[test]
+    fn a_wrong_format_is_named() {
+        for (rule, said) in [
+            (json!({ "format": "{{a}}.{name}.{labels.a.b/c}.{userdata.a[0]}" }), None),
+            (json!({ "format": "{name", }), Some("[0].format \"{name\" has a single brace")),
+            (json!({ "format": "name}" }), Some("has a single brace")),
+            (json!({ "format": "{a{name}" }), Some("has a single brace")),
+            (json!({ "format": "{label.site}" }), Some("has {label.site}, which is not name,")),
+            (json!({ "format": "{}" }), Some("has {}, which is not name,")),
+            (json!({ "format": "{userdata}" }), Some("is no text")),
+            (json!({ "format": "{name}", "from": "name" }), Some("[0] has both from and format")),
+        ] {
+            let mut rule = rule;
+            rule["to"] = "host".into();
+            match (check(&spec(json!({ "valuesFromTarget": [rule] }))), said) {
+                (Err(fault), Some(said)) => assert!(fault.contains(said), "{fault}"),
+                (found, said) => assert_eq!(found.err().as_deref(), said),
+            }
+        }
+    }
+
+    #[test]
+    fn a_format_gives_a_string_or_names_the_source_that_it_lacks() {
+        let large = "x".repeat(MAX_FROM_TARGET / 2);
+        let userdata =
+            json!({ "port": 80, "on": true, "text": "{name}", "none": null, "map": {}, "large": large });
+        for (format, optional, expected) in [
+            ("shop.{name}.{labels.site}.org", false, Ok(json!({ "host": "shop.edge.ber.org" }))),
+            ("{userdata.port}", false, Ok(json!({ "host": "80" }))),
+            ("{{{userdata.on}}} {userdata.text}", false, Ok(json!({ "host": "{true} {name}" }))),
+            ("{name}.{labels.zone}", true, Ok(json!({}))),
+            (
+                "{name}.{labels.zone}",
+                false,
+                Err("labels.zone, which Release fleet/web needs for host, is missing"),
+            ),
+            ("{userdata.none}", false, Err("is missing")),
+            ("{userdata.map}", true, Err("is a list or a map")),
+            ("{userdata.large}{userdata.large}{userdata.large}", false, Err("takes more than 65536 bytes")),
+        ] {
+            let rule = json!({ "format": format, "to": "host", "optional": optional });
+            let wanted = json!({
+                "release": "fleet/web", "rules": [rule], "metadata": { "name": "edge", "labels.site": "ber" },
+            });
+            let wanted: TargetValues = serde_json::from_value(wanted).unwrap();
+            assert_eq!(reads_userdata(&wanted), format.contains("userdata"));
+            match (from_target(&wanted, userdata.as_object().unwrap()), expected) {
+                (Err(fault), Err(said)) => assert!(fault.contains(said), "{fault}"),
+                (found, expected) => assert_eq!(found.ok().map(Value::from), expected.ok(), "{format}"),
+            }
+        }
+    }
+
+    #[test]
+    fn a_rule_without_a_format_is_hashed_without_that_field() {
+        let rule = ValueFromTarget { from: "name".to_owned(), to: "a".to_owned(), ..Default::default() };
+        assert_eq!(json!(rule).to_string(), r#"{"from":"name","to":"a"}"#);
+    }
+
+    #[test]
     fn rules_without_a_list_add_nothing_to_the_hash_of_a_bootstrap_chart() {
         assert_eq!(json!(TargetValues::default()), json!({ "release": "", "rules": [], "metadata": {} }));
     }
@@ -481,7 +647,12 @@ mod tests {
         ] {
             let wanted = TargetValues {
                 release: "fleet/web".to_owned(),
-                rules: vec![ValueFromTarget { from: from.to_owned(), to: r"x.y\.z".to_owned(), optional }],
+                rules: vec![ValueFromTarget {
+                    from: from.to_owned(),
+                    to: r"x.y\.z".to_owned(),
+                    optional,
+                    format: None,
+                }],
                 metadata: [("labels.zone".to_owned(), "1".to_owned())].into(),
                 lists: JsonObject::new(),
             };

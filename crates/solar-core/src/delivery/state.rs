@@ -292,6 +292,7 @@ impl Evidence<'_> {
             (Installed | Installing, Some(NotUpdated)) => State::Waiting,
             (Installed | Installing, Some(Degraded)) => State::Degraded,
             (Suspended | Edited, _) | (Failed, Some(NotUpdated | Degraded)) => State::Obstructed,
+            (Failed, _) if chart.lacks_variant => State::Obstructed,
             (Failed | FetchFailed, _) => State::Failed,
         };
         Some(state(chart.describe_problem("It").into()))
@@ -400,6 +401,17 @@ mod tests {
         ] {
             let report = observed(chart(Installed, 4, 0), chart(state, installed, attempted));
             assert_eq!(word(facts(&report)), expected, "{state:?} {installed} {attempted}");
+        }
+    }
+
+    #[test]
+    fn a_missing_variant_is_no_fault_of_the_content() {
+        for (message, expected) in
+            [("error at (a.yaml:1): NoSuchVariant: The chart", "Obstructed"), ("a variant", "Failed")]
+        {
+            let mut release = chart(Failed, 1, 2);
+            release["message"] = message.into();
+            assert_eq!(word(facts(&observed(chart(Installed, 4, 0), release))), expected, "{message}");
         }
     }
 

@@ -79,6 +79,7 @@ pub struct Observation {
 
 /// A chart on a cluster. Its texts are escaped.
 #[derive(Clone, Debug, PartialEq)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent facts of the report")]
 pub struct Chart {
     /// The unique name.
     pub name: Arc<str>,
@@ -102,6 +103,8 @@ pub struct Chart {
     pub has_drifted: bool,
     /// How many of its workloads want no Pod.
     pub scaled_to_zero: i32,
+    /// Whether it fails because its chart has no variant for this cluster.
+    pub lacks_variant: bool,
     /// The health of its workloads.
     pub health: Health,
     /// Since when it has been healthy, if its reporter has missed an outage.
@@ -144,6 +147,8 @@ impl Chart {
             app_version: chart.app_version.as_deref().map(|version| escape::line(version).into()),
             has_drifted: chart.has_drifted,
             scaled_to_zero: chart.scaled_to_zero.unwrap_or_default(),
+            lacks_variant: chart.state == ChartState::Failed
+                && chart.message.as_ref().is_some_and(|it| it.contains(api::ReportedChart::NO_SUCH_VARIANT)),
             health,
             recovered_at: chart
                 .health

@@ -120,7 +120,10 @@ spec:
                     - message: >-
                         url must be an address without a user or a query, such as
                         oci://registry.example/charts/web or https://charts.example
-                      rule: self.matches(r'^(oci|https?)://[^@?#\s]+$')
+                      rule: self.matches(r'^(oci|https?)://[^@?#\s]+$') || self.startsWith('file:')
+                  variants:
+                    description: "For `solar-controller build`: the folders of the variants below `url`, such as `overlays/*`."
+                    type: string
                   version:
                     description: A version, or a range such as `6.7.x`, which follows the highest match.
                     maxLength: 256
@@ -128,8 +131,12 @@ spec:
                     type: string
                 required:
                 - url
-                - version
                 type: object
+                x-kubernetes-validations:
+                - message: "the Release has not been built, and still has a folder as its chart: apply the output of `solar-controller build` instead of this file"
+                  rule: "!self.url.startsWith('file:') && !has(self.variants)"
+                - message: "spec.chart.version is required: name a version, or a range such as 6.7.x"
+                  rule: has(self.version) || self.url.startsWith('file:')
               componentVersionRef:
                 description: The ComponentVersion to install. Another namespace needs a ReferenceGrant there.
                 properties:
@@ -474,11 +481,19 @@ spec:
                       description: Helm values.
                       type: object
                       x-kubernetes-preserve-unknown-fields: true
+                    valuesFiles:
+                      description: "For `solar-controller build`: values files, relative to this file. They are merged in order, before `values`."
+                      items:
+                        type: string
+                      type: array
                   required:
                   - targetSelector
                   type: object
                 maxItems: 64
                 type: array
+                x-kubernetes-validations:
+                - message: "the Release has not been built, and still has valuesFiles: apply the output of `solar-controller build` instead of this file"
+                  rule: self.all(entry, !has(entry.valuesFiles))
               priority:
                 default: 0
                 description: Among Releases with the same unique name, the highest priority wins.
@@ -803,6 +818,11 @@ spec:
                 description: Helm values.
                 type: object
                 x-kubernetes-preserve-unknown-fields: true
+              valuesFiles:
+                description: "For `solar-controller build`: values files, relative to this file. They are merged in order, before `values`."
+                items:
+                  type: string
+                type: array
               valuesFrom:
                 description: >-
                   Values from Secrets and ConfigMaps on each cluster, in the namespace of Flux.
@@ -859,8 +879,15 @@ spec:
                 items:
                   description: A value that is copied from the Target.
                   properties:
+                    format:
+                      description: >-
+                        A text with the same sources in braces, such as
+                        `shop.{name}.{labels.site}.example.org`. Double a literal brace.
+                      maxLength: 512
+                      nullable: true
+                      type: string
                     from:
-                      description: "`name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`."
+                      description: "`name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`. An entry has either this or `format`."
                       maxLength: 512
                       type: string
                     optional:
@@ -873,17 +900,21 @@ spec:
                       maxLength: 512
                       type: string
                   required:
-                  - from
                   - to
                   type: object
                 maxItems: 64
                 type: array
+                x-kubernetes-validations:
+                - message: "each entry of valuesFromTarget needs either from or format: set exactly one"
+                  rule: self.all(entry, has(entry.from) != has(entry.format))
             type: object
             x-kubernetes-validations:
             - message: "spec.uniqueName cannot be removed once set: set it back, or create another Release"
               rule: "!has(oldSelf.uniqueName) || has(self.uniqueName)"
             - message: "a Release needs either spec.chart or spec.componentVersionRef: set exactly one"
               rule: has(self.chart) != has(self.componentVersionRef)
+            - message: "the Release has not been built, and still has valuesFiles: apply the output of `solar-controller build` instead of this file"
+              rule: "!has(self.valuesFiles)"
           status:
             default:
               observedGeneration: -1

@@ -254,7 +254,7 @@ spec:
                                   additionalProperties:
                                     type: string
                                   default: {}
-                                  description: The name, namespace and labels that the rules refer to, by their `from`.
+                                  description: The name, namespace and labels that the rules refer to, by their source.
                                   type: object
                                 release:
                                   description: Namespace and name of the Release.
@@ -264,8 +264,15 @@ spec:
                                   items:
                                     description: A value that is copied from the Target.
                                     properties:
+                                      format:
+                                        description: >-
+                                          A text with the same sources in braces, such as
+                                          `shop.{name}.{labels.site}.example.org`. Double a literal brace.
+                                        maxLength: 512
+                                        nullable: true
+                                        type: string
                                       from:
-                                        description: "`name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`."
+                                        description: "`name`, `namespace`, `labels.KEY`, `userdata` or `userdata.PATH`. An entry has either this or `format`."
                                         maxLength: 512
                                         type: string
                                       optional:
@@ -278,7 +285,6 @@ spec:
                                         maxLength: 512
                                         type: string
                                     required:
-                                    - from
                                     - to
                                     type: object
                                   type: array

@@ -12,8 +12,8 @@ use serde_json::Value;
 /// The largest file, in bytes.
 const MAX_FILE: u64 = 64 << 20;
 
-/// Returns the text of a file in UTF-8 or UTF-16. `-` is standard input.
-pub(super) fn text(path: &Path) -> Result<String, String> {
+/// Returns the content of a file. `-` is standard input.
+pub(crate) fn bytes(path: &Path) -> Result<Vec<u8>, String> {
     let source: Box<dyn Read> = if path == Path::new("-") {
         Box::new(io::stdin())
     } else {
@@ -24,6 +24,12 @@ pub(super) fn text(path: &Path) -> Result<String, String> {
     if bytes.len() as u64 > MAX_FILE {
         return Err(format!("it is larger than {} MiB: split it", MAX_FILE >> 20));
     }
+    Ok(bytes)
+}
+
+/// Returns the text of a file in UTF-8 or UTF-16. `-` is standard input.
+pub fn text(path: &Path) -> Result<String, String> {
+    let bytes = bytes(path)?;
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         String::from_utf16(&rest.as_chunks().0.iter().map(|pair| unit(*pair)).collect::<Vec<_>>()).ok()
     };
@@ -36,12 +42,31 @@ pub(super) fn text(path: &Path) -> Result<String, String> {
 }
 
 /// Returns the documents in JSON or YAML, as kubectl would send them.
-pub(super) fn documents(text: &str) -> Result<Vec<Value>, ParseError> {
+pub fn documents(text: &str) -> Result<Vec<Value>, ParseError> {
     let is_json = text.trim_start().starts_with('{');
     let json = is_json.then(|| serde_json::Deserializer::from_str(text).into_iter().collect());
     let mut documents = json.and_then(Result::ok).map_or_else(|| yaml::documents(text), Ok)?;
     documents.iter_mut().for_each(convert_numbers);
     Ok(documents)
+}
+
+/// Like [`documents`], with a sentence for an error.
+pub(crate) fn parse(text: &str) -> Result<Vec<Value>, String> {
+    documents(text)
+        .map_err(|error| format!("line {} is neither YAML nor JSON: {}", error.line, error.message))
+}
+
+/// Returns the objects in a text, with the items of each list in its place.
+pub(crate) fn objects(text: &str) -> Result<Vec<Value>, String> {
+    Ok(parse(text)?.into_iter().filter(|document| !document.is_null()).flat_map(items).collect())
+}
+
+fn items(mut document: Value) -> Vec<Value> {
+    let is_list = document["kind"].as_str().is_some_and(|kind| kind.ends_with("List"));
+    match document.get_mut("items").filter(|_| is_list) {
+        Some(Value::Array(found)) => std::mem::take(found).into_iter().flat_map(items).collect(),
+        _ => vec![document],
+    }
 }
 
 /// kubectl sends a whole number such as `1.0` as an integer, unless it needs more than 63 bits.
@@ -58,7 +83,7 @@ fn convert_numbers(value: &mut Value) {
 }
 
 /// Removes the fields without a value from a manifest, as an API server does. In values and userdata, null has a meaning.
-pub(super) fn drop_nulls(manifest: &mut Value) {
+pub fn drop_nulls(manifest: &mut Value) {
     match manifest {
         Value::Object(fields) => {
             fields.retain(|_, value| !value.is_null());

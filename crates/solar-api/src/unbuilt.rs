@@ -1,0 +1,74 @@
+//! The fields of a Release that only `build` and `plan` read.
+//!
+//! The CRD declares them in order to refuse them. An API server drops unknown fields for some clients, and a Release
+//! without its `valuesFiles` would roll out the defaults of its chart.
+
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
+    JSONSchemaProps, JSONSchemaPropsOrArray, ValidationRule,
+};
+
+const ADVICE: &str = "apply the output of `solar-controller build` instead of this file";
+
+/// Adds the fields to `root`, the schema of a Release. The version of a chart becomes optional, because a folder has none.
+pub(crate) fn declare(root: &mut JSONSchemaProps) {
+    let path = JSONSchemaProps { type_: Some("string".to_owned()), ..JSONSchemaProps::default() };
+    let values_files = JSONSchemaProps {
+        type_: Some("array".to_owned()),
+        description: Some(
+            "For `solar-controller build`: values files, relative to this file. They are merged in order, before `values`."
+                .to_owned(),
+        ),
+        items: Some(JSONSchemaPropsOrArray::Schema(Box::new(path.clone()))),
+        ..JSONSchemaProps::default()
+    };
+    for owner in [&["spec"][..], &["spec", "overrides", "*"]] {
+        if let Some(owner) = field(root, owner) {
+            owner.properties.get_or_insert_default().insert("valuesFiles".to_owned(), values_files.clone());
+        }
+    }
+    if let Some(chart) = field(root, &["spec", "chart"]) {
+        let description =
+            "For `solar-controller build`: the folders of the variants below `url`, such as `overlays/*`.";
+        let variants = JSONSchemaProps { description: Some(description.to_owned()), ..path };
+        chart.properties.get_or_insert_default().insert("variants".to_owned(), variants);
+        chart.required.iter_mut().for_each(|names| names.retain(|name| name != "version"));
+    }
+}
+
+/// Adds the rules that refuse a Release with these fields, or with a folder as its chart.
+pub(crate) fn refuse(root: &mut JSONSchemaProps) {
+    let not_built = |what: &str| format!("the Release has not been built, and still has {what}: {ADVICE}");
+    // One message is enough for a folder, so the rule for the form of the address lets it pass.
+    let url = field(root, &["spec", "chart", "url"]);
+    for form in url.into_iter().flat_map(|url| url.x_kubernetes_validations.iter_mut().flatten()) {
+        form.rule.push_str(" || self.startsWith('file:')");
+    }
+    for (owner, rule, message) in [
+        (&["spec"][..], "!has(self.valuesFiles)", not_built("valuesFiles")),
+        (&["spec", "overrides"], "self.all(entry, !has(entry.valuesFiles))", not_built("valuesFiles")),
+        (
+            &["spec", "chart"],
+            "!self.url.startsWith('file:') && !has(self.variants)",
+            not_built("a folder as its chart"),
+        ),
+        (
+            &["spec", "chart"],
+            "has(self.version) || self.url.startsWith('file:')",
+            "spec.chart.version is required: name a version, or a range such as 6.7.x".to_owned(),
+        ),
+    ] {
+        if let Some(owner) = field(root, owner) {
+            let rule =
+                ValidationRule { rule: rule.to_owned(), message: Some(message), ..ValidationRule::default() };
+            owner.x_kubernetes_validations.get_or_insert_default().push(rule);
+        }
+    }
+}
+
+/// Returns the schema at `path`, in which `*` stands for the entries of a list.
+pub(crate) fn field<'a>(root: &'a mut JSONSchemaProps, path: &[&str]) -> Option<&'a mut JSONSchemaProps> {
+    path.iter().try_fold(root, |schema, name| match (*name, &mut schema.items) {
+        ("*", Some(JSONSchemaPropsOrArray::Schema(entry))) => Some(&mut **entry),
+        _ => schema.properties.as_mut()?.get_mut(*name),
+    })
+}

@@ -1,0 +1,185 @@
+//! Makes the chart of one folder.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use solar_render::folder::{self as chart, Content, Files, Resources};
+
+use crate::root::is_hidden;
+use crate::{Context, Package, helm, input, kustomize, objects, parallel};
+
+/// What a folder contains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Kind {
+    Chart,
+    Kustomization,
+    Manifests,
+}
+
+impl Kind {
+    pub fn of(folder: &Path) -> Self {
+        if folder.join(helm::CHART_YAML).symlink_metadata().is_ok() {
+            Self::Chart
+        } else if kustomize::file_in(folder).is_some() {
+            Self::Kustomization
+        } else {
+            Self::Manifests
+        }
+    }
+}
+
+/// All that decides a chart, besides the files. Releases with the same recipe share one build.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Recipe {
+    /// A folder with Chart.yaml.
+    Chart(PathBuf),
+    /// Manifests or kustomizations.
+    Objects {
+        folder: PathBuf,
+        variants: Option<BTreeMap<String, PathBuf>>,
+        /// The name of the chart.
+        name: String,
+        /// The namespace of objects that name none, if it is known.
+        namespace: String,
+        variables: BTreeSet<String>,
+    },
+}
+
+impl Recipe {
+    /// Returns the chart, or all errors.
+    pub fn build(&self, context: &Context<'_>) -> Result<Package, Vec<String>> {
+        let (Self::Chart(folder) | Self::Objects { folder, .. }) = self;
+        let shown = context.root.show(folder);
+        let in_folder = |why: String| vec![format!("{shown}: {why}")];
+        let files = match self {
+            Self::Chart(_) => helm::files(context, folder)?,
+            Self::Objects { variants, name, namespace, variables, .. } => {
+                let read = |folder: &Path| resources(context, folder, namespace, variables);
+                let content = match variants {
+                    None => Content::Same(read(folder)?),
+                    Some(variants) => Content::Variants(each_variant(variants, read)?),
+                };
+                chart::of_manifests(name, content, variables).map_err(|error| in_folder(error.to_string()))?
+            }
+        };
+        let package = pack(files).map_err(in_folder)?;
+        if let Some(warning) = &package.size_warning {
+            context.warn(format!("{shown}: {warning}"));
+        }
+        Ok(package)
+    }
+}
+
+fn pack(files: Files) -> Result<Package, String> {
+    let text = files.get(helm::CHART_YAML).map(|it| String::from_utf8_lossy(it)).unwrap_or_default();
+    let Some(Value::Object(metadata)) = input::parse(&text)?.pop() else {
+        return Err("its package has no Chart.yaml".to_owned());
+    };
+    if metadata.get("type").is_some_and(|it| it == "library") {
+        return Err("it is a library chart, which cannot be installed: name a chart that uses it".to_owned());
+    }
+    chart::package(metadata, files).map_err(|error| error.to_string())
+}
+
+fn each_variant(
+    variants: &BTreeMap<String, PathBuf>,
+    read: impl Fn(&Path) -> Result<Resources, Vec<String>> + Sync,
+) -> Result<BTreeMap<String, Resources>, Vec<String>> {
+    let results = parallel::map(&variants.values().collect::<Vec<_>>(), |folder| read(folder));
+    let (mut all, mut errors) = (BTreeMap::new(), BTreeSet::new());
+    for (name, result) in variants.keys().zip(results) {
+        match result {
+            Ok(resources) => drop(all.insert(name.clone(), resources)),
+            Err(found) => errors.extend(found),
+        }
+    }
+    if errors.is_empty() { Ok(all) } else { Err(errors.into_iter().collect()) }
+}
+
+fn resources(
+    context: &Context<'_>,
+    folder: &Path,
+    namespace: &str,
+    variables: &BTreeSet<String>,
+) -> Result<Resources, Vec<String>> {
+    let shown = context.root.show(folder);
+    let (found, mut errors) = match Kind::of(folder) {
+        Kind::Chart => return Err(vec![format!("{shown} is a chart, which cannot be a variant")]),
+        Kind::Kustomization => (kustomize::build(context, folder)?, Vec::new()),
+        Kind::Manifests => objects::in_folder(context, folder)?,
+    };
+    errors.extend(
+        found.iter().filter_map(|(file, object)| Some(format!("{file}: {}", objects::check(object).err()?))),
+    );
+    errors.extend(objects::duplicates(found.iter().map(|(file, object)| (file.as_str(), object)), namespace));
+    if found.is_empty() && errors.is_empty() {
+        errors.push(format!("{shown} has no objects, so its chart would remove all that clusters run of it"));
+    }
+    if !errors.is_empty() {
+        return Err(errors);
+    }
+    let mut resources = Resources::new();
+    for (file, object) in found {
+        let name = format!("{file}: {}", objects::title(&object));
+        for doubt in objects::doubts(&object, variables) {
+            context.warn(format!("{name} {doubt}"));
+        }
+        if let Value::Object(object) = object {
+            resources.push((name, object));
+        }
+    }
+    Ok(resources)
+}
+
+/// Splits a pattern at its part with the `*`, into the path before, that part, and the path after.
+fn split_pattern(pattern: &str) -> Option<(&str, [&str; 2], &str)> {
+    let (before, after) = pattern.split_once('*').filter(|(_, after)| !after.contains('*'))?;
+    let (parent, start) = before.rsplit_once('/').unwrap_or((".", before));
+    let (end, inner) = after.split_once('/').unwrap_or((after, ""));
+    Some((parent, [start, end], inner))
+}
+
+/// Returns the folders that `pattern` matches below `folder`, by the name of the folder that its `*` matches.
+pub(crate) fn variants(
+    context: &Context<'_>,
+    folder: &Path,
+    pattern: &str,
+) -> Result<BTreeMap<String, PathBuf>, String> {
+    let (parent, [start, end], inner) =
+        split_pattern(pattern).ok_or("it must be a path with one *, such as overlays/*")?;
+    let mut variants = BTreeMap::new();
+    for child in context.root.children(&context.root.folder(folder, parent)?)? {
+        let Some(name) = child.file_name().filter(|it| !is_hidden(it)).and_then(|it| it.to_str()) else {
+            continue;
+        };
+        let matches = name.strip_prefix(start).is_some_and(|rest| rest.ends_with(end));
+        // A broken link is an error, because its clusters would get the default in silence.
+        let is_broken = child.is_symlink() && !child.exists();
+        if matches && (child.join(inner).is_dir() || is_broken) {
+            let variant = context.root.folder(&child, inner)?;
+            context.note_use(&variant);
+            variants.insert(name.to_owned(), variant);
+        }
+    }
+    if variants.is_empty() {
+        return Err(format!("no folder in {} matches {pattern}", context.root.show(folder)));
+    }
+    Ok(variants)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_pattern_has_one_star() {
+        for (pattern, expected) in [
+            ("overlays/*", Some(("overlays", ["", ""], ""))),
+            ("*", Some((".", ["", ""], ""))),
+            ("../a/edge-*-eu/shop/", Some(("../a", ["edge-", "-eu"], "shop/"))),
+            ("overlays", None),
+            ("*/*", None),
+        ] {
+            assert_eq!(super::split_pattern(pattern), expected, "{pattern}");
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! Packages a chart with the real Helm.
+//!
+//! Helm works on a copy, so the checkout stays as it is, and files that git ignores stay out.
+
+mod dependency;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, OnceLock};
+
+use serde_json::{Value, json};
+use solar_render::folder::Files;
+use tempfile::TempDir;
+use tokio::process::Command;
+
+use self::dependency::{Dependency, Remote, Supply};
+use crate::root::Entry;
+use crate::{Context, input, kustomize, lock, objects, release, sops, sources};
+
+pub(crate) const CHART_YAML: &str = "Chart.yaml";
+/// The most bytes in the folder of a chart, including what `.helmignore` leaves out.
+const MAX_FOLDER: u64 = 256 << 20;
+
+/// A packaged chart.
+#[derive(Clone)]
+struct Archive {
+    /// `NAME-VERSION.tgz`.
+    name: String,
+    bytes: Arc<[u8]>,
+}
+
+type Fetched = Arc<OnceLock<Result<Archive, String>>>;
+
+/// The dependencies that are at hand. Many charts share a few.
+#[derive(Default)]
+pub(crate) struct Dependencies {
+    local: Mutex<BTreeMap<PathBuf, Archive>>,
+    remote: Mutex<BTreeMap<Remote, Fetched>>,
+}
+
+/// Returns the files that `helm package` packs for `folder`.
+pub(crate) fn files(context: &Context<'_>, folder: &Path) -> Result<Files, Vec<String>> {
+    let shown = context.root.show(folder);
+    let archive = package(context, folder, &[])?;
+    let files = solar_render::unpack(&archive.bytes)
+        .map_err(|error| vec![format!("{shown}: {error}, which Flux refuses")])?;
+    if let Some(name) = kustomize::file_in(folder) {
+        context.warn(format!(
+            "{shown} is a chart, so its {name} has no effect: move the patches to spec.helm.patches"
+        ));
+    }
+    let mut errors = Vec::new();
+    for (path, bytes) in &files {
+        errors.extend(
+            sops::check_text(bytes)
+                .err()
+                .map(|why| format!("{shown}/{path}: {why}, or list it in .helmignore")),
+        );
+        if !path.split('/').any(|part| part == "templates") {
+            continue;
+        }
+        let text = String::from_utf8_lossy(bytes);
+        for (_, doubt) in objects::OF_ARGO.iter().filter(|(key, _)| text.contains(key)) {
+            context.warn(format!("{shown}/{path} {doubt}"));
+        }
+        if path.starts_with("templates/") && text.lines().any(|line| line.trim_end() == "kind: Secret") {
+            context.warn(format!("{shown}/{path}: a Secret {}", objects::READABLE_SECRET));
+        }
+    }
+    if errors.is_empty() { Ok(files) } else { Err(errors) }
+}
+
+/// Packages `folder` with its dependencies. `trail` has the charts that wait for it.
+fn package(context: &Context<'_>, folder: &Path, trail: &[&Path]) -> Result<Archive, Vec<String>> {
+    let shown = context.root.show(folder);
+    let in_folder = |why: String| vec![format!("{shown}: {why}")];
+    if trail.contains(&folder) {
+        return Err(in_folder("it depends on itself".to_owned()));
+    }
+    context.note_use(folder);
+    let mut entries = context.root.files(folder, true)?;
+    // Otherwise an approval in the Release would change the version that it approves.
+    entries.retain(|entry| !has_release(entry));
+    let (file, dependencies) = dependency::read(&entries).map_err(|why| vec![format!("{shown}/{why}")])?;
+    entries.retain(|entry| !dependencies.iter().any(|it| it.is_built_anew(&entry.name)));
+    let work = temporary().map_err(in_folder)?;
+    let copy = work.path().join("chart");
+    copy_files(&entries, &copy).map_err(in_folder)?;
+
+    let (trail, mut errors) = ([trail, &[folder]].concat(), Vec::new());
+    for dependency in &dependencies {
+        let added = supply(context, dependency, &entries, &trail).and_then(|archive| match archive {
+            Some(Archive { name, bytes }) => {
+                write(&copy.join("charts").join(name), &bytes).map_err(|why| vec![why])
+            }
+            None => Ok(()),
+        });
+        let causes = added.err().into_iter().flatten();
+        errors.extend(causes.map(|why| format!("{shown}/{file}: the dependency {}: {why}", dependency.name)));
+    }
+    if !errors.is_empty() {
+        return Err(errors);
+    }
+    let output = work.path().join("output");
+    let packaged =
+        helm(context, Command::new("helm").arg("package").arg(&copy).arg("--destination").arg(&output));
+    packaged.map_err(|why| in_folder(why.replace(&*copy.to_string_lossy(), &shown)))?;
+    only_archive(&output).map_err(in_folder)
+}
+
+/// Returns whether a file of a chart has a Release that `build` reads.
+fn has_release(entry: &Entry) -> bool {
+    let is_candidate = sources::is_manifest(&entry.name) && !entry.name.starts_with("templates");
+    let text = is_candidate
+        .then(|| input::text(&entry.real).ok())
+        .flatten()
+        .filter(|it| it.contains(solar_api::GROUP));
+    text.and_then(|it| input::objects(&it).ok())
+        .is_some_and(|objects| objects.iter().any(release::needs_build))
+}
+
+/// Returns the archive of a dependency of the last chart in `trail`, or `None` if its `entries` have it.
+fn supply(
+    context: &Context<'_>,
+    dependency: &Dependency,
+    entries: &[Entry],
+    trail: &[&Path],
+) -> Result<Option<Archive>, Vec<String>> {
+    let folder = trail.last().copied().unwrap_or(Path::new("."));
+    let committed: Vec<_> =
+        entries.iter().filter_map(|it| it.name.to_str()?.strip_prefix("charts/")).collect();
+    let archive = match dependency.supply(&committed).map_err(|why| vec![why])? {
+        Supply::Committed => return Ok(None),
+        Supply::Remote(remote) => remote_archive(context, folder, remote).map_err(|why| vec![why])?,
+        Supply::Local(path) => {
+            let source = context.root.folder(folder, path).map_err(|why| vec![why])?;
+            let known = lock(&context.dependencies.local).get(&source).cloned();
+            let archive = known.map_or_else(|| package(context, &source, trail), Ok)?;
+            lock(&context.dependencies.local).insert(source, archive.clone());
+            if !dependency.accepts(&archive.name) {
+                return Err(vec![format!(
+                    "its folder gives {}, and not the version {}",
+                    archive.name, dependency.version
+                )]);
+            }
+            archive
+        }
+    };
+    Ok(Some(archive))
+}
+
+/// Takes what `helm dependency build` has left in the chart's `folder`, or else fetches it.
+fn remote_archive(context: &Context<'_>, folder: &Path, remote: Remote) -> Result<Archive, String> {
+    let name = format!("{}-{}.tgz", remote.name, remote.version);
+    let path = folder.join("charts").join(&name);
+    if path.exists() {
+        return Ok(Archive { name, bytes: input::bytes(&context.root.within(&path)?)?.into() });
+    }
+    let fetched = lock(&context.dependencies.remote).entry(remote.clone()).or_default().clone();
+    fetched.get_or_init(|| fetch(context, &remote)).clone()
+}
+
+/// Lets Helm fetch a chart as the only dependency of another, so that the user's repositories and logins apply.
+fn fetch(context: &Context<'_>, Remote { name, repository, version }: &Remote) -> Result<Archive, String> {
+    let work = temporary()?;
+    let chart = work.path().join("chart");
+    let dependency = json!({ "name": name, "repository": repository, "version": version });
+    let metadata: Value =
+        json!({ "apiVersion": "v2", "name": "fetch", "version": "1.0.0", "dependencies": [dependency] });
+    write(&chart.join(CHART_YAML), metadata.to_string().as_bytes())?;
+    let mut command = Command::new("helm");
+    // Several calls at once would overwrite each other's files in the user's cache.
+    command
+        .args(["dependency", "update"])
+        .arg(&chart)
+        .env("HELM_REPOSITORY_CACHE", work.path().join("cache"));
+    helm(context, &mut command)?;
+    only_archive(&chart.join("charts"))
+}
+
+fn helm(context: &Context<'_>, command: &mut Command) -> Result<(), String> {
+    context
+        .programs
+        .run(command)
+        .map(drop)
+        .map_err(|why| why.describe("`helm` is not on the PATH: install Helm"))
+}
+
+fn only_archive(folder: &Path) -> Result<Archive, String> {
+    let entry = fs::read_dir(folder)
+        .ok()
+        .and_then(|mut all| all.next()?.ok())
+        .ok_or("`helm` has written no archive")?;
+    Ok(Archive { name: entry.file_name().display().to_string(), bytes: input::bytes(&entry.path())?.into() })
+}
+
+fn temporary() -> Result<TempDir, String> {
+    use std::os::unix::fs::PermissionsExt as _;
+    let folder = tempfile::Builder::new()
+        .prefix("solar-build-")
+        .permissions(fs::Permissions::from_mode(0o700))
+        .tempdir();
+    folder.map_err(|error| format!("cannot create a temporary folder: {error}"))
+}
+
+fn write(path: &Path, bytes: &[u8]) -> Result<(), String> {
+    let written = path.parent().map_or(Ok(()), fs::create_dir_all).and_then(|()| fs::write(path, bytes));
+    written.map_err(|error| format!("cannot write a temporary file: {error}"))
+}
+
+fn copy_files(entries: &[Entry], to: &Path) -> Result<(), String> {
+    let size: u64 = entries.iter().filter_map(|it| Some(it.real.metadata().ok()?.len())).sum();
+    if size > MAX_FOLDER {
+        return Err(format!("its files have more than {} MiB: move the large ones out", MAX_FOLDER >> 20));
+    }
+    for Entry { name, real } in entries {
+        let bytes = fs::read(real).map_err(|error| format!("{} cannot be read: {error}", name.display()))?;
+        write(&to.join(name), &bytes)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,245 @@
+//! Builds a kustomization with the real kustomize.
+//!
+//! Many kustomizations read files above their own folder, which kustomize only allows together with all other files of
+//! the machine. So each path that it would read is checked first.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use serde_json::Value;
+use tokio::process::Command;
+
+use crate::objects::Found;
+use crate::programs::Failure;
+use crate::{Context, input, sops};
+
+/// The names that a kustomization can have.
+pub(crate) const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
+
+/// What a path in a kustomization leads to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Role {
+    /// A file with objects, or another kustomization.
+    Resource,
+    /// The same, but the objects configure generators or transformers, and may name further files.
+    Plugin,
+    /// Any other file.
+    Data,
+}
+
+pub(crate) fn file_in(folder: &Path) -> Option<&'static str> {
+    FILES.into_iter().find(|name| folder.join(name).symlink_metadata().is_ok())
+}
+
+/// Returns the objects that kustomize prints for `folder`.
+pub(crate) fn build(context: &Context<'_>, folder: &Path) -> Result<Found, Vec<String>> {
+    let mut walk = Walk { context, seen: BTreeSet::new(), errors: Vec::new() };
+    walk.kustomization(folder, None);
+    if !walk.errors.is_empty() {
+        return Err(walk.errors);
+    }
+    let run = |program: &str, verb: &str| {
+        let mut command = Command::new(program);
+        context.programs.run(command.args([verb, "--load-restrictor", "LoadRestrictionsNone"]).arg(folder))
+    };
+    let shown = context.root.show(folder);
+    let printed = match run("kustomize", "build") {
+        Err(Failure::Missing) => run("kubectl", "kustomize"),
+        printed => printed,
+    };
+    let printed = printed
+        .map_err(|why| why.describe("neither `kustomize` nor `kubectl` is on the PATH: install one of them"));
+    let objects = printed.and_then(|it| {
+        input::objects(&String::from_utf8_lossy(&it))
+            .map_err(|why| format!("in the output of kustomize, {why}"))
+    });
+    let objects = objects.map_err(|why| vec![format!("{shown}: {why}")])?;
+    Ok(objects.into_iter().map(|object| (shown.clone(), object)).collect())
+}
+
+/// Returns the field `name` of `map`. kustomize ignores the case of keys.
+fn fields<'a>(map: &'a Value, name: &'static str) -> impl Iterator<Item = &'a Value> {
+    let all = map.as_object().into_iter().flatten();
+    let found = all.filter(move |(key, _)| key.eq_ignore_ascii_case(name)).map(|(_, value)| value);
+    found.flat_map(|value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice))
+}
+
+/// Returns the files that a generator, a patch or a transformer names.
+fn data_paths(entry: &Value) -> Vec<&str> {
+    let plain =
+        ["path", "paths", "env", "envs", "targetFilePath"].into_iter().flat_map(|name| fields(entry, name));
+    let replacements = fields(entry, "replacements").flat_map(|it| fields(it, "path"));
+    // An entry of `files` is PATH or KEY=PATH.
+    let files = fields(entry, "files")
+        .filter_map(Value::as_str)
+        .map(|it| it.split_once('=').map_or(it, |(_, path)| path));
+    plain.chain(replacements).filter_map(Value::as_str).chain(files).collect()
+}
+
+/// Returns the paths in a kustomization, each with its field. Some fields also take YAML in place of a path.
+fn paths(kustomization: &Value) -> Vec<(&'static str, Role, &str)> {
+    let mut paths = Vec::new();
+    for (names, role) in [
+        (&["resources", "bases", "components"][..], Role::Resource),
+        (&["generators", "transformers", "validators"], Role::Plugin),
+        (&["crds", "configurations", "patchesStrategicMerge", "patches"], Role::Data),
+    ] {
+        for name in names {
+            paths.extend(
+                fields(kustomization, name).filter_map(Value::as_str).map(|path| (*name, role, path)),
+            );
+        }
+    }
+    for name in
+        ["patches", "patchesJson6902", "replacements", "configMapGenerator", "secretGenerator", "openapi"]
+    {
+        paths.extend(fields(kustomization, name).flat_map(data_paths).map(|path| (name, Role::Data, path)));
+    }
+    paths.retain(|(_, _, path)| !path.is_empty());
+    paths
+}
+
+fn is_remote(path: &str) -> bool {
+    let is_scp = path.split_once(':').is_some_and(|(host, _)| host.contains('@') && !host.contains('/'));
+    path.contains("://") || is_scp || path.starts_with("github.com/") || path.starts_with("github.com:")
+}
+
+/// Returns the documents in `text`, if it is YAML in place of a path.
+fn inline(text: &str) -> Option<Vec<Value>> {
+    input::objects(text).ok().filter(|all| !all.is_empty() && all.iter().all(Value::is_object))
+}
+
+/// Visits all that one kustomization reads.
+struct Walk<'a> {
+    context: &'a Context<'a>,
+    seen: BTreeSet<(PathBuf, Option<PathBuf>)>,
+    errors: Vec<String>,
+}
+
+impl Walk<'_> {
+    /// `plugins_of` is the folder of the kustomization whose plugins the objects in `folder` configure, if there is one.
+    fn kustomization(&mut self, folder: &Path, plugins_of: Option<&Path>) {
+        // kustomize itself names a loop, and a folder without a kustomization.
+        let is_new = self.seen.insert((folder.to_owned(), plugins_of.map(Path::to_owned)));
+        let Some(name) = file_in(folder).filter(|_| is_new) else { return };
+        self.context.note_use(folder);
+        let file = self.context.root.show(&folder.join(name));
+        let documents =
+            self.context.root.resolve(folder, name).and_then(|it| input::parse(&input::text(&it)?));
+        let documents = documents.unwrap_or_else(|why| {
+            self.errors.push(format!("{file}: {why}"));
+            Vec::new()
+        });
+        for kustomization in &documents {
+            if ["helmCharts", "helmChartInflationGenerator"]
+                .into_iter()
+                .any(|it| fields(kustomization, it).any(Value::is_object))
+            {
+                self.errors.push(format!(
+                    "{file}: helmCharts needs a plugin of kustomize: give each chart a Release of its own"
+                ));
+            }
+            for (field, role, path) in paths(kustomization) {
+                let plugins_of = match role {
+                    Role::Resource => plugins_of,
+                    Role::Plugin => Some(folder),
+                    Role::Data => None,
+                };
+                self.visit(&format!("{file}: {field}"), folder, path, plugins_of);
+            }
+        }
+    }
+
+    /// Checks `path`, which is relative to `folder`. `place` names the field that has it.
+    fn visit(&mut self, place: &str, folder: &Path, path: &str, plugins_of: Option<&Path>) {
+        if let Err(why) = self.try_visit(place, folder, path, plugins_of) {
+            self.errors.push(format!("{place}: {why}"));
+        }
+    }
+
+    fn try_visit(
+        &mut self,
+        place: &str,
+        folder: &Path,
+        path: &str,
+        plugins_of: Option<&Path>,
+    ) -> Result<(), String> {
+        let documents = if let Some(documents) = inline(path) {
+            documents
+        } else if path.contains('\n') {
+            // Broken YAML, which kustomize names.
+            return Ok(());
+        } else if path.to_lowercase().contains("file://") {
+            return Err("file:// could lead anywhere: write a relative path".to_owned());
+        } else if is_remote(path) && !folder.join(path).exists() {
+            self.context.warn(format!(
+                "{place} is fetched for each build, so the same commit may give another chart"
+            ));
+            return Ok(());
+        } else {
+            let real = self.context.root.resolve(folder, path)?;
+            if real.is_dir() {
+                self.kustomization(&real, plugins_of);
+                return Ok(());
+            }
+            self.context.note_use(&real);
+            let in_file = |why: String| format!("{}: {why}", self.context.root.show(&real));
+            let bytes = input::bytes(&real).map_err(in_file)?;
+            sops::check_text(&bytes).map_err(in_file)?;
+            if plugins_of.is_none() {
+                return Ok(());
+            }
+            input::objects(&String::from_utf8_lossy(&bytes)).map_err(in_file)?
+        };
+        if let Some(folder) = plugins_of {
+            for path in documents.iter().flat_map(data_paths) {
+                self.visit(place, folder, path, None);
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_field_that_names_a_file_is_found() {
+        let text = "
+            Resources: [1]
+            resources: [a]
+            bases: [b]
+            components: [c]
+            generators: [d]
+            transformers: [e]
+            validators: [f]
+            crds: [g]
+            configurations: [h]
+            patchesStrategicMerge: [i]
+            patches: [{path: j}, {patch: inline, target: {kind: A}}]
+            patchesJson6902: [{PATH: k}]
+            replacements: [{path: l}, {source: {fieldPath: metadata.name}}]
+            configMapGenerator: [{files: [m, key=o], envs: [p], literals: [a=b]}]
+            secretGenerator: [{env: q}]
+            openapi: {path: r}
+            images: [{name: no-path}]";
+        let kustomization = input::parse(text).unwrap().remove(0);
+        let mut found: Vec<_> = paths(&kustomization).into_iter().map(|(_, _, path)| path).collect();
+        found.sort_unstable();
+        assert_eq!(found.concat(), "abcdefghijklmopqr");
+    }
+
+    #[test]
+    fn an_address_is_told_from_a_path() {
+        for (path, expected) in [
+            ("https://git.example/a//b?ref=v1", true),
+            ("git@git.example:a/b", true),
+            ("github.com/a/b/c?ref=v1", true),
+            ("../base", false),
+            ("rbac/system:a@b.yaml", false),
+        ] {
+            assert_eq!(is_remote(path), expected, "{path}");
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! Reads manifests, and makes charts of the folders that their Releases name.
+//!
+//! [`Sources`] lists the files, and [`build`] turns them into ordinary objects and packaged charts. It runs Helm,
+//! kustomize and git, and contacts no registry of its own accord: the caller pushes the charts, and then writes the
+//! objects with [`output`]. This crate is internal, so its items can change with any release.
+
+pub mod check;
+mod folder;
+mod git;
+mod helm;
+pub mod input;
+mod kustomize;
+mod objects;
+pub mod output;
+mod parallel;
+mod programs;
+mod release;
+mod root;
+mod selection;
+mod sops;
+mod sources;
+mod values;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde_json::Value;
+pub use solar_render::folder::Package;
+use tokio_util::sync::CancellationToken;
+
+use self::folder::Recipe;
+use self::git::Checkout;
+use self::programs::Programs;
+use self::release::Request;
+use self::root::Root;
+pub use self::sources::Sources;
+
+/// The prefix of the charts' addresses until [`Object::set_prefix`] replaces it.
+pub const NO_PREFIX: &str = "oci://registry.invalid";
+
+/// How to build.
+pub struct Options<'a> {
+    /// The folder outside which nothing is read. By default the root of the checkout, or else the working directory.
+    pub root: Option<&'a Path>,
+    /// The namespace for Releases that name none.
+    pub namespace: Option<&'a str>,
+    /// The folder for the output, whose files are no input.
+    pub output: Option<&'a Path>,
+    /// How long one call of a program may take.
+    pub timeout: Duration,
+    /// Stops all programs.
+    pub cancel: &'a CancellationToken,
+    /// Is told how many charts are done, and how many there are.
+    pub progress: &'a (dyn Fn(usize, usize) + Sync),
+}
+
+/// An object for the management cluster.
+#[derive(Clone, Debug)]
+pub struct Object {
+    /// Its file, for messages.
+    pub file: String,
+    /// Its manifest.
+    pub value: Value,
+    /// The chart that was built for it.
+    pub chart: Option<Chart>,
+}
+
+/// The chart of a Release's folder.
+#[derive(Clone, Debug)]
+pub struct Chart {
+    /// Its repository below the prefix: `NAMESPACE/UNIQUENAME/CHARTNAME`.
+    pub path: String,
+    /// Its archive.
+    pub package: Arc<Package>,
+}
+
+impl Object {
+    /// Makes the Release name its chart below `prefix`, which is `oci://HOST/PATH`.
+    pub fn set_prefix(&mut self, prefix: &str) {
+        if let Some(chart) = &self.chart {
+            self.value["spec"]["chart"]["url"] = format!("{prefix}/{}", chart.path).into();
+        }
+    }
+}
+
+/// The result of [`build`]. Its texts may contain foreign text.
+#[derive(Debug)]
+pub struct Outcome {
+    /// The objects in the order of their files, or all errors. Each error names its file.
+    pub objects: Result<Vec<Object>, Vec<String>>,
+    /// What may be a mistake.
+    pub warnings: Vec<String>,
+    /// The root, if it could be opened.
+    pub root: Option<PathBuf>,
+}
+
+/// What all steps of one build share.
+struct Context<'a> {
+    root: Root,
+    programs: &'a Programs,
+    dependencies: helm::Dependencies,
+    /// The values files that Releases name.
+    values_files: Mutex<BTreeSet<PathBuf>>,
+    /// The files and folders from which charts are made.
+    used: Mutex<BTreeSet<PathBuf>>,
+    warnings: Mutex<BTreeSet<String>>,
+}
+
+impl Context<'_> {
+    fn warn(&self, warning: String) {
+        lock(&self.warnings).insert(warning);
+    }
+
+    fn note_use(&self, path: &Path) {
+        lock(&self.used).insert(path.to_owned());
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Builds the folders and merges the values files that the Releases in `sources` name. Writes only temporary files.
+///
+/// It blocks, and must not be called from an async task.
+pub fn build(sources: &Sources, options: &Options<'_>) -> Outcome {
+    let failed = |why| Outcome { objects: Err(vec![why]), warnings: Vec::new(), root: None };
+    let programs = match Programs::new(options.timeout, options.cancel.clone()) {
+        Ok(programs) => programs,
+        Err(why) => return failed(why),
+    };
+    let (root, checkout) = match open_root(sources, options, &programs) {
+        Ok(opened) => opened,
+        Err(why) => return failed(why),
+    };
+    let context = Context {
+        root,
+        programs: &programs,
+        dependencies: helm::Dependencies::default(),
+        values_files: Mutex::default(),
+        used: Mutex::default(),
+        warnings: Mutex::default(),
+    };
+    let objects = build_all(&context, sources, options, checkout.as_ref());
+    let warnings = lock(&context.warnings).iter().cloned().collect();
+    Outcome { objects, warnings, root: Some(context.root.path().to_owned()) }
+}
+
+fn open_root(
+    sources: &Sources,
+    options: &Options<'_>,
+    programs: &Programs,
+) -> Result<(Root, Option<Checkout>), String> {
+    let real =
+        |path: &Path| path.canonicalize().map_err(|error| format!("cannot read {}: {error}", path.display()));
+    let named = options.root.map(real).transpose().map_err(|why| format!("--root: {why}"))?;
+    let start = real(sources.start())?;
+    let checkout = git::top(&start).or_else(|| git::top(named.as_deref()?));
+    let checkout = checkout.map(|top| Checkout::read(top, programs)).transpose()?;
+    let path = match named.or_else(|| Some(checkout.as_ref()?.top.clone())) {
+        Some(path) => path,
+        None => real(Path::new("."))?,
+    };
+    let ignored = checkout.as_ref().map(|it| it.ignored.clone()).unwrap_or_default();
+    Ok((Root::new(path, ignored), checkout))
+}
+
+fn build_all(
+    context: &Context<'_>,
+    sources: &Sources,
+    options: &Options<'_>,
+    checkout: Option<&Checkout>,
+) -> Result<Vec<Object>, Vec<String>> {
+    let mut errors = Vec::new();
+    let files = selection::candidates(context, sources, options.output, &mut errors);
+    let mut requests: Vec<Vec<Request>> = Vec::new();
+    for file in &files {
+        let documents = file.source.content().objects.iter().flatten();
+        requests.push(
+            documents.map(|object| Request::read(context, file, object.clone(), options.namespace)).collect(),
+        );
+    }
+
+    let recipes: BTreeSet<&Recipe> = requests.iter().flatten().filter_map(Request::recipe).collect();
+    let recipes: Vec<Recipe> = recipes.into_iter().cloned().collect();
+    let done = AtomicUsize::new(0);
+    (options.progress)(0, recipes.len());
+    let packages = parallel::map(&recipes, |recipe| {
+        let package = recipe.build(context).map(Arc::new);
+        (options.progress)(done.fetch_add(1, Ordering::Relaxed) + 1, recipes.len());
+        package
+    });
+    let packages: BTreeMap<_, _> = recipes.into_iter().zip(packages).collect();
+
+    // Only now is it known which files belong to charts.
+    let mut objects = Vec::new();
+    for (file, requests) in files.iter().zip(requests) {
+        match selection::is_manifest(context, file, &requests) {
+            Ok(true) => {}
+            Ok(false) => continue,
+            Err(why) => {
+                errors.push(format!("{}: {why}", file.source.name()));
+                continue;
+            }
+        }
+        for request in requests {
+            match request.finish(context, &packages, checkout) {
+                Ok(object) => objects.push(object),
+                Err(found) => errors.extend(found),
+            }
+        }
+    }
+    errors.extend(objects::duplicates(objects.iter().map(|it| (it.file.as_str(), &it.value)), ""));
+    if errors.is_empty() && objects.is_empty() {
+        errors.push(sources::NO_OBJECT.to_owned());
+    }
+    if errors.is_empty() { Ok(objects) } else { Err(errors) }
+}

@@ -1,0 +1,153 @@
+//! Reads and checks the objects of a workload.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use serde_json::Value;
+
+use crate::{Context, helm, input, kustomize, lock, release, sops, sources};
+
+/// The annotations with which Argo CD orders objects, each with what becomes of it here.
+pub(crate) const OF_ARGO: [(&str, &str); 2] = [
+    (
+        "argocd.argoproj.io/hook",
+        "has a hook of Argo CD, and is installed as an ordinary object: use helm.sh/hook instead",
+    ),
+    (
+        "argocd.argoproj.io/sync-wave",
+        "has a sync wave of Argo CD, which has no effect: order Releases with dependsOn",
+    ),
+];
+pub(crate) const READABLE_SECRET: &str =
+    "is in the chart, and everyone who can pull that can read it: use an ExternalSecret";
+
+/// Objects, each with the name of its file.
+pub(crate) type Found = Vec<(String, Value)>;
+
+/// Returns the objects in a folder of plain manifests, and the errors of single files.
+pub(crate) fn in_folder(context: &Context<'_>, folder: &Path) -> Result<(Found, Vec<String>), Vec<String>> {
+    let (mut found, mut errors) = (Vec::new(), Vec::new());
+    for file in context.root.files(folder, false)? {
+        let (shown, name) =
+            (context.root.show(&folder.join(&file.name)), file.name.file_name().unwrap_or_default());
+        if name == helm::CHART_YAML || kustomize::FILES.iter().any(|it| name == *it) {
+            return Err(vec![format!(
+                "{shown} lies in a folder of plain manifests, where it would not be built: name its own folder, use \
+                 variants, or add a kustomization that lists it"
+            )]);
+        }
+        if !sources::is_manifest(&file.name)
+            || name == "fleet.yaml"
+            || lock(&context.values_files).contains(&file.real)
+        {
+            continue;
+        }
+        let text = input::text(&file.real).and_then(|text| sops::check_text(text.as_bytes()).map(|()| text));
+        match text.and_then(|text| input::objects(&text)) {
+            // A Release may lie in the folder that it names, as fleet.yaml does.
+            Ok(objects) if objects.iter().any(release::needs_build) => {}
+            Ok(objects) => {
+                context.note_use(&file.real);
+                found.extend(objects.into_iter().map(|object| (shown.clone(), object)));
+            }
+            Err(why) => errors.push(format!("{shown}: {why}")),
+        }
+    }
+    Ok((found, errors))
+}
+
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Returns the kind and the name of `object`.
+pub(crate) fn title(object: &Value) -> String {
+    format!("{} {}", text(&object["kind"]), text(&object["metadata"]["name"]))
+}
+
+/// Refuses an object that Helm cannot install.
+pub(crate) fn check(object: &Value) -> Result<(), String> {
+    sops::check(object)?;
+    if text(&object["apiVersion"]).is_empty() || text(&object["kind"]).is_empty() {
+        return Err(
+            "a document has no apiVersion or no kind: move the file out of the folder if it is no manifest"
+                .to_owned(),
+        );
+    }
+    if text(&object["metadata"]["name"]).is_empty() {
+        return Err(format!(
+            "a {} has no metadata.name as text, by which Helm could track it",
+            text(&object["kind"])
+        ));
+    }
+    Ok(())
+}
+
+/// Returns an error for each object with the name of an earlier one. `namespace` is that of objects that name none.
+pub(crate) fn duplicates<'a>(
+    objects: impl Iterator<Item = (&'a str, &'a Value)>,
+    namespace: &str,
+) -> Vec<String> {
+    let (mut first_files, mut errors) = (BTreeMap::new(), Vec::new());
+    for (file, object) in objects {
+        let (kind, name) = (text(&object["kind"]), text(&object["metadata"]["name"]));
+        let group = text(&object["apiVersion"]).rsplit_once('/').map_or("", |(group, _)| group);
+        let namespace = match (kind, text(&object["metadata"]["namespace"])) {
+            ("CustomResourceDefinition" | "Namespace", _) | (_, "") => namespace,
+            (_, own) => own,
+        };
+        if !name.is_empty()
+            && let Some(first) = first_files.insert((group, kind, namespace, name), file)
+        {
+            errors.push(format!("{file}: {kind} {name} is also in {first}: remove or rename one of them"));
+        }
+    }
+    errors
+}
+
+/// Returns what may be a mistake in `object`, as predicates.
+pub(crate) fn doubts(object: &Value, variables: &BTreeSet<String>) -> Vec<String> {
+    let annotations = &object["metadata"]["annotations"];
+    let of_argo = OF_ARGO.iter().filter(|(key, _)| annotations.get(key).is_some());
+    let mut doubts: Vec<String> = of_argo.map(|(_, doubt)| (*doubt).to_owned()).collect();
+    if object["kind"] == "Secret" && object["apiVersion"] == "v1" {
+        doubts.push(READABLE_SECRET.to_owned());
+    }
+    if !variables.is_empty() {
+        let text = object.to_string();
+        let has_operator = |name: &&String| {
+            [':', '=', '/', '#', '%'].iter().any(|it| text.contains(&format!("${{{name}{it}")))
+        };
+        let unreplaced = variables.iter().filter(has_operator);
+        doubts.extend(unreplaced.map(|name| {
+            format!("uses {name} with a default or a function, but only ${{{name}}} is replaced")
+        }));
+    }
+    doubts
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn two_objects_have_one_name_if_a_cluster_would_take_them_for_the_same() {
+        let object = |words: &str| {
+            let [version, kind, namespace] = words.split(' ').collect::<Vec<_>>()[..] else { panic!() };
+            json!({ "apiVersion": version, "kind": kind, "metadata": { "name": "a", "namespace": namespace } })
+        };
+        for (one, other, is_same) in [
+            ("v1 Service shop", "v1 Service ", true),
+            ("v1 Service other", "v1 Service ", false),
+            ("a/v1 Thing ", "a/v2 Thing ", true),
+            ("a/v1 Thing ", "b/v1 Thing ", false),
+            ("a/v1 CustomResourceDefinition x", "a/v1 CustomResourceDefinition y", true),
+        ] {
+            let errors =
+                duplicates([("1.yaml", &object(one)), ("2.yaml", &object(other))].into_iter(), "shop");
+            assert_eq!(errors.len(), usize::from(is_same), "{one}, {other}");
+        }
+    }
+}

@@ -1,0 +1,326 @@
+//! Turns a Release with the fields of `build` into an ordinary one.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use serde_json::{Value, json};
+use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION};
+use solar_api::{JsonObject, ReleaseSpec};
+use solar_core::values::PerCluster;
+
+use crate::folder::{self, Kind, Recipe};
+use crate::git::Checkout;
+use crate::selection::Candidate;
+use crate::{Chart, Context, NO_PREFIX, Object, Package, check, input, sops, values};
+
+const SCHEME: &str = "file://";
+/// The namespace in the address of a chart whose Release names none.
+const DEFAULT_NAMESPACE: &str = "default";
+
+fn is_release(object: &Value) -> bool {
+    object["kind"] == "Release" && check::is_own_kind(object)
+}
+
+fn names_folder(spec: &Value) -> bool {
+    spec["chart"]["url"].as_str().is_some_and(|url| url.starts_with("file:"))
+}
+
+/// Returns the spec and its overrides: all that can have values.
+fn layers(spec: &Value) -> impl Iterator<Item = &Value> {
+    [spec].into_iter().chain(spec["overrides"].as_array().into_iter().flatten())
+}
+
+pub(crate) fn needs_build(object: &Value) -> bool {
+    let spec = &object["spec"];
+    let has_files = layers(spec).any(|layer| layer.get(values::FILES).is_some());
+    is_release(object) && (names_folder(spec) || has_files || spec["chart"].get("variants").is_some())
+}
+
+/// An object of the input, on its way to the output.
+pub(crate) struct Request {
+    file: String,
+    /// The file, from the root, if it lies there.
+    recorded_file: Option<String>,
+    object: Value,
+    is_built: bool,
+    folder: Option<PathBuf>,
+    recipe: Option<Recipe>,
+    errors: Vec<String>,
+}
+
+impl Request {
+    /// Reads the values files of `object`, and finds out what its chart is made of.
+    pub fn read(context: &Context<'_>, file: &Candidate<'_>, object: Value, namespace: Option<&str>) -> Self {
+        let is_recorded = file.real.is_file() && file.real.starts_with(context.root.path());
+        let mut request = Self {
+            file: file.source.name(),
+            recorded_file: is_recorded.then(|| context.root.show(&file.real)),
+            is_built: needs_build(&object),
+            object,
+            folder: None,
+            recipe: None,
+            errors: Vec::new(),
+        };
+        if !request.is_built {
+            return request;
+        }
+        input::drop_nulls(&mut request.object);
+        if !request.object["metadata"].is_object() {
+            request.errors.push("metadata.name is missing".to_owned());
+            return request;
+        }
+        if let Some(namespace) = namespace.filter(|_| request.namespace().is_none()) {
+            request.object["metadata"]["namespace"] = namespace.into();
+        }
+        if let Some(spec) = request.object["spec"].as_object_mut() {
+            request.errors = values::inline(context, &file.folder, spec);
+        }
+        if let Err(why) = request.read_chart(context, &file.folder) {
+            request.errors.push(why);
+        }
+        request
+    }
+
+    pub fn recipe(&self) -> Option<&Recipe> {
+        self.recipe.as_ref()
+    }
+
+    /// Returns the folder that it names.
+    pub fn folder(&self) -> Option<&Path> {
+        self.folder.as_deref()
+    }
+
+    fn name(&self) -> &str {
+        self.object["metadata"]["name"].as_str().unwrap_or_default()
+    }
+
+    fn namespace(&self) -> Option<&str> {
+        self.object["metadata"]["namespace"].as_str().filter(|it| !it.is_empty())
+    }
+
+    fn unique_name(&self) -> &str {
+        self.object["spec"]["uniqueName"].as_str().unwrap_or(self.name())
+    }
+
+    fn title(&self) -> String {
+        let namespace = self.namespace().map(|it| format!("{it}/")).unwrap_or_default();
+        format!("{}: Release {namespace}{}", self.file, self.name())
+    }
+
+    fn read_chart(&mut self, context: &Context<'_>, base: &Path) -> Result<(), String> {
+        let (spec, chart) = (&self.object["spec"], &self.object["spec"]["chart"]);
+        if !names_folder(spec) {
+            return match chart.get("variants") {
+                Some(_) => {
+                    Err(format!("spec.chart.variants needs a folder: write spec.chart.url as {SCHEME}FOLDER"))
+                }
+                None => Ok(()),
+            };
+        }
+        let path = chart["url"].as_str().and_then(|url| url.strip_prefix(SCHEME)).filter(|it| !it.is_empty());
+        let path =
+            path.ok_or_else(|| format!("spec.chart.url must be {SCHEME}FOLDER, such as {SCHEME}../shop"))?;
+        let folder = context.root.folder(base, path).map_err(|why| format!("spec.chart.url: {why}"))?;
+        context.note_use(&folder);
+        self.folder = Some(folder.clone());
+
+        let mut keys = chart.as_object().into_iter().flat_map(JsonObject::keys);
+        if let Some(key) = keys.find(|key| !["url", "variants"].contains(&key.as_str())) {
+            return Err(format!(
+                "spec.chart.{key} does not apply to a folder, whose content decides the version: remove it"
+            ));
+        }
+        let unique_name = json!({ "uniqueName": self.unique_name() });
+        if self.unique_name().len() > 63 || solar_api::malformed_text("Release", &unique_name).is_some() {
+            return Err("its name cannot be its unique name: set spec.uniqueName to at most 63 lower-case letters, digits \
+                        and inner hyphens"
+                .to_owned());
+        }
+        let variants = match (chart.get("variants"), Kind::of(&folder)) {
+            (None, Kind::Chart) => {
+                self.recipe = Some(Recipe::Chart(folder));
+                return Ok(());
+            }
+            (None, _) => None,
+            (Some(_), Kind::Chart) => {
+                return Err(
+                    "spec.chart.variants is for manifests and kustomizations: give a chart overrides instead"
+                        .to_owned(),
+                );
+            }
+            (Some(pattern), _) => {
+                let found = folder::variants(context, &folder, pattern.as_str().unwrap_or_default());
+                Some(found.map_err(|why| format!("spec.chart.variants: {why}"))?)
+            }
+        };
+        if let Some(variants) = &variants {
+            for doubt in variant_doubts(spec, &variants.keys().map(String::as_str).collect::<Vec<_>>()) {
+                context.warn(format!("{}: {doubt}", self.title()));
+            }
+        }
+        check_variables(spec)?;
+        if paths_set_later(spec).any(|path| path == "variables") && listed_variables(spec).is_empty() {
+            context.warn(format!(
+                "{}: a cluster that lacks one of its variables keeps the text ${{NAME}}: list each as null in \
+                 spec.values.variables",
+                self.title()
+            ));
+        }
+        self.recipe = Some(Recipe::Objects {
+            folder,
+            variants,
+            name: self.unique_name().to_owned(),
+            namespace: spec["targetNamespace"].as_str().unwrap_or_default().to_owned(),
+            variables: listed_variables(spec),
+        });
+        Ok(())
+    }
+
+    /// Returns the object for the output, or all its errors.
+    pub fn finish(
+        mut self,
+        context: &Context<'_>,
+        packages: &BTreeMap<Recipe, Result<Arc<Package>, Vec<String>>>,
+        checkout: Option<&Checkout>,
+    ) -> Result<Object, Vec<String>> {
+        let mut chart = None;
+        match self.recipe.as_ref().and_then(|recipe| packages.get(recipe)) {
+            Some(Ok(package)) => chart = Some(self.name_chart(package)),
+            Some(Err(errors)) => {
+                self.errors.extend(errors.iter().map(|why| format!("spec.chart.url: {why}")));
+            }
+            None => {}
+        }
+        let title = self.title();
+        let mut errors: Vec<_> = self.errors.iter().map(|why| format!("{title}: {why}")).collect();
+        errors.extend(self.check().err());
+        if self.is_built && errors.is_empty() {
+            errors.extend(self.annotate(context, checkout).err().map(|why| format!("{title}: {why}")));
+        }
+        if !errors.is_empty() {
+            return Err(errors);
+        }
+        let mut object = Object { file: self.file, value: self.object, chart };
+        object.set_prefix(NO_PREFIX);
+        Ok(object)
+    }
+
+    fn name_chart(&mut self, package: &Arc<Package>) -> Chart {
+        let (namespace, unique_name) =
+            (self.namespace().unwrap_or(DEFAULT_NAMESPACE), self.unique_name().to_owned());
+        let path = format!("{namespace}/{unique_name}/{}", package.name.to_lowercase());
+        self.object["spec"]["uniqueName"] = unique_name.into();
+        self.object["spec"]["chart"] = json!({ "url": NO_PREFIX, "version": package.version });
+        Chart { path, package: package.clone() }
+    }
+
+    /// Finds mistakes for which the API server or the controller would refuse the object.
+    fn check(&self) -> Result<(), String> {
+        let in_file = |why: String| format!("{}: {why}", self.file);
+        let mut object = self.object.clone();
+        input::drop_nulls(&mut object);
+        sops::check(&object).map_err(in_file)?;
+        let Some(kind) = check::own_kind(&self.object).map_err(in_file)? else { return Ok(()) };
+        if self.is_built && names_folder(&object["spec"]) {
+            // Its chart has failed, which has an error of its own.
+            object["spec"]["chart"] = json!({ "url": NO_PREFIX, "version": "*" });
+        }
+        check::name_and_fields(kind, &object, DEFAULT_NAMESPACE).map_err(in_file)?;
+        if kind != "Release" {
+            return Ok(());
+        }
+        let spec: ReleaseSpec = serde_path_to_error::deserialize(object["spec"].take())
+            .map_err(|error| format!("{}: spec.{error}", self.title()))?;
+        PerCluster::of(&spec)
+            .and_then(|it| it.fault)
+            .map_or(Ok(()), |why| Err(format!("{}: {why}", self.title())))
+    }
+
+    fn annotate(&mut self, context: &Context<'_>, checkout: Option<&Checkout>) -> Result<(), String> {
+        let mut added = checkout.map(|it| it.annotations.clone()).unwrap_or_default();
+        if let Some(folder) = &self.folder {
+            added.push((SOURCE_FOLDER_ANNOTATION, context.root.show(folder)));
+            added.extend(self.recorded_file.clone().map(|file| (SOURCE_FILE_ANNOTATION, file)));
+        }
+        for (key, text) in added {
+            let annotations = &mut self.object["metadata"]["annotations"];
+            if !annotations.is_object() && !annotations.is_null() {
+                return Err("metadata.annotations must be a map".to_owned());
+            }
+            annotations[key] = text.into();
+        }
+        Ok(())
+    }
+}
+
+/// Returns the paths in the values that come from a Target or from a cluster.
+fn paths_set_later(spec: &Value) -> impl Iterator<Item = &str> {
+    let entries = |field: &str| spec[field].as_array().into_iter().flatten();
+    let from_target = entries("valuesFromTarget").map(|it| &it["to"]);
+    from_target.chain(entries("valuesFrom").map(|it| &it["targetPath"])).filter_map(Value::as_str)
+}
+
+/// Returns the variables that `spec` sets for at least some clusters.
+fn listed_variables(spec: &Value) -> BTreeSet<String> {
+    let in_values =
+        layers(spec).filter_map(|it| it["values"]["variables"].as_object()).flat_map(JsonObject::keys);
+    let later = paths_set_later(spec).filter_map(|path| path.strip_prefix("variables."));
+    in_values.cloned().chain(later.map(|name| name.replace("\\.", "."))).collect()
+}
+
+/// Refuses a variable whose text is lost when YAML is read, such as `1.10`.
+fn check_variables(spec: &Value) -> Result<(), String> {
+    let mut variables = layers(spec).filter_map(|it| it["values"]["variables"].as_object()).flatten();
+    match variables.find(|(_, value)| value.is_f64() || value.is_array() || value.is_object()) {
+        Some((name, _)) => Err(format!("the value variables.{name} must be text: put it in quotes")),
+        None => Ok(()),
+    }
+}
+
+/// Returns why clusters may get none of the variants with these `names`, or another one than intended.
+fn variant_doubts(spec: &Value, names: &[&str]) -> Vec<String> {
+    let written = layers(spec).map(|it| &it["values"]["variant"]).filter(|it| !it.is_null());
+    let written: BTreeSet<_> =
+        written.map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned)).collect();
+    let all = names.join(", ");
+    let may_be_set = !written.is_empty()
+        || paths_set_later(spec).any(|it| it == "variant")
+        || !spec["valuesFrom"].is_null();
+    if !may_be_set {
+        return vec![format!("nothing sets the value `variant`, which picks one of {all}")];
+    }
+    let unknown = written.iter().filter(|it| !names.contains(&it.as_str()));
+    unknown.map(|name| format!("its values name the variant {name}, but there are only {all}")).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_variable_is_listed_if_any_cluster_gets_it() {
+        let spec = json!({
+            "values": { "variables": { "A": null }, "other": { "X": 1 } },
+            "overrides": [{ "values": { "variables": { "B": "b" } } }, {}],
+            "valuesFromTarget": [{ "to": "variables.C" }, { "to": "variant" }],
+            "valuesFrom": [{ "targetPath": r"variables.d\.e" }, { "name": "all" }],
+        });
+        assert_eq!(Vec::from_iter(listed_variables(&spec)), ["A", "B", "C", "d.e"]);
+    }
+
+    #[test]
+    fn a_variant_that_nothing_picks_or_that_does_not_exist_is_doubtful() {
+        for (spec, expected) in [
+            (json!({}), "nothing sets the value `variant`, which picks one of 1, prod"),
+            (json!({ "valuesFromTarget": [{ "to": "variant" }] }), ""),
+            (json!({ "values": { "variant": 1 }, "overrides": [{ "values": { "variant": "prod" } }] }), ""),
+            (
+                json!({ "values": { "variant": "prdo" } }),
+                "its values name the variant prdo, but there are only 1, prod",
+            ),
+        ] {
+            assert_eq!(variant_doubts(&spec, &["1", "prod"]).concat(), expected, "{spec}");
+        }
+    }
+}

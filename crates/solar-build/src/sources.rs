@@ -1,0 +1,126 @@
+//! Finds the files that `-f` names, as kubectl does.
+
+use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
+use std::{fs, io};
+
+use serde_json::Value;
+
+use crate::{Object, input, release};
+
+pub(crate) const NO_OBJECT: &str = "the files contain no object; -R also reads the folders within a folder";
+
+/// The files with manifests. Each is read once, when it is first needed.
+#[derive(Debug)]
+pub struct Sources {
+    pub(crate) files: Vec<Source>,
+    start: PathBuf,
+}
+
+#[derive(Debug)]
+pub(crate) struct Source {
+    pub path: PathBuf,
+    /// The folder in which it was found, unless the user has named the file itself.
+    pub found_in: Option<PathBuf>,
+    content: OnceLock<Content>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Content {
+    pub objects: Result<Vec<Value>, String>,
+    /// Whether it has objects of our API group. For a file that cannot be parsed, whether it may have.
+    pub has_own_kinds: bool,
+}
+
+impl Source {
+    pub fn is_standard_input(&self) -> bool {
+        self.path == Path::new("-")
+    }
+
+    /// Returns its name for messages.
+    pub fn name(&self) -> String {
+        if self.is_standard_input() { "standard input".to_owned() } else { self.path.display().to_string() }
+    }
+
+    pub fn content(&self) -> &Content {
+        self.content.get_or_init(|| {
+            let text = input::text(&self.path);
+            let objects = text.clone().and_then(|text| input::objects(&text));
+            let has_own_kinds = match &objects {
+                Ok(objects) => objects.iter().any(crate::check::is_own_kind),
+                Err(_) => text.map_or(true, |text| text.contains(&format!("{}/v1", solar_api::GROUP))),
+            };
+            Content { objects, has_own_kinds }
+        })
+    }
+}
+
+impl Sources {
+    /// Lists the files in `paths`, and reads standard input if one of them is `-`.
+    pub fn list(paths: &[PathBuf], is_recursive: bool) -> Result<Self, String> {
+        let mut files = Vec::new();
+        for path in paths {
+            let unreadable = |error: io::Error| format!("cannot read {}: {error}", path.display());
+            let (mut found, found_in) = (Vec::new(), path.is_dir().then(|| path.clone()));
+            collect(path, is_recursive, &mut found).map_err(unreadable)?;
+            files.extend(found.into_iter().map(|path| Source {
+                path,
+                found_in: found_in.clone(),
+                content: OnceLock::new(),
+            }));
+        }
+        for file in files.iter().filter(|file| file.is_standard_input()) {
+            file.content();
+        }
+        let start = paths.iter().find(|path| path.is_dir() || path.is_file()).cloned();
+        Ok(Self { files, start: start.unwrap_or_else(|| ".".into()) })
+    }
+
+    /// Returns the path from which the checkout is looked for.
+    pub(crate) fn start(&self) -> &Path {
+        &self.start
+    }
+
+    /// Returns whether a Release has one of the fields that only [`build`](crate::build) understands.
+    pub fn need_build(&self) -> bool {
+        self.files.iter().flat_map(|file| file.content().objects.iter().flatten()).any(release::needs_build)
+    }
+
+    /// Returns the objects as they are written, or the first error.
+    pub fn objects(&self) -> Result<Vec<Object>, String> {
+        let mut all = Vec::new();
+        for file in &self.files {
+            let objects = file.content().objects.as_ref().map_err(|why| format!("{}: {why}", file.name()))?;
+            all.extend(objects.iter().map(|value| Object {
+                file: file.name(),
+                value: value.clone(),
+                chart: None,
+            }));
+        }
+        if all.is_empty() { Err(NO_OBJECT.to_owned()) } else { Ok(all) }
+    }
+}
+
+/// Returns whether kubectl would read this file in a folder.
+pub(crate) fn is_manifest(path: &Path) -> bool {
+    path.extension().is_some_and(|it| ["yaml", "yml", "json"].iter().any(|known| it == *known))
+}
+
+fn collect(path: &Path, is_recursive: bool, files: &mut Vec<PathBuf>) -> io::Result<()> {
+    if !path.is_dir() {
+        files.push(path.to_owned());
+        return Ok(());
+    }
+    let mut entries = fs::read_dir(path)?.collect::<io::Result<Vec<_>>>()?;
+    entries.sort_by_key(fs::DirEntry::file_name);
+    for entry in entries {
+        let path = entry.path();
+        // Links to folders are not followed, because they may form a loop.
+        let is_wanted =
+            if entry.file_type()?.is_dir() { is_recursive } else { is_manifest(&path) && !path.is_dir() };
+        if is_wanted {
+            collect(&path, is_recursive, files)?;
+        }
+    }
+    Ok(())
+}

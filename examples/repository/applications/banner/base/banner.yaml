@@ -1,0 +1,7 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: banner
+data:
+  greeting: Hello
+  cluster: ${CLUSTER}

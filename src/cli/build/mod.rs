@@ -1,0 +1,157 @@
+//! `solar-controller build`: pushes a chart for each folder that a Release names, and prints ordinary Releases.
+
+mod interruption;
+mod push;
+
+use std::io::{self, Write as _};
+use std::path::PathBuf;
+use std::process::ExitCode;
+use std::sync::OnceLock;
+use std::time::Duration;
+
+use clap::Args;
+use solar_build::output::{self, Folder};
+use solar_build::{Object, Options, Outcome, Sources};
+use solar_core::hostname::Hostname;
+use solar_explain::escape;
+use tokio_util::sync::CancellationToken;
+
+pub(super) use self::interruption::interruptible;
+use super::transfer::{Progress, RegistryArgs, Threads, warning};
+use super::warn;
+use crate::terminal::{counted, duration};
+
+/// Flags of `build`.
+#[derive(Debug, Args)]
+pub struct BuildArgs {
+    /// A manifest, a folder of manifests, or - for standard input; can be repeated
+    #[arg(short, long = "filename", required = true, value_name = "PATH")]
+    pub files: Vec<PathBuf>,
+    /// Also read the folders within a folder
+    #[arg(short = 'R', long)]
+    pub recursive: bool,
+    /// Push each chart to PREFIX/NAMESPACE/UNIQUENAME/CHARTNAME, where PREFIX is oci://HOST/PATH. Needed for folders
+    #[arg(long, value_name = "PREFIX", value_parser = prefix)]
+    pub push: Option<Hostname>,
+    /// Use HTTP without TLS for that registry
+    #[arg(long)]
+    pub plain_http: bool,
+    /// Namespace of Releases that are built, and name none
+    #[arg(short, long, value_name = "NAME")]
+    pub namespace: Option<String>,
+    /// Write each object to a file of its own in this directory, instead of printing it
+    #[arg(short, long, value_name = "DIR")]
+    pub output: Option<PathBuf>,
+    /// Delete the files that earlier builds have written there for objects that are gone
+    #[arg(long, requires = "output")]
+    pub prune: bool,
+    /// How to read folders.
+    #[command(flatten)]
+    pub folders: FolderArgs,
+    /// How to reach the registry.
+    #[command(flatten)]
+    pub registries: RegistryArgs,
+}
+
+/// How to read the folders and values files of Releases.
+#[derive(Clone, Debug, Args)]
+pub struct FolderArgs {
+    /// Read no folder or values file outside this directory; by default the git checkout, or else the working directory
+    #[arg(long, value_name = "DIR")]
+    pub root: Option<PathBuf>,
+    /// How long one call of Helm, kustomize or git may take
+    #[arg(long, default_value = "2m", value_parser = duration, value_name = "DURATION")]
+    pub timeout: Duration,
+}
+
+/// Parses `oci://HOST/PATH`.
+pub(super) fn prefix(text: &str) -> Result<Hostname, String> {
+    let address = text.strip_prefix("oci://").ok_or("write it as oci://HOST/PATH")?;
+    let hostname = Hostname::parse(address);
+    hostname.validate().map(|()| hostname).map_err(|error| error.to_string())
+}
+
+impl FolderArgs {
+    /// Builds all charts, with a line of progress on a terminal.
+    pub(super) fn build(
+        &self,
+        sources: &Sources,
+        namespace: Option<&str>,
+        output: Option<&std::path::Path>,
+        cancel: &CancellationToken,
+    ) -> Outcome {
+        let line = OnceLock::new();
+        let progress =
+            |done: usize, all| line.get_or_init(|| Progress::counting("Building", all)).count(done);
+        let options = Options {
+            root: self.root.as_deref(),
+            namespace,
+            output,
+            timeout: self.timeout,
+            cancel,
+            progress: &progress,
+        };
+        let outcome = solar_build::build(sources, &options);
+        line.get().iter().for_each(|line| line.finish());
+        outcome
+    }
+}
+
+/// Builds, pushes and prints. Returns the exit code.
+pub fn run(args: &BuildArgs) -> ExitCode {
+    let sources = Sources::list(&args.files, args.recursive).map_err(|why| vec![why]);
+    let done = sources.and_then(|sources| interruptible(|cancel| build(args, &sources, cancel)));
+    let Err(errors) = done else { return ExitCode::SUCCESS };
+    for error in errors {
+        warn(&escape::line(&format!("error: {error}")));
+    }
+    ExitCode::FAILURE
+}
+
+fn build(args: &BuildArgs, sources: &Sources, cancel: &CancellationToken) -> Result<(), Vec<String>> {
+    let outcome = args.folders.build(sources, args.namespace.as_deref(), args.output.as_deref(), cancel);
+    outcome.warnings.iter().for_each(|text| warning(text));
+    deliver(args, outcome.objects?, cancel).map_err(|why| vec![why])
+}
+
+fn deliver(args: &BuildArgs, mut objects: Vec<Object>, cancel: &CancellationToken) -> Result<(), String> {
+    let with_chart = objects.iter().find(|object| object.chart.is_some());
+    let prefix = match (&args.push, with_chart) {
+        (None, Some(Object { file, .. })) => {
+            return Err(format!(
+                "{file}: a Release names a folder, whose chart needs a registry: add --push oci://HOST/PATH"
+            ));
+        }
+        (prefix, with_chart) => prefix.as_ref().filter(|_| with_chart.is_some()),
+    };
+    if let Some(prefix) = prefix {
+        for object in &mut objects {
+            object.set_prefix(&format!("oci://{prefix}"));
+        }
+    }
+    let folder = args.output.as_deref().map(|path| Folder::compare(path, &objects)).transpose()?;
+    if let Some(prefix) = prefix {
+        let registries = args.registries.open(Threads::PerTransfer)?;
+        let (all, new) = push::all(&registries, (prefix, args.plain_http), &objects, cancel)?;
+        warn(&format!("Built {}, and pushed {new} to oci://{prefix}.", counted(all, "chart")));
+    }
+    if cancel.is_cancelled() {
+        return Err("interrupted".to_owned());
+    }
+    let Some(folder) = folder else {
+        let mut stdout = io::stdout().lock();
+        let printed = stdout.write_all(output::stream(&objects).as_bytes()).and_then(|()| stdout.flush());
+        return printed.map_err(|error| format!("cannot print the objects: {error}"));
+    };
+    folder.write()?;
+    if args.prune {
+        return folder.prune();
+    }
+    for file in &folder.stale {
+        warning(&format!(
+            "{} has an object that this build lacks, and stays: --prune deletes it",
+            file.display()
+        ));
+    }
+    Ok(())
+}

@@ -1,0 +1,200 @@
+//! Builds the folders and values files of Releases as `build` does, without a push.
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use kube::{Client, ResourceExt as _};
+use solar_api::Release;
+use solar_api::names::{SOURCE_FILE_ANNOTATION, SOURCE_FOLDER_ANNOTATION};
+use solar_build::{NO_PREFIX, Object, Sources};
+use solar_core::object::ObjectName;
+use solar_explain::escape;
+use solar_fleet::{Raw, Source};
+
+use super::PlanArgs;
+use crate::cli::build::interruptible;
+
+/// A Release whose chart is made of a folder.
+#[derive(Clone, Debug)]
+struct Built {
+    name: ObjectName,
+    unique_name: String,
+    target_namespace: Option<String>,
+    folder: String,
+    file: Option<String>,
+    /// The value of `--push`.
+    prefix: String,
+}
+
+impl Built {
+    fn of(name: ObjectName, release: &Release) -> Option<Self> {
+        let annotation = |key| release.annotations().get(key).cloned();
+        Some(Self {
+            name,
+            unique_name: release.spec.unique_name.clone()?,
+            target_namespace: release.spec.target_namespace.clone(),
+            folder: annotation(SOURCE_FOLDER_ANNOTATION)?,
+            file: annotation(SOURCE_FILE_ANNOTATION),
+            prefix: release.spec.chart.as_ref()?.url.rsplitn(4, '/').nth(3)?.to_owned(),
+        })
+    }
+}
+
+/// A Release on the management cluster.
+struct Stored {
+    unique_name: Option<String>,
+    built: Option<Built>,
+}
+
+fn name_of(object: &Object, namespace: &str) -> ObjectName {
+    let text = |key: &str| object.value["metadata"][key].as_str().filter(|it| !it.is_empty());
+    ObjectName::new(text("namespace").unwrap_or(namespace), text("name").unwrap_or_default())
+}
+
+/// Returns the objects as `build` would print them, and its warnings.
+pub(super) async fn build(
+    args: &PlanArgs,
+    sources: &Sources,
+    client: &Client,
+    namespace: &str,
+) -> Result<(Vec<Object>, Vec<String>), String> {
+    let lines =
+        |errors: Vec<String>| errors.iter().map(|it| escape::line(it)).collect::<Vec<_>>().join("\nerror: ");
+    let outcome =
+        interruptible(|cancel| Ok(args.folders.build(sources, args.namespace.as_deref(), None, cancel)));
+    let outcome = outcome.map_err(lines)?;
+    let (mut objects, root) = (outcome.objects.map_err(lines)?, outcome.root.unwrap_or_default());
+    let mut warnings: Vec<_> = outcome.warnings.iter().map(|it| escape::line(it)).collect();
+
+    let with_chart = objects.iter().filter(|it| it.chart.is_some());
+    let stored =
+        stored(client, with_chart.map(|it| name_of(it, namespace).namespace.to_string()).collect()).await?;
+    let releases = objects.iter().filter(|it| it.value["kind"] == "Release");
+    let wanted: BTreeSet<_> = releases.map(|it| name_of(it, namespace)).collect();
+    let stored_built: Vec<&Built> = stored.values().filter_map(|it| it.built.as_ref()).collect();
+    let is_missing = |it: &&Built| !wanted.contains(&it.name) && has_left_its_file(it, &root, namespace);
+    let vanished: Vec<&Built> = stored_built.iter().copied().filter(is_missing).collect();
+
+    let (mut errors, mut lacks_prefix) = (Vec::new(), false);
+    let mut built = Vec::new();
+    for object in objects.iter_mut().filter(|it| it.chart.is_some()) {
+        let name = name_of(object, namespace);
+        let neighbour = || stored_built.iter().copied().find(|it| it.name.namespace == name.namespace);
+        let known =
+            stored.get(&name).and_then(|it| it.built.as_ref()).or_else(neighbour).map(|it| it.prefix.clone());
+        match args.push.as_ref().map(|prefix| format!("oci://{prefix}")).or(known) {
+            Some(prefix) => object.set_prefix(&prefix),
+            None => lacks_prefix = true,
+        }
+        let release = serde_json::from_value(object.value.clone()).ok();
+        built.extend(
+            release.and_then(|release| Built::of(name, &release)).map(|it| (it, object.file.clone())),
+        );
+    }
+    let all: Vec<_> = built.iter().map(|(it, _)| it).collect();
+    for (new, file) in built.iter().filter(|(it, _)| !stored.contains_key(&it.name)) {
+        errors.extend(renamed_from(new, &vanished, &all).map(|old| {
+            format!(
+                "{file}: Release {} takes the place of Release {}, whose workload would be uninstalled. To keep it, add \
+                 `uniqueName: {}` to the spec. To replace it, delete Release {} first",
+                new.name, old.name, old.unique_name, old.name
+            )
+        }));
+    }
+    for (new, file) in &built {
+        let running = stored.get(&new.name).and_then(|it| it.unique_name.as_ref());
+        errors.extend(running.filter(|it| **it != new.unique_name).map(|running| {
+            format!(
+                "{file}: Release {} would get another unique name: add `uniqueName: {running}` to the spec",
+                new.name
+            )
+        }));
+    }
+    if lacks_prefix {
+        warnings.push(format!(
+            "the registry for the charts of folders is not known, so {NO_PREFIX} stands for it: add --push"
+        ));
+    }
+    if errors.is_empty() { Ok((objects, warnings)) } else { Err(lines(errors)) }
+}
+
+/// Returns all Releases in `namespaces`.
+async fn stored(
+    client: &Client,
+    namespaces: BTreeSet<String>,
+) -> Result<BTreeMap<ObjectName, Stored>, String> {
+    let found = RefCell::new(BTreeMap::new());
+    for namespace in namespaces {
+        let source = Source::new(client.clone(), Some(&namespace));
+        let keep = |_, raw: &Raw| {
+            let release = raw.parse::<Release>().ok();
+            let built = release.as_ref().and_then(|it| Built::of(raw.name(), it));
+            let unique_name = release.and_then(|it| it.spec.unique_name.or(it.status?.effective_unique_name));
+            found.borrow_mut().insert(raw.name(), Stored { unique_name, built });
+        };
+        source.list(&["Release"], keep).await;
+        if let Some(Err(gap)) = source.into_snapshot().listing("Release") {
+            return Err(format!(
+                "cannot list the Releases in namespace {namespace}: {}",
+                gap.describe("Release")
+            ));
+        }
+    }
+    Ok(found.into_inner())
+}
+
+/// Returns whether the file that `release` came from no longer has it. A plan may be for only some of the files.
+fn has_left_its_file(release: &Built, root: &Path, namespace: &str) -> bool {
+    let path = release.file.as_ref().and_then(|file| root.join(file).canonicalize().ok());
+    let Some(path) = path.filter(|path| path.starts_with(root) && path.is_file()) else { return true };
+    let objects = Sources::list(&[path], false).and_then(|it| it.objects()).unwrap_or_default();
+    !objects.iter().any(|it| it.value["kind"] == "Release" && name_of(it, namespace) == release.name)
+}
+
+/// Returns the Release among the `vanished` that `new` replaces, unless one of `all` takes over its workload.
+fn renamed_from<'a>(new: &Built, vanished: &[&'a Built], all: &[&Built]) -> Option<&'a Built> {
+    let is_heir = |heir: &Built, old: &Built| {
+        (&heir.name.namespace, &heir.unique_name) == (&old.name.namespace, &old.unique_name)
+    };
+    if vanished.iter().any(|old| is_heir(new, old)) {
+        return None;
+    }
+    vanished.iter().copied().find(|old| {
+        (&old.name.namespace, &old.folder, &old.target_namespace)
+            == (&new.name.namespace, &new.folder, &new.target_namespace)
+            && !all.iter().any(|heir| is_heir(heir, old))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The words are the name, the unique name, the folder and the target namespace.
+    fn built(words: &str) -> Built {
+        let [name, unique_name, folder, target] = words.split(' ').collect::<Vec<_>>()[..] else { panic!() };
+        Built {
+            name: ObjectName::new("fleet", name),
+            unique_name: unique_name.to_owned(),
+            target_namespace: Some(target.to_owned()),
+            folder: folder.to_owned(),
+            file: None,
+            prefix: String::new(),
+        }
+    }
+
+    #[test]
+    fn a_new_release_with_the_folder_and_namespace_of_a_vanished_one_is_a_rename() {
+        for (new, other, expected) in [
+            ("store store app web", "a a app web", true),
+            ("store shop app web", "a a app web", false),
+            ("store store other web", "a a app web", false),
+            ("store store app other", "a a app web", false),
+            ("store store app web", "heir shop app web", false),
+        ] {
+            let [old, new, other] = ["shop shop app web", new, other].map(built);
+            assert_eq!(renamed_from(&new, &[&old], &[&new, &other]).is_some(), expected, "{new:?} {other:?}");
+        }
+    }
+}
