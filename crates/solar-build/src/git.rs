@@ -17,6 +17,8 @@ pub(crate) struct Checkout {
     pub top: PathBuf,
     /// The files and folders that git ignores.
     pub ignored: BTreeSet<PathBuf>,
+    /// The files and submodules of the commit that are not checked out.
+    pub absent: BTreeSet<PathBuf>,
     /// The annotations that name the commit. A repository without commits has none.
     pub annotations: Vec<(&'static str, String)>,
 }
@@ -40,16 +42,22 @@ impl Checkout {
         };
         let text =
             |arguments: &[&str]| git(arguments).ok().map(|it| String::from_utf8_lossy(&it).trim().to_owned());
-        let listed = git(&["ls-files", "-z", "--others", "--ignored", "--exclude-standard", "--directory"]);
-        let listed = listed.map_err(|why| {
-            format!(
-                "cannot tell which files git ignores in {}: {}",
-                top.display(),
-                why.describe("`git` is not on the PATH")
-            )
-        })?;
+        let list = |flags: &[&str]| {
+            git(&[&["ls-files", "-z"], flags].concat()).map_err(|why| {
+                format!(
+                    "cannot list the files of git in {}: {}",
+                    top.display(),
+                    why.describe("`git` is not on the PATH")
+                )
+            })
+        };
+        let listed = list(&["--others", "--ignored", "--exclude-standard", "--directory"])?;
         let paths = listed.split(|byte| *byte == 0).filter(|path| !path.is_empty());
         let ignored = paths.map(|path| top.join(OsStr::from_bytes(path))).collect();
+        let absent = list(&["-t", "--stage"])?
+            .split(|byte| *byte == 0)
+            .filter_map(|line| absent(&top, line))
+            .collect();
 
         let mut annotations = Vec::new();
         if let Some(head) = text(&["log", "-1", "--no-show-signature", "--format=%H %s"]) {
@@ -64,8 +72,18 @@ impl Checkout {
             let address = text(&["config", "--get", "remote.origin.url"]).and_then(|it| public_address(&it));
             annotations.extend(address.map(|address| (SOURCE_REPOSITORY_ANNOTATION, address)));
         }
-        Ok(Self { top, ignored, annotations })
+        Ok(Self { top, ignored, absent, annotations })
     }
+}
+
+/// Returns the path in a line `TAG MODE HASH STAGE<tab>PATH` of `git ls-files`, if a sparse checkout has left it out, or if it
+/// is a submodule that was not fetched.
+fn absent(top: &Path, line: &[u8]) -> Option<PathBuf> {
+    let (fields, path) = line.split_at(line.iter().position(|byte| *byte == b'\t')?);
+    let path = top.join(OsStr::from_bytes(&path[1..]));
+    let is_sparse = fields.starts_with(b"S ") && !path.exists();
+    let is_submodule = fields.get(2..).is_some_and(|rest| rest.starts_with(b"160000"));
+    (is_sparse || is_submodule && !path.join(".git").exists()).then_some(path)
 }
 
 /// Returns the address of a remote without its credentials, or `None` for a path on this machine.

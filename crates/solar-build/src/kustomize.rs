@@ -47,14 +47,27 @@ pub(crate) fn build(context: &Context<'_>, folder: &Path) -> Result<Found, Vec<S
         Err(Failure::Missing) => run("kubectl", "kustomize"),
         printed => printed,
     };
-    let printed = printed
-        .map_err(|why| why.describe("neither `kustomize` nor `kubectl` is on the PATH: install one of them"));
+    let printed = printed.map_err(|why| {
+        without_literals(
+            why.describe("neither `kustomize` nor `kubectl` is on the PATH: install one of them"),
+        )
+    });
     let objects = printed.and_then(|it| {
         input::objects(&String::from_utf8_lossy(&it))
             .map_err(|why| format!("in the output of kustomize, {why}"))
     });
     let objects = objects.map_err(|why| vec![format!("{shown}: {why}")])?;
     Ok(objects.into_iter().map(|object| (shown.clone(), object)).collect())
+}
+
+/// Cuts a message of kustomize before it quotes the literals of a generator, which may be passwords.
+fn without_literals(message: String) -> String {
+    match message.split_once("literal source") {
+        Some((start, _)) => {
+            format!("{start}a generator has a wrong entry in `literals`: write each as KEY=VALUE")
+        }
+        None => message,
+    }
 }
 
 /// Returns the field `name` of `map`. kustomize ignores the case of keys.

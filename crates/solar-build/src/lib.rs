@@ -164,8 +164,13 @@ fn open_root(
         Some(path) => path,
         None => real(Path::new("."))?,
     };
-    let ignored = checkout.as_ref().map(|it| it.ignored.clone()).unwrap_or_default();
-    Ok((Root::new(path, ignored), checkout))
+    let (ignored, absent) =
+        checkout.as_ref().map(|it| (it.ignored.clone(), it.absent.clone())).unwrap_or_default();
+    let root = Root::new(path, ignored, absent);
+    for folder in sources.whole_folders() {
+        root.check_whole(&real(folder)?)?;
+    }
+    Ok((root, checkout))
 }
 
 fn build_all(

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::Value;
 
-use crate::{Context, helm, input, kustomize, lock, release, sops, sources};
+use crate::{Context, helm, input, kustomize, lock, output, release, sops, sources};
 
 /// The annotations with which Argo CD orders objects, each with what becomes of it here.
 pub(crate) const OF_ARGO: [(&str, &str); 2] = [
@@ -42,7 +42,16 @@ pub(crate) fn in_folder(context: &Context<'_>, folder: &Path) -> Result<(Found, 
         {
             continue;
         }
-        let text = input::text(&file.real).and_then(|text| sops::check_text(text.as_bytes()).map(|()| text));
+        let text = input::text(&file.real).and_then(|text| {
+            sops::check_text(text.as_bytes())?;
+            if output::is_own(&text) {
+                return Err(
+                    "`build` has written it for the management cluster: name another folder with --output"
+                        .to_owned(),
+                );
+            }
+            Ok(text)
+        });
         match text.and_then(|text| input::objects(&text)) {
             // A Release may lie in the folder that it names, as fleet.yaml does.
             Ok(objects) if objects.iter().any(release::needs_build) => {}
@@ -115,13 +124,18 @@ pub(crate) fn doubts(object: &Value, variables: &BTreeSet<String>) -> Vec<String
     }
     if !variables.is_empty() {
         let text = object.to_string();
-        let has_operator = |name: &&String| {
+        let is_listed = |name: &String| {
             [':', '=', '/', '#', '%'].iter().any(|it| text.contains(&format!("${{{name}{it}")))
         };
-        let unreplaced = variables.iter().filter(has_operator);
-        doubts.extend(unreplaced.map(|name| {
-            format!("uses {name} with a default or a function, but only ${{{name}}} is replaced")
-        }));
+        // Flux's form of a default, which is rare in scripts.
+        let mut names =
+            text.split("${").skip(1).filter_map(|rest| Some(rest.split_once('}')?.0.split_once(":=")?.0));
+        if let Some(name) =
+            variables.iter().find(|it| is_listed(it)).map(String::as_str).or_else(|| names.next())
+        {
+            doubts
+                .push(format!("uses {name} with a default or a function, but only ${{{name}}} is replaced"));
+        }
     }
     doubts
 }

@@ -14,6 +14,11 @@ use crate::{Object, input};
 /// The first line of each file. Only files with it are ever replaced or deleted.
 const MARK: &str = "# Written by `solar-controller build`. Edit its sources instead.\n";
 
+/// Returns whether `text` is a file that `build` has written.
+pub(crate) fn is_own(text: &str) -> bool {
+    text.starts_with(MARK.trim_end())
+}
+
 /// Returns `object` as a YAML document that kubectl reads as the same object.
 fn document(object: &Value) -> String {
     // The library does not quote all texts that YAML 1.1 takes for something else.
@@ -110,7 +115,7 @@ impl<'a> Folder<'a> {
                 fs::read_dir(path).map_err(|error| format!("cannot read {}: {error}", path.display()))?;
             for file in entries.flatten().map(|entry| entry.path()) {
                 let text = file.is_file().then(|| input::text(&file).ok()).flatten().unwrap_or_default();
-                match (text.starts_with(MARK.trim_end()), changed.get(&file)) {
+                match (is_own(&text), changed.get(&file)) {
                     (true, None) => stale.push(file),
                     (true, Some(wanted)) if has_same_object(wanted, &text) => drop(changed.remove(&file)),
                     (false, Some(_)) => {

@@ -10,6 +10,8 @@ const MAX_ENTRIES: usize = 20_000;
 pub(crate) struct Root {
     path: PathBuf,
     ignored: BTreeSet<PathBuf>,
+    /// What the commit has, and the checkout lacks.
+    absent: BTreeSet<PathBuf>,
 }
 
 /// A file in a folder.
@@ -38,8 +40,19 @@ fn join(base: &Path, relative: &Path) -> PathBuf {
 
 impl Root {
     /// `path` has no links.
-    pub fn new(path: PathBuf, ignored: BTreeSet<PathBuf>) -> Self {
-        Self { path, ignored }
+    pub fn new(path: PathBuf, ignored: BTreeSet<PathBuf>, absent: BTreeSet<PathBuf>) -> Self {
+        Self { path, ignored, absent }
+    }
+
+    /// Fails if the checkout lacks a part of `folder`, whose objects would be taken for deleted.
+    pub fn check_whole(&self, folder: &Path) -> Result<(), String> {
+        match self.absent.range(folder.to_owned()..).next().filter(|it| it.starts_with(folder)) {
+            Some(absent) => Err(format!(
+                "{} is not checked out: fetch the submodules, or add it to the sparse checkout",
+                self.show(absent)
+            )),
+            None => Ok(()),
+        }
     }
 
     pub fn path(&self) -> &Path {
@@ -99,6 +112,7 @@ impl Root {
 
     /// Returns the paths in `folder` that git does not ignore, sorted by name. Links are not resolved.
     pub fn children(&self, folder: &Path) -> Result<Vec<PathBuf>, String> {
+        self.check_whole(folder)?;
         let paths = fs::read_dir(folder).and_then(|all| all.map(|entry| Ok(entry?.path())).collect());
         let mut paths: Vec<PathBuf> =
             paths.map_err(|error| format!("{} cannot be read: {error}", self.show(folder)))?;

@@ -15,6 +15,8 @@ pub(crate) const NO_OBJECT: &str = "the files contain no object; -R also reads t
 pub struct Sources {
     pub(crate) files: Vec<Source>,
     start: PathBuf,
+    /// The folders that are read with their subfolders.
+    whole_folders: Vec<PathBuf>,
 }
 
 #[derive(Debug)]
@@ -73,7 +75,12 @@ impl Sources {
             file.content();
         }
         let start = paths.iter().find(|path| path.is_dir() || path.is_file()).cloned();
-        Ok(Self { files, start: start.unwrap_or_else(|| ".".into()) })
+        let whole_folders = paths.iter().filter(|path| is_recursive && path.is_dir()).cloned().collect();
+        Ok(Self { files, start: start.unwrap_or_else(|| ".".into()), whole_folders })
+    }
+
+    pub(crate) fn whole_folders(&self) -> &[PathBuf] {
+        &self.whole_folders
     }
 
     /// Returns the path from which the checkout is looked for.

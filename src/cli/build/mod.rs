@@ -3,6 +3,7 @@
 mod interruption;
 mod push;
 
+use std::ffi::OsStr;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -10,6 +11,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
+use clap::builder::TypedValueParser;
+use clap::error::ErrorKind;
 use solar_build::output::{self, Folder};
 use solar_build::{Object, Options, Outcome, Sources};
 use solar_core::hostname::Hostname;
@@ -31,7 +34,7 @@ pub struct BuildArgs {
     #[arg(short = 'R', long)]
     pub recursive: bool,
     /// Push each chart to PREFIX/NAMESPACE/UNIQUENAME/CHARTNAME, where PREFIX is oci://HOST/PATH. Needed for folders
-    #[arg(long, value_name = "PREFIX", value_parser = prefix)]
+    #[arg(long, value_name = "PREFIX", value_parser = Prefix)]
     pub push: Option<Hostname>,
     /// Use HTTP without TLS for that registry
     #[arg(long)]
@@ -64,11 +67,28 @@ pub struct FolderArgs {
     pub timeout: Duration,
 }
 
-/// Parses `oci://HOST/PATH`.
-pub(super) fn prefix(text: &str) -> Result<Hostname, String> {
-    let address = text.strip_prefix("oci://").ok_or("write it as oci://HOST/PATH")?;
-    let hostname = Hostname::parse(address);
-    hostname.validate().map(|()| hostname).map_err(|error| error.to_string())
+/// Parses `oci://HOST/PATH`. Unlike clap's own errors, its error does not repeat the value, which may have a password.
+#[derive(Clone)]
+pub(super) struct Prefix;
+
+impl TypedValueParser for Prefix {
+    type Value = Hostname;
+
+    fn parse_ref(
+        &self,
+        _: &clap::Command,
+        _: Option<&clap::Arg>,
+        value: &OsStr,
+    ) -> Result<Hostname, clap::Error> {
+        let hostname = value.to_str().and_then(|text| text.strip_prefix("oci://")).map(Hostname::parse);
+        hostname.filter(|it| it.validate().is_ok()).ok_or_else(|| {
+            clap::Error::raw(
+                ErrorKind::ValueValidation,
+                "--push must be oci://HOST/PATH, without a user or a tag
+",
+            )
+        })
+    }
 }
 
 impl FolderArgs {

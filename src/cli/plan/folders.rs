@@ -15,6 +15,15 @@ use solar_fleet::{Raw, Source};
 use super::PlanArgs;
 use crate::cli::build::interruptible;
 
+/// The objects for a plan.
+#[derive(Default)]
+pub(super) struct Prepared {
+    pub objects: Vec<Object>,
+    pub warnings: Vec<String>,
+    /// Why workloads may change in a way that the plan does not show.
+    pub doubts: Vec<String>,
+}
+
 /// A Release whose chart is made of a folder.
 #[derive(Clone, Debug)]
 struct Built {
@@ -52,13 +61,13 @@ fn name_of(object: &Object, namespace: &str) -> ObjectName {
     ObjectName::new(text("namespace").unwrap_or(namespace), text("name").unwrap_or_default())
 }
 
-/// Returns the objects as `build` would print them, and its warnings.
+/// Returns the objects as `build` would print them.
 pub(super) async fn build(
     args: &PlanArgs,
     sources: &Sources,
     client: &Client,
     namespace: &str,
-) -> Result<(Vec<Object>, Vec<String>), String> {
+) -> Result<Prepared, String> {
     let lines =
         |errors: Vec<String>| errors.iter().map(|it| escape::line(it)).collect::<Vec<_>>().join("\nerror: ");
     let outcome =
@@ -93,7 +102,24 @@ pub(super) async fn build(
         );
     }
     let all: Vec<_> = built.iter().map(|(it, _)| it).collect();
+    let mut doubts = Vec::new();
     for (new, file) in built.iter().filter(|(it, _)| !stored.contains_key(&it.name)) {
+        for old in vanished.iter().filter(|old| old.name.namespace == new.name.namespace) {
+            let Built { name, unique_name, .. } = old;
+            if *unique_name == new.unique_name {
+                doubts.push(format!(
+                    "Release {} takes over the workload of Release {name} once that is deleted, with changes that this plan does \
+                     not show",
+                    new.name
+                ));
+            } else if old.target_namespace == new.target_namespace && !root.join(&old.folder).exists() {
+                warnings.push(format!(
+                    "the file and the folder of Release {name} are gone. If {} is its new name, add `uniqueName: {unique_name}`, \
+                     or its workload is uninstalled",
+                    new.name
+                ));
+            }
+        }
         errors.extend(renamed_from(new, &vanished, &all).map(|old| {
             format!(
                 "{file}: Release {} takes the place of Release {}, whose workload would be uninstalled. To keep it, add \
@@ -116,7 +142,7 @@ pub(super) async fn build(
             "the registry for the charts of folders is not known, so {NO_PREFIX} stands for it: add --push"
         ));
     }
-    if errors.is_empty() { Ok((objects, warnings)) } else { Err(lines(errors)) }
+    if errors.is_empty() { Ok(Prepared { objects, warnings, doubts }) } else { Err(lines(errors)) }
 }
 
 /// Returns all Releases in `namespaces`.

@@ -19,6 +19,7 @@ use solar_build::Sources;
 use solar_core::hostname::Hostname;
 use solar_explain::Notice;
 
+use self::folders::Prepared;
 use self::manifests::Manifest;
 use self::world::World;
 use super::build::{self, FolderArgs};
@@ -49,7 +50,7 @@ pub struct PlanArgs {
     #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
     pub output: Output,
     /// The --push of `build`; by default that of the stored Releases. Nothing is pushed
-    #[arg(long, value_name = "PREFIX", value_parser = build::prefix)]
+    #[arg(long, value_name = "PREFIX", value_parser = build::Prefix)]
     pub push: Option<Hostname>,
     /// How to read folders.
     #[command(flatten)]
@@ -97,13 +98,13 @@ pub fn run(args: &PlanArgs) -> ExitCode {
 pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Plan, String> {
     let namespace = args.namespace.as_deref().unwrap_or(client.default_namespace());
     let sources = Sources::list(&args.files, args.recursive)?;
-    let (objects, warnings) = if sources.need_build() {
+    let Prepared { objects, warnings, doubts } = if sources.need_build() {
         folders::build(args, &sources, client, namespace).await?
     } else {
-        (sources.objects()?, Vec::new())
+        Prepared { objects: sources.objects()?, ..Prepared::default() }
     };
     drop(sources);
-    let plan = compare(args, client, &manifests::of(objects, namespace)?, clock).await?;
+    let plan = compare(args, client, &manifests::of(objects, namespace)?, doubts, clock).await?;
     Ok(Plan { warnings: [warnings, plan.warnings].concat(), ..plan })
 }
 
@@ -111,6 +112,7 @@ async fn compare(
     args: &PlanArgs,
     client: &Client,
     manifests: &[Manifest],
+    mut doubts: Vec<String>,
     clock: &Clock,
 ) -> Result<Plan, String> {
     let now = clock.wall();
@@ -137,7 +139,7 @@ async fn compare(
     warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
     warnings.extend(after.open_rollouts(&before, manifests));
     let groups = changes::between(&before, &after);
-    let doubts: Vec<_> = manifests.iter().filter_map(|manifest| world.doubt(manifest)).collect();
+    doubts.extend(manifests.iter().filter_map(|manifest| world.doubt(manifest)));
     let text = match args.output {
         Output::Text if groups.is_empty() && !doubts.is_empty() => {
             "Workloads may change: see the warnings.".to_owned()

@@ -76,6 +76,10 @@ fn one_run_finds_all_errors_and_each_names_its_file_and_its_cause() {
         ("large-chart/data.txt", noise(1_300_000)),
         ("sops-chart/secrets.yaml", encrypted.to_owned()),
         ("unnamed/Chart.yaml", "apiVersion: v2\nversion: 1.0.0".to_owned()),
+        ("bare/Chart.yaml", "apiVersion: v2\nname: bare\nversion: 1.0.0".to_owned()),
+        ("bare/templates/_helpers.tpl", String::new()),
+        ("literal/kustomization.yaml", "secretGenerator: [{name: a, literals: ['a:sesame']}]".to_owned()),
+        ("written/a.yaml", "# Written by `solar-controller build`. Edit its sources instead.\n".to_owned()),
         ("fleet/broken.yaml", "a: [".to_owned()),
     ] {
         repository.write(path, content);
@@ -117,6 +121,9 @@ fn one_run_finds_all_errors_and_each_names_its_file_and_its_cause() {
         ("refused", "refused: `kustomize` has failed: "),
         ("large", "its Secret only has room for"),
         ("large-chart", "its Secret only has room for"),
+        ("bare", "bare has no templates"),
+        ("literal", "write each as KEY=VALUE"),
+        ("written", "written/a.yaml: `build` has written it"),
         ("library", "is a library chart"),
         ("circle", "depends on itself"),
         ("unnamed", "unnamed: `helm` has failed: "),
@@ -282,4 +289,31 @@ fn nothing_is_printed_or_written_unless_every_chart_is_pushed() {
     }
     let said = errors(repository.command("solar-controller").args(["build", "-f", "fleet"]));
     assert!(said.contains("add --push oci://HOST/PATH"), "{said}");
+}
+
+#[test]
+fn a_part_of_the_commit_that_is_not_checked_out_is_not_taken_for_deleted() {
+    let Some(repository) = Repository::example() else { return };
+    let submodule = format!("160000,{},applications/policies/lib", repository.commit("Change nothing"));
+    repository.git(&["update-index", "--add", "--cacheinfo", &submodule]);
+    repository.git(&[
+        "update-index",
+        "--skip-worktree",
+        "applications/banner/overlays/munich/kustomization.yaml",
+    ]);
+    repository.output("rm", &["-r", "applications/banner/overlays/munich"]);
+    let said = errors(&mut build(&repository));
+    for path in ["applications/policies/lib", "overlays/munich/kustomization.yaml"] {
+        assert!(said.contains(&format!("{path} is not checked out")), "{said}");
+    }
+}
+
+#[test]
+fn a_wrong_prefix_is_not_repeated() {
+    let ran = crate::run(&["build", "-f", "fleet", "--push", "oci://me:sesame@registry.example/apps"]);
+    let said = text(&ran.stderr);
+    assert!(
+        ran.status.code() == Some(2) && said.contains("--push must be") && !said.contains("sesame"),
+        "{said}"
+    );
 }

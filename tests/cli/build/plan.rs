@@ -57,7 +57,8 @@ fn a_plan_builds_the_folders_and_refuses_a_rename_that_would_uninstall() {
         "{said}"
     );
     team.replace("fleet/rules.yaml", "spec:\n", "spec:\n  uniqueName: policies\n");
-    assert_ne!(plan(&team, "fleet").0, Some(2));
+    let (code, said) = plan(&team, "fleet");
+    assert!(code == Some(1) && said.contains("takes over the workload of Release fleet/policies"), "{said}");
 }
 
 #[test]

@@ -50,6 +50,11 @@ pub(crate) fn files(context: &Context<'_>, folder: &Path) -> Result<Files, Vec<S
             "{shown} is a chart, so its {name} has no effect: move the patches to spec.helm.patches"
         ));
     }
+    if !files.keys().any(|path| may_have_objects(path)) {
+        return Err(vec![format!(
+            "{shown} has no templates, so its chart would remove all that clusters run of it"
+        )]);
+    }
     let mut errors = Vec::new();
     for (path, bytes) in &files {
         errors.extend(
@@ -69,6 +74,14 @@ pub(crate) fn files(context: &Context<'_>, folder: &Path) -> Result<Files, Vec<S
         }
     }
     if errors.is_empty() { Ok(files) } else { Err(errors) }
+}
+
+/// Returns whether Helm can make objects of the file `path` in a chart or in one of its dependencies.
+fn may_have_objects(path: &str) -> bool {
+    let (folders, name) = path.rsplit_once('/').unwrap_or(("", path));
+    folders.split('/').any(|it| it == "templates" || it == "crds")
+        && !name.starts_with(['_', '.'])
+        && name != "NOTES.txt"
 }
 
 /// Packages `folder` with its dependencies. `trail` has the charts that wait for it.
