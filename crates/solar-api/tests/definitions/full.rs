@@ -119,8 +119,9 @@ fn overrides() -> Value {
     json!([{ "targetSelector": selector(), "values": any() }])
 }
 
+/// Only a Release refuses an entry with both `from` and `format`.
 fn rules() -> Value {
-    json!([{ "from": "labels.region", "to": "region", "optional": true }, { "format": "{name}.eu", "to": "host" }])
+    json!([{ "from": "labels.region", "format": "{name}.eu", "to": "region", "optional": true }])
 }
 
 fn rollout() -> Value {
@@ -359,7 +360,7 @@ fn catalog() -> Vec<Full> {
                 "priority": -3,
                 "maxUninstalls": 2,
                 "overrides": overrides(),
-                "valuesFromTarget": rules(),
+                "valuesFromTarget": [{ "from": "labels.region", "to": "region", "optional": true }],
                 "rollout": rollout(),
             })),
             status: json!({
@@ -380,7 +381,12 @@ fn catalog() -> Vec<Full> {
         Full {
             kind: "Release",
             plural: "releases",
-            spec: json!({ "chart": chart_source(), "targetSelector": selector(), "priority": 0 }),
+            spec: json!({
+                "chart": chart_source(),
+                "targetSelector": selector(),
+                "valuesFromTarget": [{ "format": "{name}.eu", "to": "host" }],
+                "priority": 0,
+            }),
             status: json!({
                 "conditions": [],
                 "chart": {
