@@ -43,7 +43,7 @@ fn one_run_finds_all_errors_and_each_names_its_file_and_its_cause() {
         format!("{{apiVersion: a/v1, kind: CustomResourceDefinition, metadata: {{name: a.b}}, spec: {note}}}")
     };
     for (path, content) in [
-        (".gitignore", "ignored*\n".to_owned()),
+        (".gitignore", "/ignored/\n".to_owned()),
         ("good/a.yaml", config_map("a", "")),
         ("empty/README.md", String::new()),
         ("twice/a.yaml", config_map("a", "")),
@@ -160,8 +160,8 @@ fn one_run_finds_all_errors_and_each_names_its_file_and_its_cause() {
         ),
         (
             "sops-values",
-            with("valuesFiles", json!(["../sops/a.yaml"])),
-            "spec.valuesFiles[0]: sops/a.yaml: it is encrypted",
+            with("valuesFiles", json!(["../sops-chart/secrets.yaml"])),
+            "spec.valuesFiles[0]: sops-chart/secrets.yaml: it is encrypted",
         ),
         ("misspelt", with("valueFiles", json!([])), "the field spec.valueFiles is unknown"),
         (

@@ -31,7 +31,11 @@ fn manifests_arrive_as_they_are_written_and_helm_keeps_their_namespaces() {
     assert_eq!(map["data"], json!({ "a": "{{ .Values.a }} <no value> ${UNLISTED} ${", "b": "$x}" }));
     assert_eq!(crd["spec"]["note"], "${X}");
     assert_eq!(namespace["metadata"]["annotations"]["helm.sh/resource-policy"], "keep");
-    assert_eq!(version(built), "1.0.0+content.PINNED", "other bytes roll out every such Release again");
+    assert_eq!(
+        version(built),
+        "1.0.0+content.432f3ef6d706f2d2",
+        "other bytes roll out every such Release again"
+    );
 }
 
 #[test]
