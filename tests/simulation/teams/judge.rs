@@ -68,9 +68,6 @@ impl Judge {
     /// Judges what has happened on a cluster.
     pub fn hear(&mut self, apps: &Apps, site: &Site, news: &News, second: u64) -> Verdict {
         for event in &news.events {
-            if let Event::Installed(workload) | Event::Upgraded(workload) = event {
-                is_of_one_commit(site, workload)?;
-            }
             let (Event::Uninstalled(workload, _) | Event::LeftBehind(workload)) = event else { continue };
             let app = &apps[&*workload.chart];
             let intent = self.intents.entry((site.name, app.chart)).or_default();
@@ -109,24 +106,6 @@ impl Judge {
             )),
             _ => Ok(()),
         }
-    }
-}
-
-/// Checks that a workload from a folder has the chart that was built with its values, and the strings of its own Target.
-fn is_of_one_commit(site: &Site, workload: &Workload) -> Verdict {
-    let (name, tag) = (site.name, workload.reference.tag.as_deref().unwrap_or_default());
-    let wanted = workload.values["builtWith"].as_str();
-    if wanted.is_some_and(|wanted| wanted.replace('+', "_") != tag) {
-        return Err(format!(
-            "{name} runs version {tag} of {} with the values for {wanted:?}",
-            workload.chart
-        ));
-    }
-    match workload.values["formatted"].as_str() {
-        Some(text) if text != format!("{name}|{name}|{name}.example") => {
-            Err(format!("{name} has the string {text}"))
-        }
-        _ => Ok(()),
     }
 }
 

@@ -4,7 +4,7 @@ use oci_embedded::RegistryStore;
 use oci_registry::{Artifact, Endpoint};
 use serde_json::{Value, json};
 
-use super::app::{ALL, CART, SITES, VERSIONS, built_version};
+use super::app::{ALL, CART, SITES, VERSIONS};
 use crate::components::tgz;
 use crate::scene::{registry, secret};
 use crate::signing::signing_secret;
@@ -62,14 +62,11 @@ fn catalog(chart: &str) -> Vec<Value> {
     VERSIONS.map(version).into_iter().chain([object("Component", team, chart, component)]).collect()
 }
 
-/// Pushes the charts of the applications, and if they are `built`, those of their folders.
-pub async fn publish(store: &RegistryStore, built: bool) {
+/// Pushes the charts of the applications.
+pub async fn publish(store: &RegistryStore) {
     for name in ALL {
         for version in VERSIONS {
             push(store, name, version).await;
-            if built {
-                push(store, name, &built_version(version)).await;
-            }
         }
     }
 }
@@ -80,5 +77,5 @@ pub async fn push(store: &RegistryStore, name: &str, version: &str) {
     let config = json!({ "apiVersion": "v2", "name": name, "version": version }).to_string();
     let package = tgz(&[(&format!("{name}/Chart.yaml"), config.as_bytes())]);
     let chart = Artifact::chart(config, package, &Default::default());
-    client.push(&endpoint, &format!("charts/{name}"), &version.replace('+', "_"), &chart).await.unwrap();
+    client.push(&endpoint, &format!("charts/{name}"), version, &chart).await.unwrap();
 }
