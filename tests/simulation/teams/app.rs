@@ -12,6 +12,16 @@ pub const SITES: [&str; 3] = ["edge-0", "edge-1", "edge-2"];
 /// The versions of each chart.
 pub const VERSIONS: [&str; 2] = ["1.0.0", "1.1.0"];
 
+/// Returns the version that `build` gives the folder that stands for `version`. Later ones have lower hashes.
+pub fn built_version(version: &str) -> String {
+    let digit = match VERSIONS.iter().position(|it| *it == version) {
+        Some(0) => "c",
+        Some(_) => "3",
+        None => "7",
+    };
+    format!("1.0.0+content.{}", digit.repeat(16))
+}
+
 pub const DATABASE: &str = "db";
 /// It depends on the database, and has values for each cluster.
 pub const WEB: &str = "web";
@@ -83,6 +93,8 @@ pub struct App {
     pub mistake: Option<Mistake>,
     /// Whether its Release has a copy without a unique name of its own.
     pub is_copied: bool,
+    /// Whether its chart is a folder in git, and its host name comes from a `format`.
+    pub is_built: bool,
     /// What it has in addition if it follows a range. Then `version` is that range.
     pub following: Option<Following>,
 }
@@ -106,6 +118,7 @@ impl App {
             max_uninstalls: rng.choice([None, Some(0), Some(1), Some(2)]).unwrap(),
             mistake: None,
             is_copied: false,
+            is_built: false,
             following: None,
         }
     }
@@ -164,6 +177,12 @@ impl App {
             json!({ "targetNamespace": self.target_namespace(), "values": { "commit": self.commit } });
         let version = if self.mistake == Some(Mistake::UnknownVersion) { "9.9.9" } else { self.version };
         match self.source {
+            Source::Chart if self.is_built => {
+                let version = built_version(version);
+                spec["chart"] =
+                    json!({ "url": format!("oci://{REGISTRY}/charts/{}", self.chart), "version": version });
+                spec["values"]["builtWith"] = version.into();
+            }
             Source::Chart => {
                 spec["chart"] =
                     json!({ "url": format!("oci://{REGISTRY}/charts/{}", self.chart), "version": version });
@@ -187,6 +206,10 @@ impl App {
                 spec["dependsOn"] = json!([{ "name": DATABASE }]);
                 spec["overrides"] = json!([{ "targetSelector": canary, "values": { "replicaCount": 3 } }]);
                 spec["valuesFromTarget"] = json!([{ "from": "userdata.domain", "to": "host" }]);
+                if self.is_built {
+                    let format = "{name}|{labels.site}|{userdata.domain}";
+                    spec["valuesFromTarget"] = json!([{ "format": format, "to": "formatted" }]);
+                }
             }
             CART => {
                 let stages = json!([{ "name": "canary", "targetSelector": canary, "soak": "10s" }]);

@@ -68,6 +68,9 @@ impl Judge {
     /// Judges what has happened on a cluster.
     pub fn hear(&mut self, apps: &Apps, site: &Site, news: &News, second: u64) -> Verdict {
         for event in &news.events {
+            if let Event::Installed(workload) | Event::Upgraded(workload) = event {
+                is_of_one_commit(site, workload)?;
+            }
             let (Event::Uninstalled(workload, _) | Event::LeftBehind(workload)) = event else { continue };
             let app = &apps[&*workload.chart];
             let intent = self.intents.entry((site.name, app.chart)).or_default();
@@ -106,6 +109,22 @@ impl Judge {
             )),
             _ => Ok(()),
         }
+    }
+}
+
+/// Checks that a workload from a folder has the chart that was built with its values, and the strings of its own Target.
+fn is_of_one_commit(site: &Site, workload: &Workload) -> Verdict {
+    let (name, chart) = (site.name, &workload.chart);
+    if let Some(wanted) = workload.values["builtWith"].as_str()
+        && workload.reference.digest != Some(super::platform::chart(chart, wanted).digest().to_string())
+    {
+        return Err(format!("{name} runs another chart of {chart} with the values for {wanted}"));
+    }
+    match workload.values["formatted"].as_str() {
+        Some(text) if text != format!("{name}|{name}|{name}.example") => {
+            Err(format!("{name} has the string {text}"))
+        }
+        _ => Ok(()),
     }
 }
 

@@ -4,7 +4,7 @@ use oci_embedded::RegistryStore;
 use oci_registry::{Artifact, Endpoint};
 use serde_json::{Value, json};
 
-use super::app::{ALL, CART, SITES, VERSIONS};
+use super::app::{ALL, CART, SITES, VERSIONS, built_version};
 use crate::components::tgz;
 use crate::scene::{registry, secret};
 use crate::signing::signing_secret;
@@ -62,11 +62,14 @@ fn catalog(chart: &str) -> Vec<Value> {
     VERSIONS.map(version).into_iter().chain([object("Component", team, chart, component)]).collect()
 }
 
-/// Pushes the charts of the applications.
-pub async fn publish(store: &RegistryStore) {
+/// Pushes the charts of the applications, and if they are `built`, those of their folders.
+pub async fn publish(store: &RegistryStore, built: bool) {
     for name in ALL {
         for version in VERSIONS {
             push(store, name, version).await;
+            if built {
+                push(store, name, &built_version(version)).await;
+            }
         }
     }
 }
@@ -74,8 +77,13 @@ pub async fn publish(store: &RegistryStore) {
 /// Pushes one version of a chart.
 pub async fn push(store: &RegistryStore, name: &str, version: &str) {
     let (client, endpoint) = (store.client("publisher"), Endpoint::anonymous(REGISTRY, true));
+    let chart = chart(name, version);
+    client.push(&endpoint, &format!("charts/{name}"), &version.replace('+', "_"), &chart).await.unwrap();
+}
+
+/// Returns one version of a chart.
+pub fn chart(name: &str, version: &str) -> Artifact {
     let config = json!({ "apiVersion": "v2", "name": name, "version": version }).to_string();
     let package = tgz(&[(&format!("{name}/Chart.yaml"), config.as_bytes())]);
-    let chart = Artifact::chart(config, package, &Default::default());
-    client.push(&endpoint, &format!("charts/{name}"), version, &chart).await.unwrap();
+    Artifact::chart(config, package, &Default::default())
 }

@@ -90,7 +90,9 @@ impl World {
         let clock = Arc::new(TokioClock::starting_at("2026-01-01T00:00:00Z".parse().unwrap()));
         let (weather, lookups_fail) = (Arc::default(), Arc::<AtomicBool>::default());
         let store = RegistryStore::new(Behaviour::default(), Access::Open);
-        platform::publish(&store).await;
+        // The seed itself decides this, so that the known seeds draw the same numbers.
+        let is_built = plot == Plot::Mistakes && seed % 5 == 4;
+        platform::publish(&store, is_built).await;
         let fail = lookups_fail.clone();
         store.set_faults(move |request| {
             let fails = fail.load(Ordering::Relaxed) && request.repository.starts_with("charts/");
@@ -98,7 +100,8 @@ impl World {
         });
         let server = empty_server(&clock, &weather, seed);
         let running = start(&server, &store, seed, "controller");
-        let mut apps = ALL.into_iter().map(|chart| (chart, App::random(chart, &mut rng))).collect();
+        let app = |chart| (chart, App { is_built, ..App::random(chart, &mut rng) });
+        let mut apps = ALL.into_iter().map(app).collect();
         let mut world = Self {
             sim: Simulation { client: server.client("default"), server, store, running },
             versions: (plot != Plot::Mistakes).then(|| Versions::new(seed, &mut apps, &mut rng)),
