@@ -96,7 +96,7 @@ else
 	$(CONTAINER_TOOL) push '$(IMAGE)'
 endif
 
-bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, applications, hostile input, export and import, build, ui, memory of the cache
+bench: ## Run the benchmarks: start of `dev`, one chart, a kpt package, packages in a cluster, idle actors, a fleet, reports, stages, discovery, applications, hostile input, export and import, build, plan, ui, memory of the cache
 	MIMALLOC_PURGE_DELAY=0 $(CARGO) bench $(EVERYTHING)
 	$(CARGO) test $(EVERYTHING) --test consumers -- with_an_agent --nocapture
 

@@ -28,10 +28,20 @@ impl Difference {
         let field = self.path.split(['.', '[']).next().unwrap_or_default();
         match field {
             "chart" | "component" | "componentVersion" | "deletionPolicy" | "dependsOn" | "entrypoint"
-            | "targetNamespace" | "valuesFrom" | "valuesFromTarget" => false,
+            | "release" | "targetNamespace" | "valuesFrom" | "valuesFromTarget" => false,
             "helm" => self.path.starts_with("helm.patches"),
             "resources" => self.path.ends_with(".helm.valuesTemplate"),
             _ => true,
+        }
+    }
+
+    /// Replaces what may be sensitive.
+    pub fn hide(&mut self) {
+        if self.is_sensitive() {
+            [&mut self.before, &mut self.after]
+                .into_iter()
+                .flatten()
+                .for_each(|it| "<hidden>".clone_into(it));
         }
     }
 

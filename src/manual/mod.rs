@@ -48,6 +48,7 @@ pub const PAGES: &[Page] = &[
     page!("sites"),
     page!("ui"),
     page!("changes"),
+    page!("review"),
     page!("rollouts"),
     page!("teams"),
     page!("dev"),

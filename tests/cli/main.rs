@@ -23,6 +23,7 @@ mod package_sync;
 mod published;
 #[path = "../support/repository.rs"]
 mod repository;
+mod review;
 mod sites;
 mod team;
 mod ui;

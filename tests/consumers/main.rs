@@ -24,9 +24,11 @@ mod readme;
 mod reports;
 #[path = "../support/repository.rs"]
 mod repository;
+mod review;
 mod rollouts;
 mod settings;
 #[path = "../support/signing.rs"]
 mod signatures;
 mod signing;
 mod story;
+mod workflows;

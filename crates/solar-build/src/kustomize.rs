@@ -11,7 +11,7 @@ use tokio::process::Command;
 
 use crate::objects::Found;
 use crate::programs::Failure;
-use crate::{Context, input, sops};
+use crate::{Context, check, input, sops};
 
 /// The names that a kustomization can have.
 pub(crate) const FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -31,43 +31,70 @@ pub(crate) fn file_in(folder: &Path) -> Option<&'static str> {
     FILES.into_iter().find(|name| folder.join(name).symlink_metadata().is_ok())
 }
 
-/// Returns the objects that kustomize prints for `folder`.
+/// Returns the objects that kustomize prints for `folder`, which is a part of a chart.
 pub(crate) fn build(context: &Context<'_>, folder: &Path) -> Result<Found, Vec<String>> {
-    let mut walk = Walk { context, seen: BTreeSet::new(), errors: Vec::new() };
-    walk.kustomization(folder, None);
-    if !walk.errors.is_empty() {
-        return Err(walk.errors);
-    }
+    let inputs = Inputs::of(context, folder);
+    inputs.paths.iter().for_each(|path| context.note_use(path));
+    inputs.check(context)?;
+    let shown = context.root.show(folder);
+    let objects = run(context, folder).map_err(|why| vec![format!("{shown}: {why}")])?;
+    Ok(objects.into_iter().map(|object| (shown.clone(), object)).collect())
+}
+
+/// Runs kustomize on `folder`, whose [`Inputs`] must have been checked.
+pub(crate) fn run(context: &Context<'_>, folder: &Path) -> Result<Vec<Value>, String> {
     let run = |program: &str, verb: &str| {
         let mut command = Command::new(program);
         context.programs.run(command.args([verb, "--load-restrictor", "LoadRestrictionsNone"]).arg(folder))
     };
-    let shown = context.root.show(folder);
     let printed = match run("kustomize", "build") {
         Err(Failure::Missing) => run("kubectl", "kustomize"),
         printed => printed,
     };
     let printed = printed.map_err(|why| {
-        without_literals(
-            why.describe("neither `kustomize` nor `kubectl` is on the PATH: install one of them"),
-        )
-    });
-    let objects = printed.and_then(|it| {
-        input::objects(&String::from_utf8_lossy(&it))
-            .map_err(|why| format!("in the output of kustomize, {why}"))
-    });
-    let objects = objects.map_err(|why| vec![format!("{shown}: {why}")])?;
-    Ok(objects.into_iter().map(|object| (shown.clone(), object)).collect())
+        without_quotes(&why.describe("neither `kustomize` nor `kubectl` is on the PATH: install one of them"))
+    })?;
+    input::objects(&String::from_utf8_lossy(&printed))
+        .map_err(|why| format!("in the output of kustomize, {why}"))
 }
 
-/// Cuts a message of kustomize before it quotes the literals of a generator, which may be passwords.
-fn without_literals(message: String) -> String {
-    match message.split_once("literal source") {
-        Some((start, _)) => {
-            format!("{start}a generator has a wrong entry in `literals`: write each as KEY=VALUE")
-        }
-        None => message,
+/// What kustomize would read for one folder.
+#[derive(Default)]
+pub(crate) struct Inputs {
+    /// The files, and the folders with kustomizations.
+    pub paths: BTreeSet<PathBuf>,
+    /// Whether one of the files has an object of the controller's API group.
+    pub has_own_kinds: bool,
+    errors: Vec<String>,
+    warnings: Vec<String>,
+}
+
+impl Inputs {
+    pub fn of(context: &Context<'_>, folder: &Path) -> Self {
+        let mut walk = Walk { context, seen: BTreeSet::new(), found: Self::default() };
+        walk.kustomization(folder, None);
+        walk.found
     }
+
+    /// Passes on the warnings, and fails if kustomize must not run.
+    pub fn check(&self, context: &Context<'_>) -> Result<(), Vec<String>> {
+        self.warnings.iter().for_each(|it| context.warn(it.clone()));
+        if self.errors.is_empty() { Ok(()) } else { Err(self.errors.clone()) }
+    }
+}
+
+/// Removes the patches, objects and literals that a message of kustomize quotes, because they may contain passwords.
+pub fn without_quotes(message: &str) -> String {
+    if let Some((start, _)) = message.split_once("literal source") {
+        return format!("{start}a generator has a wrong entry in `literals`: write each as KEY=VALUE");
+    }
+    // The cause follows the configuration of a transformer.
+    let message = match message.split_once(" with config: `") {
+        Some((start, rest)) => format!("{start}: {}", rest.split_once("`: ").map_or("", |(_, cause)| cause)),
+        None => message.to_owned(),
+    };
+    let quotes = ["[patch: ", " from [", "map[", "{\""].into_iter().filter_map(|start| message.find(start));
+    message[..quotes.min().unwrap_or(message.len())].trim_end_matches([' ', ':']).to_owned()
 }
 
 /// Returns the field `name` of `map`. kustomize ignores the case of keys.
@@ -126,7 +153,7 @@ fn inline(text: &str) -> Option<Vec<Value>> {
 struct Walk<'a> {
     context: &'a Context<'a>,
     seen: BTreeSet<(PathBuf, Option<PathBuf>)>,
-    errors: Vec<String>,
+    found: Inputs,
 }
 
 impl Walk<'_> {
@@ -135,12 +162,12 @@ impl Walk<'_> {
         // kustomize itself names a loop, and a folder without a kustomization.
         let is_new = self.seen.insert((folder.to_owned(), plugins_of.map(Path::to_owned)));
         let Some(name) = file_in(folder).filter(|_| is_new) else { return };
-        self.context.note_use(folder);
+        self.found.paths.insert(folder.to_owned());
         let file = self.context.root.show(&folder.join(name));
         let documents =
             self.context.root.resolve(folder, name).and_then(|it| input::parse(&input::text(&it)?));
         let documents = documents.unwrap_or_else(|why| {
-            self.errors.push(format!("{file}: {why}"));
+            self.found.errors.push(format!("{file}: {why}"));
             Vec::new()
         });
         for kustomization in &documents {
@@ -148,7 +175,7 @@ impl Walk<'_> {
                 .into_iter()
                 .any(|it| fields(kustomization, it).any(Value::is_object))
             {
-                self.errors.push(format!(
+                self.found.errors.push(format!(
                     "{file}: helmCharts needs a plugin of kustomize: give each chart a Release of its own"
                 ));
             }
@@ -166,7 +193,7 @@ impl Walk<'_> {
     /// Checks `path`, which is relative to `folder`. `place` names the field that has it.
     fn visit(&mut self, place: &str, folder: &Path, path: &str, plugins_of: Option<&Path>) {
         if let Err(why) = self.try_visit(place, folder, path, plugins_of) {
-            self.errors.push(format!("{place}: {why}"));
+            self.found.errors.push(format!("{place}: {why}"));
         }
     }
 
@@ -185,7 +212,7 @@ impl Walk<'_> {
         } else if path.to_lowercase().contains("file://") {
             return Err("file:// could lead anywhere: write a relative path".to_owned());
         } else if is_remote(path) && !folder.join(path).exists() {
-            self.context.warn(format!(
+            self.found.warnings.push(format!(
                 "{place} is fetched for each build, so the same commit may give another chart"
             ));
             return Ok(());
@@ -195,14 +222,17 @@ impl Walk<'_> {
                 self.kustomization(&real, plugins_of);
                 return Ok(());
             }
-            self.context.note_use(&real);
+            self.found.paths.insert(real.clone());
             let in_file = |why: String| format!("{}: {why}", self.context.root.show(&real));
             let bytes = input::bytes(&real).map_err(in_file)?;
             sops::check_text(&bytes).map_err(in_file)?;
+            let text = String::from_utf8_lossy(&bytes);
             if plugins_of.is_none() {
+                self.found.has_own_kinds |= text.contains(solar_api::GROUP)
+                    && input::objects(&text).map_or(true, |all| all.iter().any(check::is_own_kind));
                 return Ok(());
             }
-            input::objects(&String::from_utf8_lossy(&bytes)).map_err(in_file)?
+            input::objects(&text).map_err(in_file)?
         };
         if let Some(folder) = plugins_of {
             for path in documents.iter().flat_map(data_paths) {
@@ -241,6 +271,21 @@ mod tests {
         let mut found: Vec<_> = paths(&kustomization).into_iter().map(|(_, _, path)| path).collect();
         found.sort_unstable();
         assert_eq!(found.concat(), "abcdefghijklmopqr");
+    }
+
+    #[test]
+    fn a_message_keeps_its_cause_and_loses_what_it_quotes() {
+        for (message, expected) in [
+            (
+                "trouble with config: ` patch: key: s3cret `: unable to parse SM or JSON patch from [s3cret]",
+                "trouble: unable to parse SM or JSON",
+            ),
+            ("trouble with config: ` patch: key: s3cret", "trouble"),
+            ("missing name in object map[key:s3cret]", "missing name in object"),
+            ("no matches for Id", "no matches for Id"),
+        ] {
+            assert_eq!(without_quotes(message), expected.replace("JSON", "JSON patch"));
+        }
     }
 
     #[test]

@@ -5,6 +5,8 @@
 //! objects with [`output`]. This crate is internal, so its items can change with any release.
 
 pub mod check;
+mod commit;
+mod fleet;
 mod folder;
 mod git;
 mod helm;
@@ -12,7 +14,7 @@ pub mod input;
 mod kustomize;
 mod objects;
 pub mod output;
-mod parallel;
+pub mod parallel;
 mod programs;
 mod release;
 mod root;
@@ -31,8 +33,10 @@ use serde_json::Value;
 pub use solar_render::folder::Package;
 use tokio_util::sync::CancellationToken;
 
+pub use self::commit::Commit;
 use self::folder::Recipe;
 use self::git::Checkout;
+pub use self::kustomize::without_quotes;
 use self::programs::Programs;
 use self::release::Request;
 use self::root::Root;
@@ -43,17 +47,21 @@ pub const NO_PREFIX: &str = "oci://registry.invalid";
 
 /// How to build.
 pub struct Options<'a> {
-    /// The folder outside which nothing is read. By default the root of the checkout, or else the working directory.
+    /// Only files in this folder are read. By default it is the top of the checkout, or else the working directory.
     pub root: Option<&'a Path>,
     /// The namespace for Releases that name none.
     pub namespace: Option<&'a str>,
     /// The folder for the output, whose files are no input.
     pub output: Option<&'a Path>,
+    /// The copy of a commit in which the sources lie, unless they lie in a working tree.
+    pub commit: Option<&'a Commit>,
+    /// Whether files without any object are no error.
+    pub may_be_empty: bool,
     /// How long one call of a program may take.
     pub timeout: Duration,
     /// Stops all programs.
     pub cancel: &'a CancellationToken,
-    /// Is told how many charts are done, and how many there are.
+    /// Called with the number of finished charts and their total.
     pub progress: &'a (dyn Fn(usize, usize) + Sync),
 }
 
@@ -158,14 +166,16 @@ fn open_root(
         |path: &Path| path.canonicalize().map_err(|error| format!("cannot read {}: {error}", path.display()));
     let named = options.root.map(real).transpose().map_err(|why| format!("--root: {why}"))?;
     let start = real(sources.start())?;
-    let checkout = git::top(&start).or_else(|| git::top(named.as_deref()?));
+    let checkout =
+        git::top(&start).or_else(|| git::top(named.as_deref()?)).filter(|_| options.commit.is_none());
     let checkout = checkout.map(|top| Checkout::read(top, programs)).transpose()?;
     let path = match named.or_else(|| Some(checkout.as_ref()?.top.clone())) {
         Some(path) => path,
         None => real(Path::new("."))?,
     };
-    let (ignored, absent) =
+    let (ignored, mut absent) =
         checkout.as_ref().map(|it| (it.ignored.clone(), it.absent.clone())).unwrap_or_default();
+    absent.extend(options.commit.iter().flat_map(|it| it.absent.iter().cloned()));
     let root = Root::new(path, ignored, absent);
     for folder in sources.whole_folders() {
         root.check_whole(&real(folder)?)?;
@@ -180,16 +190,30 @@ fn build_all(
     checkout: Option<&Checkout>,
 ) -> Result<Vec<Object>, Vec<String>> {
     let mut errors = Vec::new();
-    let files = selection::candidates(context, sources, options.output, &mut errors);
+    let mut files = selection::candidates(context, sources, options.output, &mut errors);
+    let fleets = fleet::find(context, &files);
+    files.retain(|file| !fleets.iter().any(|fleet| fleet.reads(file)));
     let mut requests: Vec<Vec<Request>> = Vec::new();
     for file in &files {
-        let documents = file.source.content().objects.iter().flatten();
-        requests.push(
-            documents.map(|object| Request::read(context, file, object.clone(), options.namespace)).collect(),
-        );
+        let is_unlisted = fleets.iter().any(|fleet| fleet.surrounds(file));
+        let (origin, documents) = (file.origin(), file.source.content().objects.iter().flatten());
+        let read = |object: &Value| Request::read(context, &origin, object.clone(), options.namespace);
+        requests.push(documents.filter(|_| !is_unlisted).map(read).collect());
+    }
+    let mut listed = Vec::new();
+    for fleet in &fleets {
+        match fleet.objects(context) {
+            Ok(objects) => listed.extend(
+                objects
+                    .into_iter()
+                    .map(|(origin, it)| Request::read(context, &origin, it, options.namespace)),
+            ),
+            Err(found) => errors.extend(found),
+        }
     }
 
-    let recipes: BTreeSet<&Recipe> = requests.iter().flatten().filter_map(Request::recipe).collect();
+    let recipes: BTreeSet<&Recipe> =
+        requests.iter().flatten().chain(&listed).filter_map(Request::recipe).collect();
     let recipes: Vec<Recipe> = recipes.into_iter().cloned().collect();
     let done = AtomicUsize::new(0);
     (options.progress)(0, recipes.len());
@@ -201,25 +225,32 @@ fn build_all(
     let packages: BTreeMap<_, _> = recipes.into_iter().zip(packages).collect();
 
     // Only now is it known which files belong to charts.
-    let mut objects = Vec::new();
-    for (file, requests) in files.iter().zip(requests) {
-        match selection::is_manifest(context, file, &requests) {
-            Ok(true) => {}
-            Ok(false) => continue,
-            Err(why) => {
-                errors.push(format!("{}: {why}", file.source.name()));
-                continue;
-            }
+    errors.extend(fleets.iter().filter_map(|fleet| fleet.check_undelivered(context).err()));
+    for link in &sources.linked_folders {
+        let is_used =
+            link.canonicalize().is_ok_and(|it| it.ancestors().any(|it| lock(&context.used).contains(it)));
+        if !is_used && !link.iter().any(|it| it != "." && it != ".." && root::is_hidden(it)) {
+            context
+                .warn(format!("{} is a link to a folder, and is left out: name it with -f", link.display()));
         }
-        for request in requests {
-            match request.finish(context, &packages, checkout) {
-                Ok(object) => objects.push(object),
-                Err(found) => errors.extend(found),
-            }
+    }
+    let mut wanted = Vec::new();
+    for (file, requests) in files.iter().zip(requests) {
+        match selection::is_manifest(context, file, &requests, &fleets) {
+            Ok(true) => wanted.extend(requests),
+            Ok(false) => {}
+            Err(why) => errors.push(format!("{}: {why}", file.source.name())),
+        }
+    }
+    let mut objects = Vec::new();
+    for request in wanted.into_iter().chain(listed) {
+        match request.finish(context, &packages, checkout) {
+            Ok(object) => objects.push(object),
+            Err(found) => errors.extend(found),
         }
     }
     errors.extend(objects::duplicates(objects.iter().map(|it| (it.file.as_str(), &it.value)), ""));
-    if errors.is_empty() && objects.is_empty() {
+    if errors.is_empty() && objects.is_empty() && !options.may_be_empty {
         errors.push(sources::NO_OBJECT.to_owned());
     }
     if errors.is_empty() { Ok(objects) } else { Err(errors) }

@@ -11,7 +11,7 @@ pub(crate) fn width() -> usize {
 }
 
 /// Returns the results of `work` in the order of `items`.
-pub(crate) fn map<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+pub fn map<T: Sync, R: Send>(items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
     let (waiting, results) = (Mutex::new(items.iter().enumerate()), Mutex::new(BTreeMap::new()));
     let next = || lock(&waiting).next();
     std::thread::scope(|scope| {

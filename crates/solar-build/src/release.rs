@@ -11,7 +11,6 @@ use solar_core::values::PerCluster;
 
 use crate::folder::{self, Kind, Recipe};
 use crate::git::Checkout;
-use crate::selection::Candidate;
 use crate::{Chart, Context, NO_PREFIX, Object, Package, check, input, sops, values};
 
 const SCHEME: &str = "file://";
@@ -37,6 +36,16 @@ pub(crate) fn needs_build(object: &Value) -> bool {
     is_release(object) && (names_folder(spec) || has_files || spec["chart"].get("variants").is_some())
 }
 
+/// The file in which an object is written.
+pub(crate) struct Origin {
+    /// Its name for messages.
+    pub name: String,
+    /// Its path without links.
+    pub real: PathBuf,
+    /// The folder to which its paths are relative.
+    pub folder: PathBuf,
+}
+
 /// An object of the input, on its way to the output.
 pub(crate) struct Request {
     file: String,
@@ -51,10 +60,10 @@ pub(crate) struct Request {
 
 impl Request {
     /// Reads the values files of `object`, and finds out what its chart is made of.
-    pub fn read(context: &Context<'_>, file: &Candidate<'_>, object: Value, namespace: Option<&str>) -> Self {
+    pub fn read(context: &Context<'_>, file: &Origin, object: Value, namespace: Option<&str>) -> Self {
         let is_recorded = file.real.is_file() && file.real.starts_with(context.root.path());
         let mut request = Self {
-            file: file.source.name(),
+            file: file.name.clone(),
             recorded_file: is_recorded.then(|| context.root.show(&file.real)),
             is_built: needs_build(&object),
             object,

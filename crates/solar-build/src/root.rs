@@ -27,7 +27,7 @@ pub(crate) fn is_hidden(name: &std::ffi::OsStr) -> bool {
 }
 
 /// Joins as Helm and kustomize do: `..` removes the part before it, even if that is a link.
-fn join(base: &Path, relative: &Path) -> PathBuf {
+pub(crate) fn join(base: &Path, relative: &Path) -> PathBuf {
     let mut path = PathBuf::new();
     for part in base.join(relative).components() {
         match part {

@@ -1,14 +1,17 @@
 //! Decides which of the files below `-f` are for the management cluster.
 //!
 //! Both mistakes are costly. A workload must not be applied to the management cluster, and a Release that is missing
-//! from the output is deleted by a pipeline that prunes. So a file that could be either is an error.
+//! from the output is deleted by a pipeline that prunes. So a file that could be either is an error, unless a
+//! kustomization decides it.
 
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use crate::release::Request;
+use crate::fleet::Fleet;
+use crate::release::{Origin, Request};
 use crate::root::is_hidden;
 use crate::sources::{Source, Sources};
-use crate::{Context, check, folder, lock, objects};
+use crate::{Context, check, fleet, folder, kustomize, lock, objects};
 
 /// The kinds that are rarely meant for the management cluster.
 const WORKLOADS: [&str; 6] = ["CronJob", "DaemonSet", "Deployment", "Job", "Pod", "StatefulSet"];
@@ -20,9 +23,21 @@ pub(crate) struct Candidate<'a> {
     pub real: PathBuf,
     /// The folder to which its paths are relative.
     pub folder: PathBuf,
+    /// The folder of `-f` in which it was found, without links.
+    pub top: Option<PathBuf>,
 }
 
-/// Returns the files without those that were only found in a folder, and are hidden, ignored, or earlier output.
+impl Candidate<'_> {
+    pub fn is_kustomization(&self) -> bool {
+        kustomize::FILES.iter().any(|name| self.source.path.ends_with(name))
+    }
+
+    pub fn origin(&self) -> Origin {
+        Origin { name: self.source.name(), real: self.real.clone(), folder: self.folder.clone() }
+    }
+}
+
+/// Returns the files that may count. In a folder, it skips hidden files, ignored files and the output of a build.
 pub(crate) fn candidates<'a>(
     context: &Context<'_>,
     sources: &'a Sources,
@@ -31,10 +46,18 @@ pub(crate) fn candidates<'a>(
 ) -> Vec<Candidate<'a>> {
     let output = output.and_then(|it| it.canonicalize().ok());
     let mut found: Vec<Candidate<'a>> = Vec::new();
-    let mut seen = std::collections::BTreeSet::new();
+    let mut positions = BTreeMap::new();
     for source in &sources.files {
         match candidate(context, source, output.as_deref()) {
-            Ok(file) => found.extend(file.filter(|it| seen.insert(it.real.clone()))),
+            Ok(None) => {}
+            Ok(Some(file)) => match *positions.entry(file.real.clone()).or_insert(found.len()) {
+                at if at == found.len() => found.push(file),
+                // The path that names a file most closely decides whether it counts.
+                at if found[at].top.is_some() && (file.top.is_none() || file.top > found[at].top) => {
+                    found[at] = file;
+                }
+                _ => {}
+            },
             Err(why) => errors.push(format!("{}: {why}", source.name())),
         }
     }
@@ -52,11 +75,11 @@ fn candidate<'a>(
         || source.found_in.is_none() && source.path.exists() && !source.path.is_file()
     {
         let folder = real(Path::new("."))?;
-        return Ok(Some(Candidate { source, real: folder.join(&source.path), folder }));
+        return Ok(Some(Candidate { source, real: folder.join(&source.path), folder, top: None }));
     }
     let folder = real(source.path.parent().unwrap_or(Path::new(".")))?;
     let Some(top) = &source.found_in else {
-        return Ok(Some(Candidate { source, real: real(&source.path)?, folder }));
+        return Ok(Some(Candidate { source, real: real(&source.path)?, folder, top: None }));
     };
     let is_hidden = source.path.strip_prefix(top).is_ok_and(|inner| inner.iter().any(is_hidden));
     let (top, path) = (real(top)?, folder.join(source.path.file_name().unwrap_or_default()));
@@ -71,7 +94,7 @@ fn candidate<'a>(
         Ok(real) if real.starts_with(&top) && real.is_file() => real,
         _ => context.root.within(&path)?,
     };
-    Ok(Some(Candidate { source, real, folder }))
+    Ok(Some(Candidate { source, real, folder, top: Some(top) }))
 }
 
 /// Where a file lies.
@@ -83,6 +106,8 @@ enum Place {
     OwnFolder,
     /// A chart is made of it, or of its folder.
     Chart,
+    /// Beside or below a kustomization for the management cluster, which does not list it.
+    Unlisted,
     /// Beside or below a Chart.yaml or a kustomization that no Release needs.
     UnusedChart,
     Elsewhere,
@@ -99,12 +124,17 @@ fn role(place: Place, has_own_kinds: bool) -> Role {
     match place {
         Place::OwnFolder | Place::Elsewhere => Role::Manifest,
         Place::Values | Place::Chart | Place::UnusedChart if has_own_kinds => Role::Unclear,
-        Place::Values | Place::Chart | Place::UnusedChart => Role::LeftOut,
+        Place::Values | Place::Chart | Place::UnusedChart | Place::Unlisted => Role::LeftOut,
     }
 }
 
 /// Returns where `file` lies, and the folder or the file that decides it.
-fn place(context: &Context<'_>, file: &Candidate<'_>, requests: &[Request]) -> (Place, PathBuf) {
+fn place(
+    context: &Context<'_>,
+    file: &Candidate<'_>,
+    requests: &[Request],
+    fleets: &[Fleet],
+) -> (Place, PathBuf) {
     let paths = || file.real.ancestors().chain(file.folder.ancestors());
     if lock(&context.values_files).contains(&file.real) {
         return (Place::Values, file.real.clone());
@@ -112,15 +142,17 @@ fn place(context: &Context<'_>, file: &Candidate<'_>, requests: &[Request]) -> (
     if !file.real.is_file() {
         return (Place::Elsewhere, file.real.clone());
     }
+    if fleets.iter().any(|fleet| fleet.surrounds(file)) {
+        return (Place::Unlisted, file.real.clone());
+    }
     if let Some(folder) = paths().find(|path| requests.iter().any(|it| it.folder() == Some(path))) {
         return (Place::OwnFolder, folder.to_owned());
     }
     if let Some(used) = paths().find(|path| lock(&context.used).contains(*path)) {
         return (Place::Chart, used.to_owned());
     }
-    let top = file.source.found_in.as_ref().and_then(|top| top.canonicalize().ok());
     let mut folders =
-        file.folder.ancestors().take_while(|it| top.as_ref().is_some_and(|top| it.starts_with(top)));
+        file.folder.ancestors().take_while(|it| file.top.as_ref().is_some_and(|top| it.starts_with(top)));
     match folders.find(|it| folder::Kind::of(it) != folder::Kind::Manifests) {
         Some(folder) => (Place::UnusedChart, folder.to_owned()),
         None => (Place::Elsewhere, file.real.clone()),
@@ -132,18 +164,30 @@ pub(crate) fn is_manifest(
     context: &Context<'_>,
     file: &Candidate<'_>,
     requests: &[Request],
+    fleets: &[Fleet],
 ) -> Result<bool, String> {
-    let (content, (place, path)) = (file.source.content(), place(context, file, requests));
+    let (content, (place, path)) = (file.source.content(), place(context, file, requests, fleets));
     let shown = context.root.show(&path);
     match (role(place, content.has_own_kinds), &content.objects, place) {
         (Role::LeftOut, _, Place::UnusedChart) => {
+            if file.is_kustomization() && !path.join(crate::helm::CHART_YAML).exists() {
+                fleet::check_unused(context, &file.folder)?;
+            }
             context.warn(format!(
                 "{shown} has a chart or a kustomization that no Release names, and is left out"
             ));
             Ok(false)
         }
+        (Role::LeftOut, _, Place::Unlisted) if content.has_own_kinds || is_unused_manifest(context, file) => {
+            context.warn(format!("{shown} is left out, because the kustomization above it does not list it"));
+            Ok(false)
+        }
         (Role::LeftOut, ..) => Ok(false),
         (_, Err(why), _) => Err(why.clone()),
+        (Role::Manifest, Ok(documents), _) if file.source.found_in.is_some() && is_other_file(documents) => {
+            context.warn(format!("{shown} is no manifest, and is left out"));
+            Ok(false)
+        }
         (Role::Manifest, Ok(objects), Place::OwnFolder) if !objects.iter().all(check::is_own_kind) => {
             Err(format!(
                 "it has a Release that delivers {shown}, and other objects, which could be meant for either cluster: move them to \
@@ -151,14 +195,7 @@ pub(crate) fn is_manifest(
             ))
         }
         (Role::Manifest, Ok(objects), _) => {
-            let workloads = objects.iter().filter(|it| WORKLOADS.iter().any(|kind| it["kind"] == *kind));
-            for workload in workloads.filter(|_| file.source.found_in.is_some()) {
-                context.warn(format!(
-                    "{}: no Release names its folder, so {} is printed for the management cluster",
-                    file.source.name(),
-                    objects::title(workload)
-                ));
-            }
+            warn_of_workloads(context, &file.source.name(), objects.iter().filter(|_| file.top.is_some()));
             Ok(true)
         }
         (Role::Unclear, _, Place::UnusedChart) => Err(format!(
@@ -172,9 +209,38 @@ pub(crate) fn is_manifest(
     }
 }
 
+/// Returns whether `file` has objects, and no chart is made of it.
+fn is_unused_manifest(context: &Context<'_>, file: &Candidate<'_>) -> bool {
+    file.source.content().objects.iter().flatten().any(|it| it["kind"].is_string())
+        && !file.real.ancestors().any(|path| lock(&context.used).contains(path))
+}
+
+/// Returns whether `documents` are the settings of another tool. A manifest that has lost a line or two is not.
+fn is_other_file(documents: &[serde_json::Value]) -> bool {
+    let is_other = |it: &serde_json::Value| {
+        ["apiVersion", "kind", "spec"].iter().all(|key| it[key].is_null())
+            && !it.to_string().contains(solar_api::GROUP)
+    };
+    !documents.is_empty() && documents.iter().all(is_other)
+}
+
+/// Warns of a workload among the `objects` of a file, which are printed.
+pub(crate) fn warn_of_workloads<'a>(
+    context: &Context<'_>,
+    file: &str,
+    objects: impl IntoIterator<Item = &'a serde_json::Value>,
+) {
+    for workload in objects.into_iter().filter(|it| WORKLOADS.iter().any(|kind| it["kind"] == *kind)) {
+        context.warn(format!(
+            "{file}: no Release names its folder, so {} is printed for the management cluster",
+            objects::title(workload)
+        ));
+    }
+}
+
 #[cfg(test)]
 mod tests {
-    use super::Place::{Chart, Elsewhere, OwnFolder, UnusedChart, Values};
+    use super::Place::{Chart, Elsewhere, OwnFolder, Unlisted, UnusedChart, Values};
     use super::Role::{LeftOut, Manifest, Unclear};
 
     #[test]
@@ -185,6 +251,7 @@ mod tests {
             (Values, LeftOut, Unclear),
             (Chart, LeftOut, Unclear),
             (UnusedChart, LeftOut, Unclear),
+            (Unlisted, LeftOut, LeftOut),
         ] {
             assert_eq!([false, true].map(|it| super::role(place, it)), [foreign, own], "{place:?}");
         }

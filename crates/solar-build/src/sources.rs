@@ -17,6 +17,8 @@ pub struct Sources {
     start: PathBuf,
     /// The folders that are read with their subfolders.
     whole_folders: Vec<PathBuf>,
+    /// The links to folders within those. They are not followed, because they may form a loop.
+    pub(crate) linked_folders: Vec<PathBuf>,
 }
 
 #[derive(Debug)]
@@ -60,11 +62,12 @@ impl Source {
 impl Sources {
     /// Lists the files in `paths`, and reads standard input if one of them is `-`.
     pub fn list(paths: &[PathBuf], is_recursive: bool) -> Result<Self, String> {
-        let mut files = Vec::new();
+        let (mut files, mut linked_folders) = (Vec::new(), Vec::new());
         for path in paths {
             let unreadable = |error: io::Error| format!("cannot read {}: {error}", path.display());
             let (mut found, found_in) = (Vec::new(), path.is_dir().then(|| path.clone()));
             collect(path, is_recursive, &mut found).map_err(unreadable)?;
+            linked_folders.extend(found.extract_if(.., |it| it.is_dir()).filter(|_| is_recursive));
             files.extend(found.into_iter().map(|path| Source {
                 path,
                 found_in: found_in.clone(),
@@ -76,7 +79,7 @@ impl Sources {
         }
         let start = paths.iter().find(|path| path.is_dir() || path.is_file()).cloned();
         let whole_folders = paths.iter().filter(|path| is_recursive && path.is_dir()).cloned().collect();
-        Ok(Self { files, start: start.unwrap_or_else(|| ".".into()), whole_folders })
+        Ok(Self { files, start: start.unwrap_or_else(|| ".".into()), whole_folders, linked_folders })
     }
 
     pub(crate) fn whole_folders(&self) -> &[PathBuf] {
@@ -95,6 +98,12 @@ impl Sources {
 
     /// Returns the objects as they are written, or the first error.
     pub fn objects(&self) -> Result<Vec<Object>, String> {
+        let all = self.all_objects()?;
+        if all.is_empty() { Err(NO_OBJECT.to_owned()) } else { Ok(all) }
+    }
+
+    /// Like [`Self::objects`], for files that may have none.
+    pub fn all_objects(&self) -> Result<Vec<Object>, String> {
         let mut all = Vec::new();
         for file in &self.files {
             let objects = file.content().objects.as_ref().map_err(|why| format!("{}: {why}", file.name()))?;
@@ -104,7 +113,7 @@ impl Sources {
                 chart: None,
             }));
         }
-        if all.is_empty() { Err(NO_OBJECT.to_owned()) } else { Ok(all) }
+        Ok(all)
     }
 }
 
@@ -113,6 +122,7 @@ pub(crate) fn is_manifest(path: &Path) -> bool {
     path.extension().is_some_and(|it| ["yaml", "yml", "json"].iter().any(|known| it == *known))
 }
 
+/// Adds the manifests in `path`, and the links to folders.
 fn collect(path: &Path, is_recursive: bool, files: &mut Vec<PathBuf>) -> io::Result<()> {
     if !path.is_dir() {
         files.push(path.to_owned());
@@ -122,10 +132,9 @@ fn collect(path: &Path, is_recursive: bool, files: &mut Vec<PathBuf>) -> io::Res
     entries.sort_by_key(fs::DirEntry::file_name);
     for entry in entries {
         let path = entry.path();
-        // Links to folders are not followed, because they may form a loop.
-        let is_wanted =
-            if entry.file_type()?.is_dir() { is_recursive } else { is_manifest(&path) && !path.is_dir() };
-        if is_wanted {
+        if !entry.file_type()?.is_dir() {
+            files.extend((is_manifest(&path) || path.is_dir()).then_some(path));
+        } else if is_recursive {
             collect(&path, is_recursive, files)?;
         }
     }

@@ -84,6 +84,11 @@ pub fn store(snapshot: &mut Snapshot, kind: &str, object: &Raw) {
     (Kind::named(kind).put)(snapshot, &object.name(), Some(object));
 }
 
+/// Removes the object `name` of `kind`.
+pub fn forget(snapshot: &mut Snapshot, kind: &str, name: &ObjectName) {
+    (Kind::named(kind).put)(snapshot, name, None);
+}
+
 /// Replaces all that is known about the object `name`. Returns the object if it can be parsed.
 fn put<K: Namespaced, R: HasTable>(
     to: &mut Snapshot,

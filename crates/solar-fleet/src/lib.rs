@@ -17,7 +17,7 @@ pub use authors::Authors;
 pub use deliveries::deliveries;
 pub use error::{ApiError, NotLeading, Problem, cause, chain};
 pub use health::{LEASE, outdated_crds, outdated_in_openapi, wrong_clock};
-pub use kinds::{DELIVERIES, plural, store};
+pub use kinds::{DELIVERIES, forget, plural, store};
 pub use namespaced::{Namespaced, kind_name};
 pub use seen::{Raw, Seen, Whole};
 pub use source::Source;

@@ -5,7 +5,7 @@ mod push;
 
 use std::ffi::OsStr;
 use std::io::{self, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use clap::Args;
 use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use solar_build::output::{self, Folder};
-use solar_build::{Object, Options, Outcome, Sources};
+use solar_build::{Commit, Object, Options, Outcome, Sources};
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
 use tokio_util::sync::CancellationToken;
@@ -91,20 +91,32 @@ impl TypedValueParser for Prefix {
     }
 }
 
+/// Where the sources of a build lie, and what they may be.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Place<'a> {
+    /// It takes the place of `--root`.
+    pub root: Option<&'a Path>,
+    pub commit: Option<&'a Commit>,
+    pub namespace: Option<&'a str>,
+    pub output: Option<&'a Path>,
+    pub may_be_empty: bool,
+}
+
 impl FolderArgs {
     /// Builds all charts, with a line of progress on a terminal.
     pub(super) fn build(
         &self,
         sources: &Sources,
-        namespace: Option<&str>,
-        output: Option<&std::path::Path>,
+        Place { root, commit, namespace, output, may_be_empty }: Place<'_>,
         cancel: &CancellationToken,
     ) -> Outcome {
         let line = OnceLock::new();
         let progress =
             |done: usize, all| line.get_or_init(|| Progress::counting("Building", all)).count(done);
         let options = Options {
-            root: self.root.as_deref(),
+            root: root.or(self.root.as_deref()),
+            commit,
+            may_be_empty,
             namespace,
             output,
             timeout: self.timeout,
@@ -129,7 +141,9 @@ pub fn run(args: &BuildArgs) -> ExitCode {
 }
 
 fn build(args: &BuildArgs, sources: &Sources, cancel: &CancellationToken) -> Result<(), Vec<String>> {
-    let outcome = args.folders.build(sources, args.namespace.as_deref(), args.output.as_deref(), cancel);
+    let place =
+        Place { namespace: args.namespace.as_deref(), output: args.output.as_deref(), ..Place::default() };
+    let outcome = args.folders.build(sources, place, cancel);
     outcome.warnings.iter().for_each(|text| warning(text));
     deliver(args, outcome.objects?, cancel).map_err(|why| vec![why])
 }

@@ -8,10 +8,10 @@ use solar_api::JsonObject;
 use solar_api::names::SKIP_IMAGES_ANNOTATION;
 use solar_core::host;
 use solar_explain::escape;
+use solar_review::helm::Helm;
 
 use super::delivery::Delivery;
 use super::doubts::Doubts;
-use super::helm::Helm;
 use super::images::Need;
 use super::platform::{self, Platform, Selection};
 use super::source::{Source, each};

@@ -5,7 +5,6 @@ mod doubts;
 mod failures;
 mod file;
 mod find;
-mod helm;
 mod images;
 mod patches;
 mod platform;
@@ -22,11 +21,11 @@ use clap::Args;
 use oci_registry::Digest;
 use oci_registry::image_layout::Inventory;
 use solar_explain::escape;
+use solar_review::helm::Helm;
 
 use self::delivery::Delivery;
 use self::doubts::Doubts;
 use self::find::Search;
-use self::helm::Helm;
 use self::platform::Platform;
 use self::source::{ImageSource, Source};
 use self::wanted::Wanted;
@@ -113,7 +112,11 @@ fn export(args: &ExportArgs) -> Result<(), String> {
     })?;
     let search = Search {
         source: &Source::new(&registries, delivery.own_charts().chain(&further), mirrors),
-        helm: &Helm { kube_version: args.kube_version.as_deref(), timeout: args.render_timeout },
+        helm: &Helm {
+            kube_version: args.kube_version.as_deref(),
+            timeout: args.render_timeout,
+            timeout_flag: "--render-timeout",
+        },
         further: &further,
         skipped: &skipped,
         platforms: &args.platform,

@@ -7,10 +7,10 @@ use solar_api::names::IMAGES_ANNOTATION;
 use solar_core::host;
 use solar_core::identity::{self, Identity};
 use solar_render::WorkloadContent;
+use solar_review::helm::{Installation, OLDEST_KUBERNETES, Rendered};
 
 use super::delivery::Workload;
 use super::find::Search;
-use super::helm::{Installation, OLDEST_KUBERNETES, Rendered};
 use super::images::{self, Mentions, Need};
 use super::patches;
 use super::wanted::{Role, Wanted};

@@ -1,6 +1,6 @@
 //! The difference between two outcomes, with Targets grouped by what happens to them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use serde::Serialize;
@@ -51,6 +51,9 @@ pub(super) struct Change {
     /// Whether a removal exceeds `maxUninstalls`, and waits for `confirm-removal`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub needs_confirmation: bool,
+    /// Whether the Target is blocked on purpose.
+    #[serde(skip)]
+    pub is_suspended: bool,
     pub diff: Vec<Difference>,
 }
 
@@ -68,6 +71,7 @@ impl Change {
             bypasses_stages: false,
             cause: cause.cloned(),
             needs_confirmation: false,
+            is_suspended: false,
             diff: Vec::new(),
         }
     }
@@ -83,9 +87,16 @@ pub(super) fn between(before: &Outcome, after: &Outcome) -> Groups {
     let mut groups = Groups::new();
     let mut comparison = Comparison { before, after, diffs: BTreeMap::new(), stages: BTreeMap::new() };
     for (name, new) in &after.targets {
-        for change in comparison.of_target(before.targets.get(name), new) {
+        for change in comparison.of_target(before.earlier(&new.target), new) {
             groups.entry(change).or_default().push(name.to_string());
         }
+    }
+    let heirs = after.targets.values().flat_map(|it| &it.target.former_names);
+    let continued: BTreeSet<_> = after.targets.keys().chain(heirs).collect();
+    for name in before.targets.keys().filter(|it| !continued.contains(it)) {
+        let cause =
+            "The Target is deleted. Its workloads keep running, and get no further changes".to_owned();
+        groups.entry(Change::new(Action::Blocked, None, Some(&cause))).or_default().push(name.to_string());
     }
     with_limits(groups, before, after)
 }
@@ -146,7 +157,8 @@ impl Comparison<'_> {
             || !changes.is_empty()
             || !self.of_workloads(&wanted.iter().collect::<Vec<_>>(), new, is_edited).is_empty()
         {
-            changes.push(Change::new(Action::Blocked, None, Some(cause)));
+            let is_suspended = new.target.suspended;
+            changes.push(Change { is_suspended, ..Change::new(Action::Blocked, None, Some(cause)) });
         }
         changes
     }
@@ -205,11 +217,9 @@ impl Comparison<'_> {
             let stable = release.status.as_ref().and_then(|status| Some(&status.rollout.as_ref()?.stable));
             let is_first = stable.map_or_else(
                 || {
-                    release
-                        .spec
-                        .rollout
-                        .as_ref()
-                        .is_some_and(|it| it.first_install == Some(FirstInstall::Staged))
+                    let is_installed = self.before.is_assumed && self.before.releases.contains_key(name);
+                    let first_install = release.spec.rollout.as_ref().and_then(|it| it.first_install);
+                    !is_installed && first_install == Some(FirstInstall::Staged)
                 },
                 String::is_empty,
             );
@@ -257,12 +267,16 @@ impl Comparison<'_> {
             .entry(key)
             .or_insert_with(|| differences(old.map(|it| &*it.shared), &new.shared))
             .clone();
-        let own = differences(old.map(|it| &it.own), &new.own);
+        let own = if old.is_some_and(|old| old.own == new.own) {
+            Vec::new()
+        } else {
+            differences(old.map(Workload::own_settings).as_ref(), &new.own_settings())
+        };
         // Another name for the same resources changes no chart.
         if own.is_empty() && diff.iter().all(|it| it.path == "componentVersion") {
             return Vec::new();
         }
-        let sources = differences(old.map(|it| &it.sources), &new.sources);
+        let sources = differences(old.map(|it| &*it.sources), &new.sources);
         let is_explained =
             !is_edited && (!sources.is_empty() || diff.iter().any(|it| it.path.starts_with("values.")));
         diff.extend(if is_explained { sources } else { own });

@@ -13,7 +13,7 @@ use solar_explain::escape;
 use solar_fleet::{Raw, Source};
 
 use super::PlanArgs;
-use crate::cli::build::interruptible;
+use crate::cli::build::{Place, interruptible};
 
 /// The objects for a plan.
 #[derive(Default)]
@@ -56,7 +56,7 @@ struct Stored {
     built: Option<Built>,
 }
 
-fn name_of(object: &Object, namespace: &str) -> ObjectName {
+pub(super) fn name_of(object: &Object, namespace: &str) -> ObjectName {
     let text = |key: &str| object.value["metadata"][key].as_str().filter(|it| !it.is_empty());
     ObjectName::new(text("namespace").unwrap_or(namespace), text("name").unwrap_or_default())
 }
@@ -70,8 +70,8 @@ pub(super) async fn build(
 ) -> Result<Prepared, String> {
     let lines =
         |errors: Vec<String>| errors.iter().map(|it| escape::line(it)).collect::<Vec<_>>().join("\nerror: ");
-    let outcome =
-        interruptible(|cancel| Ok(args.folders.build(sources, args.namespace.as_deref(), None, cancel)));
+    let place = Place { namespace: args.namespace.as_deref(), ..Place::default() };
+    let outcome = interruptible(|cancel| Ok(args.folders.build(sources, place, cancel)));
     let outcome = outcome.map_err(lines)?;
     let (mut objects, root) = (outcome.objects.map_err(lines)?, outcome.root.unwrap_or_default());
     let mut warnings: Vec<_> = outcome.warnings.iter().map(|it| escape::line(it)).collect();
@@ -143,6 +143,26 @@ pub(super) async fn build(
         ));
     }
     if errors.is_empty() { Ok(Prepared { objects, warnings, doubts }) } else { Err(lines(errors)) }
+}
+
+/// Returns a warning for each of the `new` Releases that seems to be one of the `old` ones with another name.
+pub(super) fn renames(old: &[Object], new: &[Object], namespace: &str) -> Vec<String> {
+    let [old, new] = [old, new].map(|objects| {
+        let built =
+            |it: &Object| Built::of(name_of(it, namespace), &serde_json::from_value(it.value.clone()).ok()?);
+        objects.iter().filter(|it| it.chart.is_some()).filter_map(built).collect::<Vec<_>>()
+    });
+    let lacks = |all: &[Built], wanted: &Built| all.iter().all(|it| it.name != wanted.name);
+    let (vanished, all): (Vec<_>, Vec<_>) =
+        (old.iter().filter(|it| lacks(&new, it)).collect(), new.iter().collect());
+    let warning = |new: &Built| {
+        let Built { name, unique_name, .. } = renamed_from(new, &vanished, &all)?;
+        Some(format!(
+            "if Release {} is the new name of Release {name}, add `uniqueName: {unique_name}` to its spec to keep the workload",
+            new.name
+        ))
+    };
+    new.iter().filter(|it| lacks(&old, it)).filter_map(warning).collect()
 }
 
 /// Returns all Releases in `namespaces`.

@@ -18,6 +18,7 @@ pub(super) const EDITABLE: [&str; 8] = [
 ];
 
 /// An object of a kind that matters for charts.
+#[derive(Clone)]
 pub(super) struct Manifest {
     pub file: String,
     pub kind: &'static str,
@@ -27,13 +28,19 @@ pub(super) struct Manifest {
 
 /// Checks `objects`, and skips those of other kinds. `namespace` is that of objects that name none.
 pub(super) fn of(objects: Vec<Object>, namespace: &str) -> Result<Vec<Manifest>, String> {
-    let (all, mut manifests) = (objects.len(), Vec::new());
-    for Object { file, value, .. } in objects {
-        manifests.extend(manifest(&file, value, namespace).map_err(|why| format!("{file}: {why}"))?);
-    }
+    let (all, manifests) = (objects.len(), pick(objects, namespace)?);
     if all > manifests.len() {
         let skipped = all - manifests.len();
         crate::cli::warn(&format!("note: {skipped} of {all} objects are of other kinds, and are skipped"));
+    }
+    Ok(manifests)
+}
+
+/// Like [`of`], without a note.
+pub(super) fn pick(objects: Vec<Object>, namespace: &str) -> Result<Vec<Manifest>, String> {
+    let mut manifests = Vec::new();
+    for Object { file, value, .. } in objects {
+        manifests.extend(manifest(&file, value, namespace).map_err(|why| format!("{file}: {why}"))?);
     }
     Ok(manifests)
 }

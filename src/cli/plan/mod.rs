@@ -1,94 +1,88 @@
 //! `solar-controller plan`: shows what manifests would change on the clusters, with the controller's own decisions.
 
 mod apply;
+mod args;
 mod changes;
 mod folders;
 mod manifests;
+mod offline;
 mod own;
 mod print;
+pub(super) mod render;
+mod report;
 mod shorthand;
 mod workloads;
 mod world;
 
-use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::Args;
 use kube::Client;
 use solar_build::Sources;
-use solar_core::hostname::Hostname;
-use solar_explain::Notice;
+use solar_explain::{Notice, escape};
 
+pub use self::args::{Finding, Format, PlanArgs, RenderArgs};
 use self::folders::Prepared;
 use self::manifests::Manifest;
+use self::report::Report;
 use self::world::World;
-use super::build::{self, FolderArgs};
-use super::connect::ConnectArgs;
 use super::warn;
 use crate::adapters::clock::Clock;
-use crate::terminal::{Output, Terminal};
+use crate::terminal::Terminal;
 
 /// The exit code for an error. 1 means that something would change, as for `kubectl diff`.
 const FAILED: u8 = 2;
 
-/// Flags of `plan`.
-#[derive(Debug, Args)]
-pub struct PlanArgs {
-    /// A manifest, a folder of manifests, or - for standard input; can be repeated
-    #[arg(short, long = "filename", required = true, value_name = "PATH")]
-    pub files: Vec<PathBuf>,
-    /// Also read the folders within a folder
-    #[arg(short = 'R', long)]
-    pub recursive: bool,
-    /// Namespace of objects that name none; that of the context by default
-    #[arg(short, long, value_name = "NAME")]
-    pub namespace: Option<String>,
-    /// Assume `kubectl apply --server-side`, which keeps a null in values
-    #[arg(long)]
-    pub server_side: bool,
-    /// Format of the output
-    #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
-    pub output: Output,
-    /// The --push of `build`; by default that of the stored Releases. Nothing is pushed
-    #[arg(long, value_name = "PREFIX", value_parser = build::Prefix)]
-    pub push: Option<Hostname>,
-    /// How to read folders.
-    #[command(flatten)]
-    pub folders: FolderArgs,
-    /// Which cluster.
-    #[command(flatten)]
-    pub connect: ConnectArgs,
-}
-
 /// The result of `plan`.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     /// The output.
     pub text: String,
     /// Whether anything would change, or may.
     pub has_changes: bool,
+    /// The findings that `--fail-on` names, and that the plan has.
+    pub failed_on: Vec<Finding>,
     /// What may be a mistake.
     pub warnings: Vec<String>,
+    /// What would fail on a cluster, or could not be rendered for a fault of this run.
+    pub errors: Vec<String>,
 }
 
 /// Prints the plan, and returns the exit code.
 pub fn run(args: &PlanArgs) -> ExitCode {
-    let shown = args.connect.open().and_then(|connection| {
-        connection.runtime.block_on(show(args, &connection.client, &Clock::machine()))
-    });
-    match shown {
-        Ok(Plan { text, has_changes, warnings }) => {
-            for warning in warnings {
-                warn(&format!("warning: {warning}"));
-            }
-            Terminal::print(text.trim_end());
-            ExitCode::from(u8::from(has_changes))
-        }
+    let plan = match make(args) {
+        Ok(plan) => plan,
         Err(message) => {
             warn(&format!("error: {message}"));
-            ExitCode::from(FAILED)
+            // A pipeline posts this in place of its last comment.
+            if args.output == Format::Markdown {
+                Terminal::print(report::failure_as_markdown(&message).trim_end());
+            }
+            return ExitCode::from(FAILED);
         }
+    };
+    for warning in &plan.warnings {
+        warn(&format!("warning: {warning}"));
     }
+    Terminal::print(plan.text.trim_end());
+    for error in &plan.errors {
+        warn(&escape::line(&format!("error: {error}")));
+    }
+    if !plan.failed_on.is_empty() {
+        warn(&report::failed_on(&plan.failed_on));
+    }
+    let has_failed = if args.fail_on.is_empty() { plan.has_changes } else { !plan.failed_on.is_empty() };
+    ExitCode::from(if plan.errors.is_empty() { u8::from(has_failed) } else { FAILED })
+}
+
+fn make(args: &PlanArgs) -> Result<Plan, String> {
+    args.check()?;
+    if args.is_offline() {
+        return offline::show(args, Clock::machine().wall());
+    }
+    let connection = args.connect.open()?;
+    let plan = connection.runtime.block_on(show(args, &connection.client, &Clock::machine()))?;
+    warn(&format!("note: {}", report::NO_DELETIONS));
+    Ok(plan)
 }
 
 /// Compares the fleet with and without the manifests.
@@ -98,21 +92,22 @@ pub fn run(args: &PlanArgs) -> ExitCode {
 pub async fn show(args: &PlanArgs, client: &Client, clock: &Clock) -> Result<Plan, String> {
     let namespace = args.namespace.as_deref().unwrap_or(client.default_namespace());
     let sources = Sources::list(&args.files, args.recursive)?;
-    let Prepared { objects, warnings, doubts } = if sources.need_build() {
+    let Prepared { objects, warnings, doubts } = if sources.need_build() || args.rendering.render {
         folders::build(args, &sources, client, namespace).await?
     } else {
         Prepared { objects: sources.objects()?, ..Prepared::default() }
     };
     drop(sources);
-    let plan = compare(args, client, &manifests::of(objects, namespace)?, doubts, clock).await?;
-    Ok(Plan { warnings: [warnings, plan.warnings].concat(), ..plan })
+    let built = render::Built::of(&objects);
+    let manifests = manifests::of(objects, namespace)?;
+    compare(args, client, &manifests, (Report { warnings, doubts, ..Report::default() }, &built), clock).await
 }
 
 async fn compare(
     args: &PlanArgs,
     client: &Client,
     manifests: &[Manifest],
-    mut doubts: Vec<String>,
+    (mut report, built): (Report, &render::Built),
     clock: &Clock,
 ) -> Result<Plan, String> {
     let now = clock.wall();
@@ -120,33 +115,28 @@ async fn compare(
         tokio::join!(biased; World::list(client, manifests), solar_fleet::outdated_crds(client));
     let mut world = match world {
         Ok(world) => world,
-        Err(why) if why.is_forbidden => return own::show(args, client, manifests, &why.message, now).await,
+        Err(why) if why.is_forbidden => {
+            return own::show(args, client, manifests, (&why.message, report.warnings), now).await;
+        }
         Err(why) => return Err(why.message),
     };
+    world.looks_up = args.rendering.render;
     let outdated = |Notice { subject, message, advice }| {
         format!("{subject}: {message}, so this plan may not come true. Run: {}", advice.command)
     };
-    let mut warnings: Vec<_> = crds.into_iter().map(outdated).chain(world.unreadable()).collect();
-    let (before, weak_before) = (world.outcome(now), world.weak_grants());
-    for manifest @ Manifest { file, kind, name, .. } in manifests {
-        let applied = world.apply(manifest, args.server_side, now);
-        warnings.extend(applied.map_err(|why| format!("{file}: {kind} {name}: {why}"))?.iter().map(|path| {
-            format!("{kind} {name}: client-side `kubectl apply` drops the null at {path}: apply and plan with --server-side")
-        }));
-    }
+    report.warnings.extend(crds.into_iter().map(outdated).chain(world.unreadable()));
+    let (before, weak_before, trusted) = (world.outcome(now), world.weak_grants(), world.plain_hosts());
+    report.warnings.extend(world.apply_all(manifests, args.server_side, now)?);
     let after = world.outcome(now);
-    warnings.extend(manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)));
-    warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
-    warnings.extend(after.open_rollouts(&before, manifests));
-    let groups = changes::between(&before, &after);
-    doubts.extend(manifests.iter().filter_map(|manifest| world.doubt(manifest)));
-    let text = match args.output {
-        Output::Text if groups.is_empty() && !doubts.is_empty() => {
-            "Workloads may change: see the warnings.".to_owned()
-        }
-        Output::Text => print::text(&groups, Terminal::of_stdout()),
-        Output::Json => print::json(&groups, &doubts),
-    };
-    let has_changes = !(groups.is_empty() && doubts.is_empty());
-    Ok(Plan { text, has_changes, warnings: [warnings, doubts].concat() })
+    report.warnings.extend(manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)));
+    report.warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
+    report.warnings.extend(after.open_rollouts(&before, manifests));
+    report.groups = changes::between(&before, &after);
+    report.doubts.extend(manifests.iter().filter_map(|manifest| world.doubt(manifest)));
+    if args.rendering.render {
+        let access = render::Access { built, trusted, plain: world.plain_hosts() };
+        let jobs = render::jobs(&report.groups, &before, &after);
+        report.review = Some(render::review(&args.rendering, args.folders.timeout, &jobs, &access)?);
+    }
+    Ok(report.finish(args))
 }

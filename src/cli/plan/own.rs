@@ -19,9 +19,9 @@ use solar_fleet::{Raw, Source};
 
 use super::apply::apply;
 use super::manifests::Manifest;
-use super::{Plan, PlanArgs};
+use super::{Format, Plan, PlanArgs};
 use crate::cli::diff::{self, Difference, Settings};
-use crate::terminal::{Output, Terminal, counted};
+use crate::terminal::{Terminal, counted};
 
 /// The most Targets that a line names.
 const MAX_NAMED: usize = 5;
@@ -36,15 +36,22 @@ struct Change {
     differences: Vec<Difference>,
 }
 
-/// Compares the manifests with the stored objects. `unlisted` says what the user may not read.
+/// Compares the manifests with the stored objects. `unlisted` says what the user may not read, and `warnings` are
+/// those so far.
 pub(super) async fn show(
     args: &PlanArgs,
     client: &Client,
     manifests: &[Manifest],
-    unlisted: &str,
+    (unlisted, mut warnings): (&str, Vec<String>),
     now: Timestamp,
 ) -> Result<Plan, String> {
-    let (mut changes, mut warnings) = (Vec::new(), Vec::new());
+    if args.rendering.render || !args.fail_on.is_empty() || args.output == Format::Markdown {
+        return Err(format!(
+            "--render, --fail-on and markdown need the Targets, but this account {unlisted}. Use --from-git, which needs no \
+             cluster"
+        ));
+    }
+    let mut changes = Vec::new();
     for namespace in manifests.iter().map(|it| &it.name.namespace).collect::<BTreeSet<_>>() {
         let own: Vec<_> = manifests.iter().filter(|it| it.name.namespace == *namespace).collect();
         let kinds: BTreeSet<_> = own.iter().map(|it| it.kind).chain(["Release", "ReleaseBinding"]).collect();
@@ -83,12 +90,14 @@ pub(super) async fn show(
          ReferenceGrant, because it {unlisted}"
     );
     let text = match args.output {
-        Output::Text if changes.is_empty() => "None of these objects would change.".to_owned(),
-        Output::Text => changes.iter().flat_map(lines).collect::<Vec<_>>().join("\n"),
-        Output::Json => escape::lines(&format!("{:#}", json!({ "objects": changes, "doubts": [&doubt] }))),
+        Format::Text | Format::Markdown if changes.is_empty() => {
+            "None of these objects would change.".to_owned()
+        }
+        Format::Text | Format::Markdown => changes.iter().flat_map(lines).collect::<Vec<_>>().join("\n"),
+        Format::Json => escape::lines(&format!("{:#}", json!({ "objects": changes, "doubts": [&doubt] }))),
     };
     warnings.push(doubt);
-    Ok(Plan { text, has_changes: !changes.is_empty(), warnings })
+    Ok(Plan { text, has_changes: !changes.is_empty(), warnings, ..Plan::default() })
 }
 
 /// Returns the spec and the labels of `object`, or the mistake in a Release.

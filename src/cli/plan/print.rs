@@ -8,9 +8,6 @@ use solar_explain::escape;
 use super::changes::{Action, Change, Groups};
 use crate::terminal::{Color, Terminal, counted, grouped};
 
-/// The most Targets that the text names for a change.
-const MAX_NAMED: usize = 5;
-
 /// Numbers of workloads. A Target that is blocked as a whole counts as one.
 #[derive(Serialize)]
 struct Summary {
@@ -40,7 +37,7 @@ impl Summary {
     }
 }
 
-pub(super) fn json(groups: &Groups, doubts: &[String]) -> String {
+pub(super) fn json(groups: &Groups, doubts: &[String]) -> serde_json::Value {
     #[derive(Serialize)]
     struct Group<'a> {
         #[serde(flatten)]
@@ -52,13 +49,11 @@ pub(super) fn json(groups: &Groups, doubts: &[String]) -> String {
     if !doubts.is_empty() {
         plan["doubts"] = doubts.into();
     }
-    escape::lines(&format!("{plan:#}"))
+    plan
 }
 
-pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
-    if groups.is_empty() {
-        return "No workload would change.".to_owned();
-    }
+/// Returns a paragraph for each change, with or without its settings.
+pub(super) fn lines(groups: &Groups, with_settings: bool, terminal: Terminal) -> Vec<String> {
     let paint = |color, text: String| terminal.paint(color, &escape::line(&text));
     let mut lines = Vec::new();
     for (change, names) in groups {
@@ -93,12 +88,15 @@ pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
             Action::Install => paint(Color::Good, format!("Install {what} on {on}{when}")),
             Action::Upgrade => paint(Color::Waiting, format!("Upgrade {what} on {on}{when}")),
         });
-        let (named, more) = names.split_at(names.len().min(MAX_NAMED));
-        let more = if more.is_empty() { String::new() } else { format!(" and {} more", grouped(more.len())) };
-        lines.push(paint(Color::Dim, format!("  {}{more}", named.join(", "))));
-        lines.extend(change.diff.iter().flat_map(|it| it.lines("  ", terminal)));
+        lines.push(paint(Color::Dim, format!("  {}", solar_review::text::named(names))));
+        lines.extend(change.diff.iter().filter(|_| with_settings).flat_map(|it| it.lines("  ", terminal)));
         lines.push(String::new());
     }
+    lines
+}
+
+/// Returns the numbers of the changes in one line.
+pub(super) fn summary(groups: &Groups) -> String {
     let Summary { targets: affected, uninstall, keep, blocked, unblocked, install, upgrade } =
         Summary::of(groups);
     let parts = [
@@ -113,6 +111,5 @@ pub(super) fn text(groups: &Groups, terminal: Terminal) -> String {
         .iter()
         .filter(|(count, _)| *count > 0)
         .map(|(count, what)| format!("{} {what}", grouped(*count)));
-    lines.push(format!("{}: {}", counted(affected, "Target"), parts.collect::<Vec<_>>().join(", ")));
-    lines.join("\n")
+    format!("{}: {}", counted(affected, "Target"), parts.collect::<Vec<_>>().join(", "))
 }

@@ -13,6 +13,9 @@ use solar_core::release::shorthand::{self, Chart};
 use solar_core::release::{self, CachedRelease, Lookup, versions};
 use solar_core::{discovery, host, profile, registry};
 
+/// A part of the sentence of [`unserved`].
+pub(super) const UNSERVED: &str = "serves spec.chart.url";
+
 /// Refuses a spec that the API server or the controller would refuse.
 pub(super) fn check(name: &ObjectName, spec: &api::ReleaseSpec) -> Result<(), String> {
     if spec.chart.is_some() != spec.component_version_ref.is_empty() {
@@ -23,11 +26,13 @@ pub(super) fn check(name: &ObjectName, spec: &api::ReleaseSpec) -> Result<(), St
     spec.chart.iter().try_for_each(|source| Chart::new(name, source).component_spec().map(drop))
 }
 
-/// Brings the Profile of `release` in line with its selector, and returns the Release with its version.
+/// Brings the Profile of `release` in line with its selector, and returns the Release with its version. If the plan
+/// `looks_up` versions, a range that the controller has yet to look up stays open.
 pub(super) fn expand(
     cache: &mut Cache,
     profiles: &mut BTreeMap<ObjectName, api::Profile>,
     release: CachedRelease,
+    looks_up: bool,
     now: Timestamp,
 ) -> CachedRelease {
     let name = shorthand::profile_name(&release.meta.name);
@@ -48,12 +53,16 @@ pub(super) fn expand(
     let release = release::as_requested(cache, &release, &Roster::default(), now).unwrap_or(release);
     let Some(chart) = release.chart.as_deref() else { return release };
     let chosen = versions::choose(cache, &release, chart).map_or_else(|why| why.likely, Some);
+    let is_open = looks_up && Lookup::of(cache, chart) == Lookup::Pending;
+    if is_open && chosen.as_ref().is_none_or(|it| *it.tag != *chart.source.version) {
+        return release.with_version(&assume(cache, chart));
+    }
     let chosen = chosen.map(|it| it.meta.name.clone()).or_else(|| release.version().cloned());
     release.with_version(&chosen.unwrap_or_else(|| assume(cache, chart)))
 }
 
 /// Returns why the version of `release` may be another one than the plan shows.
-pub(super) fn doubt(cache: &Cache, release: &CachedRelease) -> Option<String> {
+pub(super) fn doubt(cache: &Cache, release: &CachedRelease, looks_up: bool) -> Option<String> {
     let (name, chart) = (&release.meta.name, release.chart.as_deref()?);
     let range = &chart.source.version;
     // `build` pushes the version of a folder before its Release is applied.
@@ -67,6 +76,7 @@ pub(super) fn doubt(cache: &Cache, release: &CachedRelease) -> Option<String> {
     }
     match Lookup::of(cache, chart) {
         _ if is_named => None,
+        Lookup::Pending if looks_up => None,
         Lookup::Pending => Some(format!(
             "Release {name}: {range} has not been looked up at {}, so its Targets may get a version that this plan \
              does not show",
@@ -81,8 +91,12 @@ pub(super) fn doubt(cache: &Cache, release: &CachedRelease) -> Option<String> {
 
 /// Adds a version for a chart that the controller has yet to look up, and returns its name.
 fn assume(cache: &mut Cache, chart: &Chart) -> ObjectName {
-    let (source, name) =
+    let (source, mut name) =
         (&chart.source, chart.component.sibling(format!("{} {}", chart.name(), chart.source.version)));
+    // Several Releases may have charts with one name and version.
+    if cache.component_versions.get(&name).is_some_and(|it| it.component != chart.component) {
+        name = name.sibling(format!("{} of {}", name.name, chart.component.name));
+    }
     let helm = api::HelmResource {
         name: chart.name().to_owned(),
         version: source.version.clone(),
@@ -121,7 +135,7 @@ pub(super) fn unserved(cache: &Cache, name: &ObjectName, source: &api::ChartSour
     };
     registry::serving(cache, namespace, &address, &repository).is_none().then(|| {
         format!(
-            "Release {name}: no Registry in namespace {namespace} serves spec.chart.url: create one with the hostname \
+            "Release {name}: no Registry in namespace {namespace} {UNSERVED}: create one with the hostname \
              {address}"
         )
     })

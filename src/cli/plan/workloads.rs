@@ -2,22 +2,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Arc;
 
+use serde_json::json;
 use solar_api::{self as api, JsonObject, TargetValues};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::delivery::Content;
 use solar_core::hash::PayloadHash;
+use solar_core::identity::{FLUX_NAMESPACE, Identity};
 use solar_core::object::ObjectName;
 use solar_core::render_task::InstalledRelease;
 use solar_core::target::{Accepted, CachedTarget};
 use solar_core::{layout, values};
+use solar_review::{Address, Setup, Side};
 
 use crate::cli::diff::{Settings, flatten};
+
+/// The host of the charts of ComponentVersions that are only assumed.
+pub(super) const UNKNOWN_HOST: &str = "unknown.invalid";
 
 /// The specs of RenderTasks, by the address of their chart.
 pub(super) type Charts = BTreeMap<String, api::RenderTaskSpec>;
 
 /// One Release on one Target.
+#[derive(Clone)]
 pub(super) struct Workload {
     pub unique_name: String,
     pub release: ObjectName,
@@ -27,31 +35,96 @@ pub(super) struct Workload {
     pub is_kept: bool,
     /// The content of its release chart, which many Targets share.
     pub shared: Rc<Settings>,
-    /// The values from the Target.
-    pub own: Settings,
+    /// The same for Helm.
+    setup: Arc<Setup>,
+    /// The values from the Target, as JSON.
+    pub own: Option<Arc<str>>,
     /// Where those come from, such as `<userdata.domain>`.
-    pub sources: Settings,
+    pub sources: Rc<Settings>,
 }
 
 /// Makes workloads. Thousands of Targets share a few release charts, so each is described once.
 #[derive(Default)]
-pub(super) struct Workloads(BTreeMap<(ObjectName, PayloadHash), Workload>);
+pub(super) struct Workloads {
+    /// By Release, content and identity.
+    described: BTreeMap<(ObjectName, PayloadHash, Option<String>), Workload>,
+    sources: BTreeSet<Rc<Settings>>,
+}
+
+/// Returns how Helm installs a Release with this `spec` and these `values`. `chart` is the entrypoint of its version, unless
+/// that has yet to be looked up.
+pub(super) fn setup(
+    spec: &api::ReleaseSpec,
+    chart: Option<&api::ResourceAccess>,
+    release_name: String,
+    values: &JsonObject,
+) -> Setup {
+    let helm = chart.and_then(|it| it.helm.as_ref());
+    let version = helm.map(|it| it.version.clone());
+    let address = match (&spec.chart, chart) {
+        // The copy of a chart from a Helm repository lies in a registry that a pipeline may not reach.
+        (Some(api::ChartSource { url, name, version: range, .. }), chart)
+            if chart.is_none() || name.is_some() =>
+        {
+            Address::Range {
+                url: url.clone(),
+                name: name.clone(),
+                range: version.unwrap_or_else(|| range.clone()),
+            }
+        }
+        (_, Some(chart)) if !chart.repository.starts_with(UNKNOWN_HOST) => Address::Artifact {
+            repository: chart.repository.clone(),
+            tag: chart.tag.clone(),
+            is_insecure: chart.insecure,
+            version: version.unwrap_or_default(),
+        },
+        _ => Address::Unknown(format!(
+            "the chart of ComponentVersion {} is not known: pass that object with --targets",
+            spec.component_version_ref.name
+        )),
+    };
+    let template = helm.and_then(|it| it.values_template.clone());
+    Setup {
+        chart: address,
+        release_name,
+        namespace: spec
+            .target_namespace
+            .as_deref()
+            .filter(|it| !it.is_empty())
+            .unwrap_or(FLUX_NAMESPACE)
+            .to_owned(),
+        values: template.into_iter().chain([json!(values).to_string()]).collect(),
+        settings: spec.settings(),
+    }
+}
+
+fn release_name(identity: Option<&str>, unique_name: &str) -> String {
+    identity.and_then(Identity::parse).map_or_else(|| unique_name.to_owned(), |it| it.release_name())
+}
 
 impl Workloads {
-    /// Returns the workload of a Release with this `spec` on `target`.
+    /// Returns the workload of a Release with this `spec` and this entrypoint on `target`.
     pub(super) fn wanted(
         &mut self,
         accepted: &Accepted,
-        spec: &api::ReleaseSpec,
+        (spec, chart): (&api::ReleaseSpec, Option<&api::ResourceAccess>),
         (target, userdata): (&CachedTarget, &JsonObject),
     ) -> Workload {
         let (name, content) = (&accepted.release.meta.name, &accepted.release.content);
-        let shared =
-            self.0.entry((name.clone(), content.values_for(&target.labels).0)).or_insert_with(|| {
-                Workload::of(name, content, &accepted.version, &values::merged(spec, &target.labels))
-            });
+        let key = (name.clone(), content.values_for(&target.labels).0, accepted.identity.clone());
+        let shared = self.described.entry(key).or_insert_with(|| {
+            let values = values::merged(spec, &target.labels);
+            let release_name = release_name(accepted.identity.as_deref(), &accepted.unique_name);
+            Workload::of(
+                name,
+                (content, &accepted.version),
+                &values,
+                setup(spec, chart, release_name, &values),
+            )
+        });
+        let workload = Workload { unique_name: accepted.unique_name.clone(), ..shared.clone() };
         let taken = content.per_cluster.as_ref().and_then(|it| it.wanted_from(name, target));
-        shared.on_target(&accepted.unique_name, taken.as_ref(), userdata)
+        self.with_values(workload, taken.as_ref(), userdata)
     }
 
     /// Returns the workloads in the last bootstrap chart of `target`, or `None` if one of its RenderTasks is gone.
@@ -71,25 +144,51 @@ impl Workloads {
             let known =
                 bound.iter().find(|it| layout::release_repository(&target.meta.name.namespace, it) == *path);
             let name = known.cloned().or_else(|| layout::parse_release_repository(&path))?;
-            let key = (name.clone(), PayloadHash::of(&entry.digest));
-            let shared = self.0.entry(key).or_insert_with(|| Workload::of_chart(&name, config));
-            let mut workload = shared.on_target(unique_name, entry.target_values.as_ref(), &input.userdata);
+            let key = (name.clone(), PayloadHash::of(&entry.digest), entry.identity.clone());
+            let shared = self.described.entry(key).or_insert_with(|| {
+                Workload::of_chart(&name, config, release_name(entry.identity.as_deref(), unique_name))
+            });
+            let workload = Workload { unique_name: unique_name.clone(), ..shared.clone() };
+            let mut workload = self.with_values(workload, entry.target_values.as_ref(), &input.userdata);
             if entry.held_values.is_some() {
-                workload.own.clear();
-                flatten("values.", &values::of_entry(entry, &input.userdata).ok()??, &mut workload.own);
+                workload.own =
+                    Some(json!(values::of_entry(entry, &input.userdata).ok()??).to_string().into());
             }
             Some(workload)
         };
         entries.map(workload).collect()
+    }
+
+    /// Adds the values that `workload` has `taken` from its Target.
+    fn with_values(
+        &mut self,
+        workload: Workload,
+        taken: Option<&TargetValues>,
+        userdata: &JsonObject,
+    ) -> Workload {
+        let Some(taken) = taken else { return workload };
+        let is_absent = |rule: &api::ValueFromTarget| {
+            let alone = TargetValues { rules: vec![rule.clone()], ..taken.clone() };
+            values::from_target(&alone, userdata).is_ok_and(|values| values.is_empty())
+        };
+        let used = taken.rules.iter().filter(|rule| !(rule.optional && is_absent(rule)));
+        let source = |rule: &api::ValueFromTarget| {
+            (format!("values.{}", rule.to), format!("<{}>", rule.format.as_ref().unwrap_or(&rule.from)))
+        };
+        let sources: Settings = used.map(source).collect();
+        let sources = self.sources.get(&sources).cloned().unwrap_or_else(|| Rc::new(sources));
+        self.sources.insert(sources.clone());
+        let own = values::from_target(taken, userdata).unwrap_or_default();
+        Workload { own: Some(serde_json::Value::Object(own).to_string().into()), sources, ..workload }
     }
 }
 
 impl Workload {
     fn of(
         release: &ObjectName,
-        content: &Content,
-        version: &CachedComponentVersion,
+        (content, version): (&Content, &CachedComponentVersion),
         values: &JsonObject,
+        setup: Setup,
     ) -> Self {
         let mut fields = content.describe(version);
         fields["release"] = release.to_string().into();
@@ -102,17 +201,18 @@ impl Workload {
             revision: content.id(version),
             is_kept: content.settings().keeps_workload(),
             shared: Rc::new(shared),
-            own: Settings::new(),
-            sources: Settings::new(),
+            setup: Arc::new(setup),
+            own: None,
+            sources: Rc::default(),
         }
     }
 
-    fn of_chart(release: &ObjectName, config: &api::ReleaseConfig) -> Self {
+    fn of_chart(release: &ObjectName, config: &api::ReleaseConfig, release_name: String) -> Self {
         let spec = api::ReleaseSpec {
             target_namespace: Some(config.target_namespace.clone()),
             ..Default::default()
         };
-        let content = Content::of(&spec.with_settings(config.settings.clone()), &release.namespace);
+        let spec = spec.with_settings(config.settings.clone());
         let version = api::ComponentVersionSpec {
             component_ref: api::LocalReference { name: config.input.component.name.clone() },
             tag: String::new(),
@@ -123,34 +223,30 @@ impl Workload {
             component_name: None,
             digest: None,
         };
-        let mut workload =
-            Self::of(release, &content, &(&api::ComponentVersion::new("", version)).into(), &config.values);
+        let setup = setup(
+            &spec,
+            version.resources.get(&version.entrypoint.resource_name),
+            release_name,
+            &config.values,
+        );
+        let (content, version) =
+            (Content::of(&spec, &release.namespace), (&api::ComponentVersion::new("", version)).into());
+        let mut workload = Self::of(release, (&content, &version), &config.values, setup);
         // A chart does not name its ComponentVersion.
         Rc::make_mut(&mut workload.shared).remove("componentVersion");
         workload
     }
 
-    fn on_target(&self, unique_name: &str, taken: Option<&TargetValues>, userdata: &JsonObject) -> Self {
-        let (mut own, mut sources) = (Settings::new(), Settings::new());
-        if let Some(taken) = taken {
-            flatten("values.", &values::from_target(taken, userdata).unwrap_or_default(), &mut own);
-            for rule in &taken.rules {
-                let alone = TargetValues { rules: vec![rule.clone()], ..taken.clone() };
-                if !values::from_target(&alone, userdata).is_ok_and(|values| values.is_empty()) {
-                    let source = rule.format.as_ref().unwrap_or(&rule.from);
-                    sources.insert(format!("values.{}", rule.to), format!("<{source}>"));
-                }
-            }
-        }
-        let (release, revision, shared) = (self.release.clone(), self.revision.clone(), self.shared.clone());
-        Self {
-            unique_name: unique_name.to_owned(),
-            release,
-            revision,
-            is_kept: self.is_kept,
-            shared,
-            own,
-            sources,
-        }
+    /// Returns the values from the Target by their paths.
+    pub(super) fn own_settings(&self) -> Settings {
+        let mut settings = Settings::new();
+        let own: Option<JsonObject> = self.own.as_deref().and_then(|it| serde_json::from_str(it).ok());
+        flatten("values.", &own.unwrap_or_default(), &mut settings);
+        settings
+    }
+
+    /// Returns what Helm gets.
+    pub(super) fn side(&self) -> Side {
+        Side { setup: self.setup.clone(), own: self.own.clone() }
     }
 }

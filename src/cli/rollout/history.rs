@@ -1,4 +1,4 @@
-//! `rollout history` and `rollout diff`: the revisions of a Release, and what they change.
+//! `rollout history`: the revisions of a Release.
 
 use std::collections::BTreeSet;
 
@@ -13,8 +13,7 @@ use solar_core::rollout;
 use solar_explain::escape;
 use solar_fleet::Authors;
 
-use super::{Subject, as_json, stored};
-use crate::cli::diff::{self, differences};
+use super::{Subject, as_json};
 use crate::terminal::{Cell, Output, Terminal, age, table};
 
 /// What a revision is to its rollout.
@@ -47,17 +46,6 @@ impl Role {
             Self::Earlier => "",
         }
     }
-}
-
-/// Returns the old and the new revision of a diff, or `None` if there is no old one.
-pub(in crate::cli) fn compared<'a>(
-    state: &'a RolloutStatus,
-    from: Option<&'a str>,
-    to: Option<&'a str>,
-) -> Option<[&'a str; 2]> {
-    let to = to.unwrap_or(&state.revision);
-    let before = if to == state.stable { state.previous.as_deref() } else { Some(&*state.stable) };
-    Some([from.or(before.filter(|id| !id.is_empty()))?, to])
 }
 
 /// A revision in the history.
@@ -196,50 +184,5 @@ impl Subject<'_> {
             revisions = format!("{}\nThe commits are from {all}\n", revisions.trim_end());
         }
         Ok(if checks.is_empty() { revisions } else { format!("{revisions}\n{results}") })
-    }
-
-    pub(super) async fn diff(
-        &self,
-        from: Option<&str>,
-        to: Option<&str>,
-        output: Output,
-    ) -> Result<String, String> {
-        let name = &self.name;
-        let [from, to] = compared(self.state()?, from, to).ok_or_else(|| {
-            format!("Release {name} has no earlier revision; `rollout history` lists the revisions")
-        })?;
-        let old = diff::of_revision(&name.namespace, &stored(self.client, name, from).await?);
-        let new = diff::of_revision(&name.namespace, &stored(self.client, name, to).await?);
-        let diff = differences(Some(&old), &new);
-        if output == Output::Json {
-            return Ok(as_json(
-                &json!({ "release": name.to_string(), "from": from, "to": to, "diff": diff }),
-            ));
-        }
-        let end = if diff.is_empty() { ": nothing changes" } else { "" };
-        let title = escape::line(&format!("Release {name} from revision {from} to {to}{end}"));
-        let terminal = Terminal::of_stdout();
-        let lines = diff.iter().flat_map(|it| it.lines("", terminal));
-        Ok([title].into_iter().chain(lines).collect::<Vec<_>>().join("\n"))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_diff_shows_the_open_change_or_else_the_last_one() {
-        for (revision, previous, from, to, expected) in [
-            ("new", Some("old"), None, None, Some(["stable", "new"])),
-            ("stable", Some("old"), None, None, Some(["old", "stable"])),
-            ("stable", None, None, None, None),
-            ("new", None, Some("a"), None, Some(["a", "new"])),
-            ("stable", None, Some("a"), Some("b"), Some(["a", "b"])),
-        ] {
-            let state =
-                json!({ "phase": "Staged", "revision": revision, "stable": "stable", "previous": previous });
-            assert_eq!(compared(&serde_json::from_value(state).unwrap(), from, to), expected);
-        }
     }
 }

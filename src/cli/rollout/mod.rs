@@ -1,6 +1,7 @@
 //! `solar-controller rollout`: follows and steers the staged rollout of a Release.
 
 pub(in crate::cli) mod check;
+mod diff;
 mod history;
 mod list;
 mod order;
@@ -22,10 +23,12 @@ use solar_core::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout};
 
 use self::check::CheckArgs;
-pub(super) use self::history::{Role, compared};
+pub(super) use self::diff::compared;
+pub(super) use self::history::Role;
 use self::order::Edit;
 pub(super) use self::order::Order;
 use super::connect::{self, ConnectArgs};
+use super::plan::RenderArgs;
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
 use crate::terminal::{Output, Terminal, duration};
@@ -80,6 +83,12 @@ pub enum RolloutCommand {
         /// The new revision; by default the current one
         #[arg(value_name = "TO")]
         to: Option<String>,
+        /// Whether and how to render.
+        #[command(flatten)]
+        rendering: RenderArgs,
+        /// How long one call of Helm or kustomize may take
+        #[arg(long, default_value = "2m", value_parser = duration, value_name = "DURATION")]
+        timeout: Duration,
         /// Format of the output
         #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
         output: Output,
@@ -217,8 +226,12 @@ pub async fn execute_with(
         RolloutCommand::History { release, output } => {
             subject(release).await?.history(clock.wall(), *output).await?
         }
-        RolloutCommand::Diff { release, from, to, output } => {
-            subject(release).await?.diff(from.as_deref(), to.as_deref(), *output).await?
+        RolloutCommand::Diff { release, from, to, rendering, timeout, output } => {
+            let ids = [from.as_deref(), to.as_deref()];
+            let (text, errors) =
+                subject(release).await?.diff(ids, (rendering, *timeout), *output, clock.wall()).await?;
+            print(text.trim_end());
+            return if errors.is_empty() { Ok(0) } else { Err(errors.join("\nerror: ")) };
         }
         RolloutCommand::Approve { rollout, stage } => {
             give(rollout, Order::Approve { stage: stage.clone() }).await?

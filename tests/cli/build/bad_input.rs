@@ -197,8 +197,20 @@ fn an_object_for_the_management_cluster_is_never_left_out_in_silence() {
         ("fleet/app/target.yaml", object("Target", "edge", json!({})), "a Release delivers fleet/app"),
         ("fleet/other/release.yaml", release("other", folder("other")) + "]", "is neither YAML nor JSON"),
         (
-            "fleet/kustomization.yaml",
-            "resources: [app.yaml]".to_owned(),
+            "fleet/prod/kustomization.yaml",
+            "resources: [../../bse]".to_owned(),
+            "it may list Releases, but cannot be built",
+        ),
+        (
+            "fleet/prod/kustomization.yaml",
+            "resource: [a.yaml]".to_owned(),
+            "it may list Releases, but cannot be built",
+        ),
+        ("fleet/array.yaml", format!("[{}]", release("a", json!({}))), "no apiVersion or no kind"),
+        ("fleet/cut.yaml", "metadata: {name: a}\nspec: {}".to_owned(), "no apiVersion or no kind"),
+        (
+            "fleet/Chart.yaml",
+            "name: unused".to_owned(),
             "fleet/app.yaml: it belongs to the chart or the kustomization",
         ),
         (

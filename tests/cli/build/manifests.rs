@@ -41,7 +41,8 @@ fn manifests_arrive_as_they_are_written_and_helm_keeps_their_namespaces() {
 #[test]
 fn each_variant_gives_the_objects_of_kustomize_and_an_unknown_one_the_default_or_the_list() {
     let Some(team) = Repository::example().map(Team::with) else { return };
-    // Above the folder that the Release names, and below the one that is read.
+    team.output("rm", &["targets.yaml"]);
+    // This file lies outside the Release's folder, but inside the folder of -f.
     team.write("shared/extra.yaml", config_map("extra", ""));
     team.write(
         "applications/banner/base/kustomization.yaml",

@@ -15,11 +15,11 @@ use crate::repository::{Repository, release};
 use crate::{Dev, text};
 
 /// A repository, and a `dev` with its examples.
-struct Team {
+pub struct Team {
     repository: Repository,
     dev: Dev,
     /// The host of the registry.
-    registry: String,
+    pub registry: String,
 }
 
 impl std::ops::Deref for Team {
@@ -35,14 +35,14 @@ impl Team {
         Repository::new().map(Self::with)
     }
 
-    fn with(repository: Repository) -> Self {
+    pub fn with(repository: Repository) -> Self {
         let registry = format!("127.0.0.1:{}", test_bed::free_port());
         let dev = Dev::start_at(&repository.outside.path().join("dev"), &registry, &[]);
         Self { repository, dev, registry }
     }
 
     /// Returns a command that reaches the API of `dev`.
-    fn connected(&self, program: &str) -> Command {
+    pub fn connected(&self, program: &str) -> Command {
         let mut command = self.command(program);
         command.env("KUBECONFIG", self.outside.path().join("dev/kubeconfig"));
         command
@@ -71,7 +71,7 @@ impl Team {
     }
 
     /// Builds the folder `fleet`, and applies the output.
-    fn deliver(&self) {
+    pub fn deliver(&self) {
         self.write(
             "../built.yaml",
             json!({ "apiVersion": "v1", "kind": "List", "items": self.build().0 }).to_string(),
@@ -79,7 +79,7 @@ impl Team {
         self.kubectl(&["apply", "-f", "../built.yaml"]);
     }
 
-    fn kubectl(&self, arguments: &[&str]) -> String {
+    pub fn kubectl(&self, arguments: &[&str]) -> String {
         let ran = self.connected("kubectl").args(["-n", "fleet"]).args(arguments).output().unwrap();
         assert!(ran.status.success(), "{arguments:?}: {}", text(&ran.stderr));
         text(&ran.stdout)

@@ -76,7 +76,7 @@ pub(super) struct Examined {
     pub(super) registry: RenderRegistry,
     pub(super) record: Record,
     pub(super) releases: Releases,
-    release_charts: ReleaseCharts,
+    pub(super) release_charts: ReleaseCharts,
     pub(super) next: NextChart,
     rendered: ReleasesRendered,
 }

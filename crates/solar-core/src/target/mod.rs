@@ -107,7 +107,7 @@ pub use plan::{
     RefusedTask, TargetMemory, TargetOptions, TargetPlan, TargetStep,
 };
 pub use predecessors::Predecessors;
-pub use preview::{Accepted, Preview, preview};
+pub use preview::{Accepted, Past, Preview, preview};
 pub use readiness::{Readiness, ReadinessCounts, since};
 pub use restored::{RestoredKind, RestoredObject};
 pub(crate) use restored::{RestoredObjects, wake_for_restore};

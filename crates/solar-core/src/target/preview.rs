@@ -4,21 +4,25 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use solar_api::JsonObject;
+use solar_api::{BootstrapRelease, JsonObject};
 
 use super::cached::CachedTarget;
 use super::decide::Examined;
 use super::held::Cause;
+use super::installation::{Installation, Known};
 use super::next_chart::Wait;
 use super::owned::Owned;
 use super::plan::{Question, TargetMemory, TargetOptions};
+use super::release_charts::ReleaseChart;
 use super::view::View;
 use super::{confirm, limit, target_values};
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::object::ObjectName;
 use crate::release::CachedRelease;
+use crate::render_task::InstalledRelease;
 use crate::share::Share;
+use crate::table::IndexKey;
 
 /// What a Target would install.
 #[derive(Clone, Debug, Default)]
@@ -35,6 +39,19 @@ pub struct Preview {
     pub obstacle: Option<String>,
     /// Whether another Target replaces it, so that it never uninstalls anything.
     pub is_replaced: bool,
+    /// What its cluster runs if it has all of these, even the held ones. Only for [`Past::Nothing`].
+    pub installation: Option<Installation>,
+}
+
+/// What the cluster of a Target runs before a preview.
+#[derive(Clone, Debug)]
+pub enum Past {
+    /// What the RenderTasks in the cache say.
+    Recorded,
+    /// Nothing. The preview is that of an earlier state, and becomes the past of another one.
+    Nothing,
+    /// The result of such a preview.
+    Assumed(Installation),
 }
 
 /// A Release that a Target accepts.
@@ -46,12 +63,15 @@ pub struct Accepted {
     pub release: Arc<CachedRelease>,
     /// Its ComponentVersion.
     pub version: Arc<CachedComponentVersion>,
+    /// Its [names](crate::identity::Identity), unless it can have no chart.
+    pub identity: Option<String>,
 }
 
 /// Returns what `target` with this `userdata` installs once all delays are over.
 pub fn preview(
     cache: &Cache,
     (target, userdata): (&CachedTarget, &JsonObject),
+    past: Past,
     options: &TargetOptions,
     now: Timestamp,
 ) -> Preview {
@@ -59,13 +79,28 @@ pub fn preview(
         let view = &View { cache, target, memory, options, now };
         Examined::of(view, &Owned::of(view))
     };
-    let mut memory = TargetMemory { is_preview: true, ..TargetMemory::default() };
+    let is_first = matches!(past, Past::Nothing);
+    let known = match past {
+        Past::Assumed(it) => {
+            Some(Known { up_to: it.version, installation: Some(Arc::new(it)), is_own: true })
+        }
+        Past::Recorded | Past::Nothing => None,
+    };
+    let mut memory = TargetMemory { is_preview: true, known, ..TargetMemory::default() };
+    if is_first {
+        // Without a past, no value is known to be usable. Checking them first saves a second examination.
+        let bindings = cache.release_bindings.by(&IndexKey::Target(target.meta.name.clone()));
+        let releases = bindings.filter_map(|it| cache.releases.get(&it.release));
+        let wanted =
+            releases.filter_map(|it| it.content.per_cluster.as_ref()?.wanted_from(&it.meta.name, target));
+        memory.values.extend(target_values::check_values(&wanted.collect::<Vec<_>>(), userdata));
+    }
     let mut examined = examine(&memory);
     if let Some(Question::Userdata(wanted)) = &examined.next.question {
         memory.values.extend(target_values::check_values(wanted, userdata));
         examined = examine(&memory);
     }
-    let Examined { registry, record, releases, next, .. } = examined;
+    let Examined { registry, record, releases, release_charts, next, .. } = examined;
     let obstacle = match &next.wait {
         _ if target.suspended => Some("The Target is suspended".to_owned()),
         _ if registry.usable.is_none() => Some(registry.condition.message),
@@ -85,7 +120,11 @@ pub fn preview(
         .filter(|(release, _)| !releases.accepted.iter().any(|it| it.release.meta.name == *release));
     let limits = limits
         .filter_map(|(release, entry)| Some((release.clone(), limit::of(view, &release, entry)?.ok()?)));
+    let charts: BTreeMap<_, _> =
+        release_charts.charts.iter().map(|it| (&it.bound.release.meta.name, it)).collect();
+    let installation = is_first.then(|| installation(target, &release_charts.charts).with_userdata(userdata));
     let accepted = releases.accepted.iter().map(|bound| Accepted {
+        identity: charts.get(&bound.release.meta.name).map(|chart| chart.assigned.identity.clone()),
         unique_name: bound.unique_name().to_owned(),
         release: bound.release.clone(),
         version: bound.version.clone(),
@@ -97,5 +136,31 @@ pub fn preview(
         held,
         obstacle,
         is_replaced: confirm::replaced(cache, &target.meta.name).is_some(),
+        installation,
+    }
+}
+
+/// Returns the record of a first bootstrap chart with these release charts. It has what later decisions read of its entries.
+fn installation(target: &CachedTarget, charts: &[ReleaseChart]) -> Installation {
+    let entry = |chart: &ReleaseChart| {
+        let (coordinates, release) = (&chart.state.chart.coordinates, &chart.bound.release);
+        let (settings, per_cluster) = (release.content.settings(), release.content.per_cluster.as_ref());
+        let entry = BootstrapRelease {
+            repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
+            identity: Some(chart.assigned.identity.clone()),
+            target_values: per_cluster.and_then(|it| it.wanted_from(&release.meta.name, target)),
+            depends_on: settings.depends_on.iter().map(|it| it.name.clone()).collect(),
+            namespace_labels: settings.helm.namespace_labels.clone(),
+            keep: settings.keeps_workload(),
+            max_uninstalls: release.max_uninstalls.as_deref().map(str::to_owned),
+            ..BootstrapRelease::default()
+        };
+        InstalledRelease::of(chart.bound.unique_name(), &entry)
+    };
+    Installation {
+        version: 1,
+        chart: target.bootstrap_name().into(),
+        releases: charts.iter().map(entry).collect(),
+        removed: Arc::default(),
     }
 }

@@ -1,5 +1,7 @@
 //! The objects of the management cluster, with or without the manifests.
 
+mod assumed;
+
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,7 +22,7 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::rollout::{self, Stages};
 use solar_core::share::Share;
 use solar_core::table::IndexKey;
-use solar_core::target::{self, CachedTarget, HoldReason, Preview, TargetOptions};
+use solar_core::target::{self, CachedTarget, HoldReason, Installation, Past, Preview, TargetOptions};
 use solar_core::triggers::Triggers as _;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
@@ -33,11 +35,41 @@ use crate::actors::profile::binding;
 /// The kinds that say which version a range stands for. Without them, a plan has doubts.
 const FOR_VERSIONS: [&str; 2] = ["Component", "ReleaseRevision"];
 
+#[derive(Default)]
 pub(super) struct World {
     snapshot: Snapshot,
     objects: Objects,
     /// The stored objects that manifests replace.
     replaced: BTreeMap<(&'static str, ObjectName), Value>,
+    installed: Installed,
+    /// Whether the plan looks up the versions that the controller has not.
+    pub looks_up: bool,
+}
+
+/// What says which workloads the clusters run.
+#[derive(Default)]
+enum Installed {
+    /// The RenderTasks.
+    #[default]
+    Recorded,
+    /// Nothing yet. The next outcome fills it in.
+    ToBeAssumed(BTreeMap<ObjectName, Installation>),
+    /// An earlier outcome.
+    Assumed(BTreeMap<ObjectName, Installation>),
+}
+
+impl Installed {
+    fn of(&self, target: &CachedTarget) -> Past {
+        match self {
+            Self::Recorded => Past::Recorded,
+            Self::ToBeAssumed(_) => Past::Nothing,
+            Self::Assumed(all) => {
+                let inherited = || target.former_names.iter().rev().find_map(|it| all.get(it)).cloned();
+                let own = all.get(&target.meta.name).cloned();
+                own.or_else(inherited).map_or(Past::Recorded, Past::Assumed)
+            }
+        }
+    }
 }
 
 /// Why the objects of the fleet are not known.
@@ -53,12 +85,16 @@ struct Objects {
     profiles: BTreeMap<ObjectName, api::Profile>,
     userdata: BTreeMap<ObjectName, JsonObject>,
     charts: Charts,
+    /// The entrypoint of each ComponentVersion.
+    entrypoints: BTreeMap<ObjectName, api::ResourceAccess>,
 }
 
 /// What all Targets install.
 pub(super) struct Outcome {
     pub targets: BTreeMap<ObjectName, TargetOutcome>,
     pub releases: BTreeMap<ObjectName, Arc<api::Release>>,
+    /// Whether it comes from files, and counts as installed everywhere.
+    pub is_assumed: bool,
 }
 
 pub(super) struct TargetOutcome {
@@ -103,6 +139,10 @@ impl Objects {
             "Target" if let Ok(api::Target { spec, .. }) = raw.parse() => {
                 self.userdata.insert(raw.name(), spec.userdata.unwrap_or_default());
             }
+            "ComponentVersion" if let Ok(api::ComponentVersion { mut spec, .. }) = raw.parse() => {
+                self.entrypoints
+                    .extend(spec.resources.remove(&spec.entrypoint.resource_name).map(|it| (raw.name(), it)));
+            }
             "RenderTask" if let Ok(api::RenderTask { spec, .. }) = raw.parse() => {
                 self.charts.insert(format!("{}/{}:{}", spec.base_url, spec.repository, spec.tag), spec);
             }
@@ -132,7 +172,12 @@ impl World {
             let message = format!("cannot list the kind {kind} in all namespaces: {}", gap.describe(kind));
             return Err(Unlisted { message, is_forbidden: matches!(gap, Gap::Forbidden(_)) });
         }
-        Ok(Self { snapshot, objects: objects.into_inner(), replaced: replaced.into_inner() })
+        Ok(Self {
+            snapshot,
+            objects: objects.into_inner(),
+            replaced: replaced.into_inner(),
+            ..Self::default()
+        })
     }
 
     /// Returns a sentence for each object that cannot be read.
@@ -141,8 +186,40 @@ impl World {
         EDITABLE.into_iter().flat_map(|kind| all.names(kind).filter_map(|name| all.sentence(kind, name)))
     }
 
+    /// Returns the hosts for which a Registry has `plainHTTP`.
+    pub(super) fn plain_hosts(&self) -> BTreeSet<String> {
+        self.snapshot
+            .cache
+            .registries
+            .iter()
+            .filter(|it| it.plain_http)
+            .map(|it| it.hostname.host.to_string())
+            .collect()
+    }
+
+    pub(super) fn userdata(&self, target: &ObjectName) -> Option<&JsonObject> {
+        self.objects.userdata.get(target)
+    }
+
+    /// Applies `manifests`, and returns a warning for each null that client-side apply drops.
+    pub(super) fn apply_all(
+        &mut self,
+        manifests: &[Manifest],
+        is_server_side: bool,
+        now: Timestamp,
+    ) -> Result<Vec<String>, String> {
+        let mut warnings = Vec::new();
+        for manifest @ Manifest { file, kind, name, .. } in manifests {
+            let applied = self.apply(manifest, is_server_side, now);
+            warnings.extend(applied.map_err(|why| format!("{file}: {kind} {name}: {why}"))?.iter().map(|path| {
+                format!("{kind} {name}: client-side `kubectl apply` drops the null at {path}: apply and plan with --server-side")
+            }));
+        }
+        Ok(warnings)
+    }
+
     /// Applies a manifest, and returns the nulls that client-side apply drops from it.
-    pub(super) fn apply(
+    fn apply(
         &mut self,
         manifest: &Manifest,
         is_server_side: bool,
@@ -173,14 +250,23 @@ impl World {
 
     /// Does the work of the Releases and Profiles, and returns what each Target installs then.
     pub(super) fn outcome(&mut self, now: Timestamp) -> Outcome {
-        let (cache, objects) = (&mut self.snapshot.cache, &self.objects);
+        let (cache, objects) = (&mut self.snapshot.cache, &mut self.objects);
         let mut profiles = objects.profiles.clone();
         for release in objects.releases.values() {
             let mut release = api::Release::clone(release);
             release.metadata.finalizers = Some(vec![RELEASE_REF_FINALIZER.to_owned()]);
-            let release = super::shorthand::expand(cache, &mut profiles, CachedRelease::from(&release), now);
+            let release = super::shorthand::expand(
+                cache,
+                &mut profiles,
+                CachedRelease::from(&release),
+                self.looks_up,
+                now,
+            );
             // A plan shows where a rollout ends.
             cache.insert(CachedRelease { rollout: None, is_undecided: false, ..release });
+        }
+        if matches!(self.installed, Installed::ToBeAssumed(_)) {
+            objects.profiles.clone_from(&profiles);
         }
         for mut profile in profiles.into_values() {
             profile.metadata.finalizers = Some(vec![PROFILE_FINALIZER.to_owned()]);
@@ -193,23 +279,34 @@ impl World {
         let options =
             TargetOptions { removal_delay: Duration::ZERO, ..crate::actors::app::Options::default().target };
         let (mut targets, mut workloads, none) = (BTreeMap::new(), Workloads::default(), JsonObject::new());
-        for target in cache.targets.iter().filter(|it| !it.meta.terminating).cloned().collect::<Vec<_>>() {
-            let name = target.meta.name.clone();
-            for step in profile::decide(cache, &name, None) {
-                bind(cache, &name, step, now);
+        let all: Vec<_> = cache.targets.iter().filter(|it| !it.meta.terminating).cloned().collect();
+        for name in all.iter().map(|it| &it.meta.name) {
+            for step in profile::decide(cache, name, None) {
+                bind(cache, name, step, now);
             }
-            let own = (&*target, objects.userdata.get(&name).unwrap_or(&none));
-            let Preview { releases, held, staying, limits, obstacle, is_replaced } =
-                target::preview(cache, own, &options, now);
-            let wanted: Vec<_> = (releases.iter())
-                .map(|it| workloads.wanted(it, &objects.releases[&it.release.meta.name].spec, own))
-                .collect();
+        }
+        let userdata = |target: &CachedTarget| objects.userdata.get(&target.meta.name).unwrap_or(&none);
+        let previews = solar_build::parallel::map(&all, |target| {
+            target::preview(cache, (target, userdata(target)), self.installed.of(target), &options, now)
+        });
+        for (target, preview) in all.into_iter().zip(previews) {
+            let Preview { releases, held, staying, limits, obstacle, is_replaced, installation } = preview;
+            let (name, own) = (target.meta.name.clone(), (&*target, userdata(&target)));
+            if let Installed::ToBeAssumed(all) = &mut self.installed {
+                all.extend(installation.map(|it| (name.clone(), it)));
+            }
+            let wanted = releases.iter().map(|it| {
+                let spec = &objects.releases[&it.release.meta.name].spec;
+                workloads.wanted(it, (spec, objects.entrypoints.get(&it.version.meta.name)), own)
+            });
+            let wanted: Vec<_> = wanted.collect();
             let bound: BTreeSet<_> = cache
                 .release_bindings
                 .by(&IndexKey::Target(name.clone()))
                 .map(|it| it.release.clone())
                 .collect();
-            let is_behind = obstacle.is_some() || !held.is_empty();
+            let is_behind =
+                matches!(self.installed, Installed::Recorded) && (obstacle.is_some() || !held.is_empty());
             let delivered =
                 is_behind.then(|| workloads.delivered(&target, &bound, &objects.charts)).flatten();
             let revisions = bound
@@ -232,7 +329,7 @@ impl World {
                 },
             );
         }
-        Outcome { targets, releases: objects.releases.clone() }
+        Outcome { targets, releases: objects.releases.clone(), is_assumed: false }
     }
 
     /// Returns why a manifest may change more than the last outcome shows.
@@ -244,7 +341,7 @@ impl World {
         let hidden = hidden.map(|kind| {
             format!("Release {name}: its version is uncertain without a list of the kind {kind}")
         });
-        hidden.or_else(|| super::shorthand::doubt(cache, release))
+        hidden.or_else(|| super::shorthand::doubt(cache, release, self.looks_up))
     }
 
     /// Returns a sentence for each grant whose limits protect less than they seem to.
@@ -325,6 +422,12 @@ fn bind(cache: &mut Cache, target: &ObjectName, step: BindingStep, now: Timestam
 }
 
 impl Outcome {
+    /// Returns what the cluster of a later `target` has in this outcome.
+    pub(super) fn earlier(&self, target: &CachedTarget) -> Option<&TargetOutcome> {
+        let former = target.former_names.iter().rev().filter(|_| self.is_assumed);
+        [&target.meta.name].into_iter().chain(former).find_map(|name| self.targets.get(name))
+    }
+
     /// Returns a warning for each rollout that keeps Targets from what `self` shows, if `manifests` or the step from `before`
     /// concern its Release.
     pub(super) fn open_rollouts(&self, before: &Self, manifests: &[Manifest]) -> Vec<String> {

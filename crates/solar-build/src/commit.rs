@@ -1,0 +1,140 @@
+//! A copy of the files of an earlier commit. The working tree, its index and the repository stay untouched.
+
+use std::collections::BTreeSet;
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use tempfile::TempDir;
+use tokio::process::Command;
+use tokio_util::sync::CancellationToken;
+
+use crate::programs::Programs;
+use crate::{Sources, git, root};
+
+/// The files of a commit, in a folder that is removed when this is dropped.
+#[derive(Debug)]
+pub struct Commit {
+    _folder: TempDir,
+    /// The top of the checkout.
+    checkout: PathBuf,
+    /// The top of the copy.
+    copy: PathBuf,
+    /// The submodules whose commits are not at hand.
+    pub(crate) absent: BTreeSet<PathBuf>,
+    /// Whether the checkout is known to lack this commit in its history.
+    pub is_ahead: bool,
+}
+
+fn git(
+    programs: &Programs,
+    top: &Path,
+    index: Option<&Path>,
+    arguments: &[&OsStr],
+) -> Result<Vec<u8>, String> {
+    let mut command = Command::new("git");
+    command.args(["--no-optional-locks", "-c", "core.sparseCheckout=false", "-c", "core.splitIndex=false"]);
+    command.args(arguments).current_dir(top).envs(index.map(|it| ("GIT_INDEX_FILE", it)));
+    programs.run(&mut command).map_err(|why| why.describe("`git` is not on the PATH"))
+}
+
+/// Returns `path` without links, as far as it exists.
+fn real(path: &Path) -> PathBuf {
+    let path = root::join(&std::env::current_dir().unwrap_or_default(), path);
+    let mut existing =
+        path.ancestors().filter_map(|it| Some((it.canonicalize().ok()?, path.strip_prefix(it).ok()?)));
+    existing.next().map_or_else(|| path.clone(), |(start, rest)| root::join(&start, rest))
+}
+
+impl Commit {
+    /// Copies the commit `revision` of the checkout in which `path` lies, or lay.
+    ///
+    /// It blocks, and must not be called from an async task.
+    pub fn copy(
+        revision: &str,
+        path: &Path,
+        timeout: Duration,
+        cancel: &CancellationToken,
+    ) -> Result<Self, String> {
+        let top =
+            git::top(&real(path)).ok_or_else(|| format!("{} is not in a git checkout", path.display()))?;
+        let programs = Programs::new(timeout, cancel.clone())?;
+        let ask = |arguments: &[&str]| {
+            let answer = git(&programs, &top, None, &arguments.iter().map(OsStr::new).collect::<Vec<_>>());
+            answer.map(|it| String::from_utf8_lossy(&it).trim().to_owned())
+        };
+        let is_shallow = ask(&["rev-parse", "--is-shallow-repository"])? == "true";
+        let hash = ask(&["rev-parse", "--verify", "--end-of-options", &format!("{revision}^{{commit}}")]).map_err(|_| {
+            if is_shallow {
+                format!(
+                    "this clone is shallow, and lacks the commit {revision}: fetch that commit, or run `git fetch --unshallow`"
+                )
+            } else {
+                format!("git knows no commit {revision}: check its name, or fetch it")
+            }
+        })?;
+        let is_ahead =
+            !is_shallow && ask(&["rev-list", "-1", &hash, "^HEAD", "--"]).is_ok_and(|it| !it.is_empty());
+
+        let unwritable = |error: std::io::Error| format!("a temporary folder cannot be written: {error}");
+        let folder = tempfile::Builder::new().prefix("solar-plan-").tempdir().map_err(unwritable)?;
+        let start = folder.path().canonicalize().map_err(unwritable)?;
+        let (copy, mut absent) = (start.join("files"), BTreeSet::new());
+        std::fs::create_dir(&copy).map_err(unwritable)?;
+        extract(&programs, (&top, &hash), (&copy, &start.join("index")), &mut absent)?;
+        Ok(Self { _folder: folder, checkout: top, copy, absent, is_ahead })
+    }
+
+    /// Returns the top of the copy.
+    pub fn top(&self) -> &Path {
+        &self.copy
+    }
+
+    /// Returns where the copy has `path`, or `None` if that lies outside the checkout.
+    pub fn place_of(&self, path: &Path) -> Option<PathBuf> {
+        real(path).strip_prefix(&self.checkout).ok().map(|inner| root::join(&self.copy, inner))
+    }
+
+    /// Returns the files of the copy that have objects of the controller's kinds, and that the working tree lacks.
+    pub fn deleted_manifests(&self) -> Vec<PathBuf> {
+        let all =
+            Sources::list(std::slice::from_ref(&self.copy), true).map(|it| it.files).unwrap_or_default();
+        let is_deleted =
+            |path: &Path| path.strip_prefix(&self.copy).is_ok_and(|it| !self.checkout.join(it).exists());
+        all.into_iter()
+            .filter(|it| is_deleted(&it.path) && it.content().has_own_kinds)
+            .map(|it| it.path)
+            .collect()
+    }
+
+    /// Returns `message` without the temporary folder in its paths.
+    pub fn shorten(&self, message: &str) -> String {
+        message.replace(&format!("{}/", self.copy.display()), "")
+    }
+}
+
+/// Writes the commit `hash` of the repository at `top` into `copy`, with its submodules.
+fn extract(
+    programs: &Programs,
+    (top, hash): (&Path, &str),
+    (copy, index): (&Path, &Path),
+    absent: &mut BTreeSet<PathBuf>,
+) -> Result<(), String> {
+    let run = |arguments: &[&OsStr]| git(programs, top, Some(index), arguments);
+    let mut prefix = OsString::from("--prefix=");
+    prefix.extend([copy.as_os_str(), "/".as_ref()]);
+    run(&["read-tree", hash].map(OsStr::new))?;
+    run(&["checkout-index".as_ref(), "--all".as_ref(), &prefix])?;
+    let listed = run(&["ls-files", "-z", "--stage"].map(OsStr::new))?;
+    for line in listed.split(|byte| *byte == 0).filter_map(|line| line.strip_prefix(b"160000 ")) {
+        let Some(tab) = line.iter().position(|byte| *byte == b'\t') else { continue };
+        let (fields, path) = (String::from_utf8_lossy(&line[..tab]), OsStr::from_bytes(&line[tab + 1..]));
+        let (inner, hash) = (top.join(path), fields.split(' ').next().unwrap_or_default());
+        let to = (&*copy.join(path), &*index.with_added_extension("submodule"));
+        if !inner.join(".git").exists() || extract(programs, (&inner, hash), to, absent).is_err() {
+            absent.insert(copy.join(path));
+        }
+    }
+    Ok(())
+}

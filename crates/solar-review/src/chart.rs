@@ -1,0 +1,141 @@
+//! A chart, and what its files say about how it can be rendered without a cluster.
+
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
+use component_model::ChartMetadata;
+use serde_json::Value;
+
+use crate::Address;
+
+/// The charts at their addresses.
+pub type Charts = BTreeMap<Address, Result<Chart, NoChart>>;
+
+/// Why an address gave no chart. Each variant has a sentence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum NoChart {
+    /// It does not exist.
+    Missing(String),
+    /// Its registry cannot be read.
+    Unreadable(String),
+    /// Nothing says where it is.
+    Unknown(String),
+}
+
+/// A packaged chart.
+#[derive(Clone, Debug)]
+pub struct Chart {
+    pub(crate) package: Bytes,
+    /// Its name and version.
+    pub(crate) title: String,
+    /// Whether a template reads objects of the cluster.
+    pub(crate) has_lookup: bool,
+    /// Whether a template reads the time.
+    pub(crate) reads_clock: bool,
+    /// Whether Helm would fetch something to check the values.
+    pub(crate) has_remote_schema: bool,
+    /// What it depends on, and only a cluster has.
+    pub(crate) unseen: Vec<&'static str>,
+    /// For a chart of `build` with variants, the file of each.
+    variants: BTreeMap<String, String>,
+}
+
+impl Chart {
+    /// Reads a package. The error says why it is no chart.
+    pub fn new(package: Bytes) -> Result<Self, String> {
+        let files = solar_render::unpack(&package).map_err(|error| error.to_string())?;
+        let metadata = files.get("Chart.yaml").ok_or("it has no Chart.yaml")?;
+        let ChartMetadata { name, version, .. } = ChartMetadata::parse(metadata).map_err(|why| why.0)?;
+        let templates = files.iter().filter(|(path, _)| path.split('/').any(|part| part == "templates"));
+        let templates: Vec<_> = templates.map(|(_, text)| String::from_utf8_lossy(text)).collect();
+        let calls = |function: &str| templates.iter().any(|text| calls(text, function));
+        let json = |bytes: &Vec<u8>| serde_json::from_slice::<Value>(bytes).unwrap_or_default();
+        let mut schemas = files.iter().filter(|(path, _)| path.ends_with("values.schema.json"));
+        let folder = files.get("folder.json").map(json).filter(|it| it["hasVariants"] == true);
+        let has_remote_schema = schemas.any(|(_, text)| refers_elsewhere(&json(text)));
+        let unseen = [
+            (calls("lookup"), "what its chart reads from the cluster with `lookup`"),
+            (
+                calls("lookup") && (calls("IsUpgrade") || calls("IsInstall")),
+                "what its chart only does in an upgrade",
+            ),
+            (calls("APIVersions"), "which kinds the cluster has, beyond --api-versions"),
+            (has_remote_schema, "its schema, which refers to other documents"),
+        ];
+        Ok(Self {
+            title: format!("{name} {version}"),
+            unseen: unseen.into_iter().filter(|(applies, _)| *applies).map(|(_, what)| what).collect(),
+            has_lookup: calls("lookup"),
+            reads_clock: calls("now"),
+            has_remote_schema,
+            variants: folder
+                .and_then(|mut it| serde_json::from_value(it["variants"].take()).ok())
+                .unwrap_or_default(),
+            package,
+        })
+    }
+
+    /// Returns the file with the objects that the value `variant` picks. Equal variants share a file.
+    pub(crate) fn variant(&self, value: &Value) -> Option<&str> {
+        let name = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+        let named = self.variants.get(&name).filter(|_| !value.is_null());
+        named.or_else(|| self.variants.get("default")).map(String::as_str)
+    }
+}
+
+/// Returns whether an action of `template` has the word `function`.
+fn calls(template: &str, function: &str) -> bool {
+    let actions = template.split("{{").skip(1).filter_map(|rest| rest.split("}}").next());
+    let mut code = actions.filter(|action| !action.trim_start_matches(['-', ' ']).starts_with("/*"));
+    code.any(|action| {
+        action.split(|it: char| !it.is_alphanumeric() && it != '_').any(|word| word == function)
+    })
+}
+
+/// Returns whether `schema` refers to another document, other than one of the standards, which Helm contains.
+fn refers_elsewhere(schema: &Value) -> bool {
+    match schema {
+        Value::Object(fields) => fields.iter().any(|(key, value)| match (key.as_str(), value.as_str()) {
+            ("$ref" | "$dynamicRef" | "$recursiveRef", Some(address)) => !address.starts_with('#'),
+            ("$schema", Some(address)) => {
+                !address.split_once("://").is_some_and(|(_, rest)| rest.starts_with("json-schema.org/"))
+            }
+            _ => refers_elsewhere(value),
+        }),
+        Value::Array(items) => items.iter().any(refers_elsewhere),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_a_word_in_an_action_is_a_call() {
+        for (template, expected) in [
+            ("a: {{ now | date }}", true),
+            ("a: {{ (now).Unix }}", true),
+            ("# from now on {{ .Values.a }} now", false),
+            ("{{- /* for now */}}", false),
+            ("{{ .Values.known }}", false),
+        ] {
+            assert_eq!(calls(template, "now"), expected, "{template}");
+        }
+    }
+
+    #[test]
+    fn a_schema_is_only_checked_if_helm_needs_no_other_document() {
+        for (schema, expected) in [
+            (json!({ "$schema": "http://json-schema.org/draft-07/schema#", "a": { "$ref": "#/b" } }), false),
+            (json!({ "properties": { "$ref": { "type": "string" } } }), false),
+            (json!({ "allOf": [{ "$ref": "https://schemas.example/a.json" }] }), true),
+            (json!({ "$ref": "file:///etc/a.json" }), true),
+            (json!({ "$schema": "https://json-schema.org.example/a" }), true),
+        ] {
+            assert_eq!(refers_elsewhere(&schema), expected, "{schema}");
+        }
+    }
+}

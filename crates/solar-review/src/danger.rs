@@ -1,0 +1,128 @@
+//! The changes that lose data, or that Kubernetes refuses.
+
+use serde_json::Value;
+
+use crate::objects::Key;
+
+/// The kinds whose deletion loses something, by group and kind.
+const PRECIOUS: [(&str, &str, &str); 5] = [
+    ("apiextensions.k8s.io", "CustomResourceDefinition", "all objects of its kind are deleted with it"),
+    ("", "Namespace", "all objects in it are deleted with it"),
+    ("", "PersistentVolume", "its data may be lost"),
+    ("", "PersistentVolumeClaim", "its data may be lost"),
+    ("apps", "StatefulSet", "its Pods are deleted, and no other StatefulSet takes their volumes"),
+];
+
+/// Well-known immutable fields, by group and kind. A default follows `=`.
+const IMMUTABLE: [(&str, &str, &[&str]); 14] = [
+    (
+        "",
+        "PersistentVolumeClaim",
+        &[
+            "spec.accessModes",
+            "spec.selector",
+            "spec.storageClassName",
+            "spec.volumeMode=Filesystem",
+            "spec.volumeName",
+        ],
+    ),
+    ("", "Secret", &["type=Opaque"]),
+    ("", "Service", &["spec.clusterIP="]),
+    ("apiextensions.k8s.io", "CustomResourceDefinition", &["spec.scope"]),
+    ("apps", "DaemonSet", &["spec.selector"]),
+    ("apps", "Deployment", &["spec.selector"]),
+    ("apps", "ReplicaSet", &["spec.selector"]),
+    (
+        "apps",
+        "StatefulSet",
+        &[
+            "spec.podManagementPolicy=OrderedReady",
+            "spec.selector",
+            "spec.serviceName=",
+            "spec.volumeClaimTemplates",
+        ],
+    ),
+    ("batch", "Job", &["spec.completionMode=NonIndexed", "spec.selector", "spec.template"]),
+    ("networking.k8s.io", "IngressClass", &["spec.controller"]),
+    ("rbac.authorization.k8s.io", "ClusterRoleBinding", &["roleRef.kind", "roleRef.name"]),
+    ("rbac.authorization.k8s.io", "RoleBinding", &["roleRef.kind", "roleRef.name"]),
+    ("scheduling.k8s.io", "PriorityClass", &["value"]),
+    (
+        "storage.k8s.io",
+        "StorageClass",
+        &["parameters", "provisioner", "reclaimPolicy=Delete", "volumeBindingMode=Immediate"],
+    ),
+];
+
+/// Returns why it is dangerous to delete an object.
+pub(crate) fn of_deletion(key: &Key) -> Option<String> {
+    let found = PRECIOUS.iter().find(|(group, kind, _)| key.group == *group && key.kind == *kind);
+    found.map(|(.., loss)| (*loss).to_owned())
+}
+
+/// Returns why it is dangerous to change an object from `old` to `new`.
+pub(crate) fn of_change(key: &Key, old: &Value, new: &Value) -> Option<String> {
+    let known = IMMUTABLE.iter().filter(|(group, kind, _)| key.group == *group && key.kind == *kind);
+    let mut fields: Vec<&str> = known.flat_map(|(.., fields)| fields.iter().copied()).collect();
+    if key.group.is_empty() && old["immutable"] == true {
+        fields.extend(["binaryData", "data", "immutable", "stringData"]);
+    }
+    let changed = fields.into_iter().filter_map(|field| {
+        let (path, default) =
+            field.split_once('=').map_or((field, Value::Null), |(path, text)| (path, text.into()));
+        let pointer = format!("/{}", path.replace('.', "/"));
+        (old.pointer(&pointer).unwrap_or(&default) != new.pointer(&pointer).unwrap_or(&default))
+            .then_some(path)
+    });
+    let changed: Vec<_> = changed.collect();
+    (!changed.is_empty()).then(|| format!("{} is immutable, so the upgrade may fail", changed.join(" and ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn key(api_version: &str, kind: &str) -> Key {
+        Key::of(&json!({ "apiVersion": api_version, "kind": kind }))
+    }
+
+    #[test]
+    fn a_deletion_is_dangerous_if_it_loses_data() {
+        for (api_version, kind, expected) in [
+            ("apiextensions.k8s.io/v1", "CustomResourceDefinition", true),
+            ("v1", "Namespace", true),
+            ("v1", "PersistentVolumeClaim", true),
+            ("apps/v1", "StatefulSet", true),
+            ("apps/v1", "Deployment", false),
+            ("other.example/v1", "Namespace", false),
+        ] {
+            assert_eq!(of_deletion(&key(api_version, kind)).is_some(), expected, "{kind}");
+        }
+    }
+
+    #[test]
+    fn a_change_is_dangerous_if_an_immutable_field_gets_another_value() {
+        let spec = |field: &str, value: &str| json!({ "spec": { field: value } });
+        for (api_version, kind, old, new, expected) in [
+            ("apps/v1", "Deployment", spec("selector", "a"), spec("selector", "b"), Some("spec.selector")),
+            ("apps/v1", "Deployment", spec("template", "a"), spec("template", "b"), None),
+            ("batch/v1", "Job", spec("template", "a"), spec("template", "b"), Some("spec.template")),
+            ("other.example/v1", "Job", spec("template", "a"), spec("template", "b"), None),
+            ("v1", "Service", json!({}), spec("clusterIP", "None"), Some("spec.clusterIP")),
+            ("v1", "Secret", json!({}), json!({ "type": "Opaque" }), None),
+            ("v1", "ConfigMap", json!({ "data": 1 }), json!({ "data": 2, "immutable": true }), None),
+            (
+                "v1",
+                "ConfigMap",
+                json!({ "data": 1, "immutable": true }),
+                json!({ "data": 2, "immutable": true }),
+                Some("data"),
+            ),
+        ] {
+            let found = of_change(&key(api_version, kind), &old, &new);
+            assert_eq!(found.as_deref().and_then(|it| it.split(' ').next()), expected, "{kind} {new}");
+        }
+    }
+}

@@ -1,0 +1,89 @@
+//! What is to be compared.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use serde::Serialize;
+use solar_api::WorkloadSettings;
+
+/// Where a chart comes from.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Address {
+    /// The entrypoint of a ComponentVersion.
+    Artifact {
+        /// Its host and path.
+        repository: String,
+        /// Its tag, which may end in `@DIGEST`.
+        tag: String,
+        /// Whether the ComponentVersion says that the host has no TLS.
+        is_insecure: bool,
+        /// The version of the chart, if the ComponentVersion states it.
+        version: String,
+    },
+    /// `spec.chart` of a Release.
+    Range {
+        /// The OCI repository, or the Helm repository.
+        url: String,
+        /// The chart in a Helm repository.
+        name: Option<String>,
+        /// A version or a range.
+        range: String,
+    },
+    /// The chart is not known, for this reason.
+    Unknown(String),
+}
+
+/// What many Targets have in common.
+#[derive(Debug, PartialEq)]
+pub struct Setup {
+    /// The chart.
+    pub chart: Address,
+    /// The name of the Helm release.
+    pub release_name: String,
+    /// The namespace of objects that name none.
+    pub namespace: String,
+    /// The files with values. Later ones win.
+    pub values: Vec<String>,
+    /// The patches and the other settings.
+    pub settings: WorkloadSettings,
+}
+
+/// A workload on one Target.
+#[derive(Clone, Debug)]
+pub struct Side {
+    /// Targets with equal setups should share one, or they are rendered apart.
+    pub setup: Arc<Setup>,
+    /// The values from the Target, as JSON.
+    pub own: Option<Arc<str>>,
+}
+
+/// A stage of a rollout.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct Stage {
+    /// Counted from 1.
+    pub number: usize,
+    /// Its name.
+    pub name: String,
+}
+
+/// A workload that changes on one Target.
+#[derive(Clone, Debug)]
+pub struct Job {
+    /// The namespace and name of its Release.
+    pub release: String,
+    /// Its unique name.
+    pub workload: String,
+    /// The namespace and name of the Target.
+    pub target: String,
+    /// The stage in which the Target gets the change, unless it gets it at once.
+    pub stage: Option<Stage>,
+    /// What runs now, unless it is installed.
+    pub old: Option<Side>,
+    /// What runs afterwards, unless it is uninstalled.
+    pub new: Option<Side>,
+}
+
+/// Returns the charts that `jobs` need.
+pub fn addresses(jobs: &[Job]) -> BTreeSet<&Address> {
+    jobs.iter().flat_map(|job| [&job.old, &job.new]).flatten().map(|side| &side.setup.chart).collect()
+}

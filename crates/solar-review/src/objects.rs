@@ -1,0 +1,236 @@
+//! The objects of a workload, in a form that can be compared.
+
+use std::collections::BTreeMap;
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use serde_json::Value;
+
+/// It takes the place of what differs between two renderings of the same input.
+pub(crate) const RANDOM: &str = "<random>";
+
+/// What makes two objects the same one for Kubernetes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Key {
+    pub kind: String,
+    pub group: String,
+    /// Empty for the namespace of the workload, and for objects without one.
+    pub namespace: String,
+    pub name: String,
+    /// Hooks may share a name, and so do objects with random names.
+    occurrence: usize,
+}
+
+/// How Helm treats an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    Ordinary,
+    /// Its annotation keeps Helm from deleting it.
+    Kept,
+    /// It is created for each run of the hook.
+    Hook,
+    /// It lies in the folder `crds`. Helm never deletes it.
+    Definition,
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Object {
+    pub role: Role,
+    pub value: Value,
+}
+
+pub(crate) type Objects = BTreeMap<Key, Object>;
+
+impl Key {
+    pub fn of(object: &Value) -> Self {
+        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let api_version = text(&object["apiVersion"]);
+        Self {
+            kind: text(&object["kind"]),
+            group: api_version.split_once('/').map(|(group, _)| group.to_owned()).unwrap_or_default(),
+            namespace: text(&object["metadata"]["namespace"]),
+            name: text(&object["metadata"]["name"]),
+            occurrence: 0,
+        }
+    }
+
+    pub fn is_secret(&self) -> bool {
+        self.kind == "Secret" && self.group.is_empty()
+    }
+}
+
+/// Returns the objects among `documents`, with the items of each list in its place.
+pub(crate) fn flatten(documents: Vec<Value>) -> Vec<Value> {
+    let items = |mut document: Value| {
+        let is_list = document["kind"].as_str().is_some_and(|kind| kind.ends_with("List"));
+        let kind = document["kind"].as_str().map(|it| it.trim_end_matches("List").to_owned());
+        let inherited = [("apiVersion", document["apiVersion"].clone()), ("kind", kind.into())];
+        match document.get_mut("items").filter(|_| is_list) {
+            Some(Value::Array(items)) => {
+                for fields in items.iter_mut().filter_map(Value::as_object_mut) {
+                    for (key, value) in &inherited {
+                        fields.entry(*key).or_insert_with(|| value.clone());
+                    }
+                }
+                flatten(std::mem::take(items))
+            }
+            Some(Value::Null) => Vec::new(),
+            _ => vec![document],
+        }
+    };
+    documents
+        .into_iter()
+        .filter(|it| it.as_object().is_some_and(|it| !it.is_empty()))
+        .flat_map(items)
+        .collect()
+}
+
+/// Replaces all that `again` has otherwise with [`RANDOM`]. In a text, only the words that differ are replaced.
+pub(crate) fn mask_random(value: &mut Value, again: &Value) {
+    match (&mut *value, again) {
+        (value, again) if value == again => {}
+        (Value::Object(fields), Value::Object(others)) if fields.keys().eq(others.keys()) => {
+            fields.values_mut().zip(others.values()).for_each(|(field, other)| mask_random(field, other));
+        }
+        (Value::Array(items), Value::Array(others)) if items.len() == others.len() => {
+            items.iter_mut().zip(others).for_each(|(item, other)| mask_random(item, other));
+        }
+        // Some lines of two keys or certificates are equal by chance.
+        (Value::String(text), Value::String(other))
+            if text.lines().count() == other.lines().count() && !text.contains("-----BEGIN") =>
+        {
+            *text = text
+                .lines()
+                .zip(other.lines())
+                .map(|(line, other)| mask_line(line, other))
+                .collect::<Vec<_>>()
+                .join("\n");
+        }
+        _ => *value = RANDOM.into(),
+    }
+}
+
+/// Replaces the words from the first to the last one that differs. A word may contain the signs of Base64 and of times.
+fn mask_line(line: &str, again: &str) -> String {
+    let [own, other] = [line, again]
+        .map(|it| it.split_inclusive([' ', '"', '\'', '@', '?', '&', ';', ',']).collect::<Vec<_>>());
+    let start = own.iter().zip(&other).take_while(|(own, other)| own == other).count();
+    if start == own.len() && start == other.len() {
+        return line.to_owned();
+    }
+    let ends = own[start..].iter().rev().zip(other[start..].iter().rev());
+    let end = own.len() - ends.take_while(|(own, other)| own == other).count();
+    format!("{}{RANDOM}{}", own[..start].concat(), own[end..].concat())
+}
+
+/// Decodes the data of a Secret, so that a file in it is compared by its lines. It is never shown.
+pub(crate) fn decode_secret(object: &mut Value) {
+    if !Key::of(object).is_secret() {
+        return;
+    }
+    for value in
+        object.get_mut("data").and_then(Value::as_object_mut).into_iter().flat_map(|it| it.values_mut())
+    {
+        let decoded =
+            value.as_str().and_then(|text| String::from_utf8(BASE64_STANDARD.decode(text).ok()?).ok());
+        *value = decoded.map_or_else(|| value.take(), Value::from);
+    }
+}
+
+/// Returns the paths of the fields that are filled at random.
+pub(crate) fn random_paths(value: &Value, path: &str) -> Vec<String> {
+    match value {
+        Value::String(text) if text.contains(RANDOM) => {
+            vec![path.trim_start_matches('.').to_owned()]
+        }
+        Value::Object(fields) => {
+            fields.iter().flat_map(|(key, it)| random_paths(it, &format!("{path}.{key}"))).collect()
+        }
+        Value::Array(items) => {
+            items.iter().enumerate().flat_map(|(at, it)| random_paths(it, &format!("{path}[{at}]"))).collect()
+        }
+        _ => Vec::new(),
+    }
+}
+
+/// Sorts the `definitions` from the folder `crds` and the `templated` objects of a workload in `namespace`.
+pub(crate) fn collect(definitions: Vec<Value>, templated: Vec<Value>, namespace: &str) -> Objects {
+    let role = |object: &Value| {
+        let annotations = &object["metadata"]["annotations"];
+        match (&annotations["helm.sh/hook"], &annotations["helm.sh/resource-policy"]) {
+            (Value::String(_), _) => Role::Hook,
+            (_, Value::String(policy)) if policy.trim().eq_ignore_ascii_case("keep") => Role::Kept,
+            _ => Role::Ordinary,
+        }
+    };
+    let templated = templated.into_iter().map(|it| (role(&it), it));
+    let mut objects = Objects::new();
+    for (role, mut value) in templated.chain(definitions.into_iter().map(|it| (Role::Definition, it))) {
+        drop_nulls(&mut value);
+        value.sort_all_objects();
+        if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.retain(|key, it| key != "namespace" || *it != namespace);
+        }
+        let mut key = Key::of(&value);
+        while objects.contains_key(&key) {
+            key.occurrence += 1;
+        }
+        objects.insert(key, Object { role, value });
+    }
+    objects
+}
+
+/// An API server drops the fields without a value, except the keys of a ConfigMap or a Secret.
+fn drop_nulls(value: &mut Value) {
+    match value {
+        Value::Object(fields) => {
+            fields.retain(|_, it| !it.is_null());
+            let typed = fields.iter_mut().filter(|(key, _)| !["data", "stringData"].contains(&key.as_str()));
+            typed.for_each(|(_, it)| drop_nulls(it));
+        }
+        Value::Array(items) => items.iter_mut().for_each(drop_nulls),
+        _ => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn only_what_differs_between_two_renderings_is_random() {
+        let mut first = json!({ "a": 1, "b": ["x", "k1"], "c": "user=me\nkey=1\n", "d": { "r1": 1 } });
+        mask_random(
+            &mut first,
+            &json!({ "a": 1, "b": ["x", "k2"], "c": "user=me\nkey=2\n", "d": { "r2": 1 } }),
+        );
+        assert_eq!(first, json!({ "a": 1, "b": ["x", RANDOM], "c": "user=me\n<random>", "d": RANDOM }));
+        assert_eq!(random_paths(&first, ""), ["b[1]", "c", "d"]);
+    }
+
+    #[test]
+    fn the_rest_of_a_line_with_a_random_word_is_still_compared() {
+        assert_eq!(
+            mask_line("https://db-1/?id=Ab3&tls=on", "https://db-1/?id=Ax9&tls=on"),
+            "https://db-1/?<random>tls=on"
+        );
+        assert_eq!(mask_line("me:a1@db-1", "me:b2@db-1"), "<random>db-1");
+    }
+
+    #[test]
+    fn the_items_of_a_list_of_secrets_are_secrets() {
+        let list = json!({ "apiVersion": "v1", "kind": "SecretList", "items": [{ "data": {} }] });
+        assert!(Key::of(&flatten(vec![list])[0]).is_secret());
+    }
+
+    #[test]
+    fn what_kubernetes_takes_for_the_same_is_equal() {
+        let plain = json!({ "apiVersion": "v1", "kind": "A", "metadata": { "name": "a" } });
+        let wordy = json!({ "apiVersion": "v1", "kind": "A", "metadata": { "name": "a", "namespace": "own", "labels": null } });
+        let list = json!({ "kind": "List", "items": [wordy] });
+        let of = |documents| collect(Vec::new(), flatten(documents), "own");
+        assert_eq!(of(vec![Value::Null, json!({}), list]), of(vec![plain.clone()]));
+        assert_eq!(of(vec![plain.clone(), plain]).len(), 2);
+    }
+}

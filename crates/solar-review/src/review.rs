@@ -1,0 +1,289 @@
+//! Decides which Targets are rendered, and compares their objects.
+
+use std::cell::Cell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use futures::{StreamExt as _, TryStreamExt as _, future, stream};
+use serde_json::{Value, json};
+use solar_api::{CrdPolicy, ValuesReference};
+use tokio::sync::Semaphore;
+
+use crate::helm::Helm;
+use crate::objects::{Key, Objects, random_paths};
+use crate::program::Failure;
+use crate::summary::{Comparison, Finding, Part};
+use crate::{Chart, Charts, Job, NoChart, Review, Setup, Side, difference, render, sample};
+
+/// How to render.
+pub struct Options<'a> {
+    /// How to run Helm.
+    pub helm: Helm<'a>,
+    /// The APIs that the clusters have beyond the usual ones.
+    pub api_versions: &'a [String],
+    /// How many Targets are rendered of those that only differ in their own values.
+    pub sample: usize,
+    /// Called with the number of renderings so far and their total.
+    pub progress: &'a dyn Fn(usize, usize),
+}
+
+/// The jobs of one workload with the same setups and variants.
+struct Class<'a> {
+    /// The jobs by their own values. The first job of each stands for the others.
+    rendered: Vec<Vec<&'a Job>>,
+    /// The jobs with yet other values.
+    others: Vec<&'a Job>,
+}
+
+/// What Helm gets, and whether it renders an upgrade.
+type Input<'a> = (*const Setup, Option<&'a str>, bool);
+
+/// Returns the inputs for the old and the new side of `job`.
+fn inputs_of<'a>(job: &'a Job, charts: &Charts) -> [Option<(Input<'a>, &'a Side)>; 2] {
+    let sides = [job.old.as_ref(), job.new.as_ref()];
+    // Many charts refuse an upgrade if they cannot look up their passwords.
+    let can_upgrade =
+        |side: &Side| matches!(charts.get(&side.setup.chart), Some(Ok(chart)) if !chart.has_lookup);
+    let is_upgrade = sides.iter().all(|side| side.is_some_and(can_upgrade));
+    sides.map(|side| side.map(|side| ((Arc::as_ptr(&side.setup), side.own.as_deref(), is_upgrade), side)))
+}
+
+fn own_values(side: Option<&Side>) -> Value {
+    side.and_then(|it| serde_json::from_str(it.own.as_deref()?).ok()).unwrap_or_default()
+}
+
+/// Sorts the `jobs` of one workload. The first stage is always rendered by itself, because it has to prove the change.
+fn classes<'a>(jobs: &[&'a Job], charts: &Charts, sample: usize) -> Vec<Class<'a>> {
+    let setup = |side: Option<&Side>| {
+        let side = side?;
+        let chart = charts.get(&side.setup.chart).and_then(|it| it.as_ref().ok());
+        Some((Arc::as_ptr(&side.setup), chart.and_then(|it| it.variant(&own_values(Some(side))["variant"]))))
+    };
+    let mut by_setup: BTreeMap<_, BTreeMap<_, Vec<&Job>>> = BTreeMap::new();
+    for job in jobs {
+        let (sides, is_first) = ([&job.old, &job.new], job.stage.as_ref().is_some_and(|it| it.number == 1));
+        let class = by_setup.entry((is_first, sides.map(|it| setup(it.as_ref())))).or_default();
+        class.entry(sides.map(|it| it.as_ref().and_then(|it| it.own.as_deref()))).or_default().push(job);
+    }
+    let class = |alike: BTreeMap<_, Vec<&'a Job>>| {
+        let values = |jobs: &Vec<&Job>| json!({ "old": own_values(jobs[0].old.as_ref()), "new": own_values(jobs[0].new.as_ref()) });
+        let picked = sample::pick(&alike.values().map(values).collect::<Vec<_>>(), sample);
+        let mut class = Class { rendered: Vec::new(), others: Vec::new() };
+        for (position, jobs) in alike.into_values().enumerate() {
+            if picked.contains(&position) { class.rendered.push(jobs) } else { class.others.extend(jobs) }
+        }
+        class
+    };
+    let mut classes: Vec<_> = by_setup.into_values().map(class).collect();
+    // The addresses of setups differ from run to run.
+    classes.sort_by_key(|it| (it.rendered[0][0].stage.as_ref(), it.rendered[0][0].target.as_str()));
+    classes
+}
+
+fn inputs<'a>(classes: &[Class<'a>], charts: &Charts) -> BTreeMap<Input<'a>, &'a Side> {
+    let jobs = classes.iter().flat_map(|it| &it.rendered).map(|alike| alike[0]);
+    jobs.flat_map(|job| inputs_of(job, charts)).flatten().collect()
+}
+
+/// Why one side of a job has no objects.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Gap {
+    /// A cluster could not install it either.
+    Faulty(String),
+    /// This run has failed.
+    Broken(String),
+    /// It depends on what only the cluster knows.
+    Unknown(String),
+}
+
+/// How Helm says that a value may be missing: in a template, and in a schema.
+const LACKS_VALUE: [&str; 8] = [
+    "execution error",
+    "executing \"",
+    "nil pointer",
+    "missing propert",
+    "is required",
+    "minLength",
+    "length must",
+    "null",
+];
+
+/// Returns whether the values from the cluster could mend the failure with this `message`.
+fn may_be_mended(message: &str, values_from: &[ValuesReference]) -> bool {
+    if message.starts_with(crate::patches::FAILED) || message.contains("parse error") {
+        return false;
+    }
+    let names_variant = message.contains("NoSuchVariant") && !message.contains("no variant \"default\"");
+    values_from.iter().any(|it| match &it.target_path {
+        Some(path) => path.rsplit('.').next().is_some_and(|key| message.contains(key)),
+        None => !names_variant && LACKS_VALUE.iter().any(|words| message.contains(words)),
+    })
+}
+
+/// Returns the finding for a job with a `gap` on the old or the new side.
+fn finding(gap: &Gap, is_new: bool) -> Finding {
+    match gap {
+        Gap::Broken(why) => Finding::Error(why.clone()),
+        Gap::Faulty(why) if is_new => Finding::Error(why.clone()),
+        Gap::Unknown(why) if is_new => Finding::Unknown(why.clone()),
+        // The change may be the correction.
+        Gap::Faulty(why) | Gap::Unknown(why) => Finding::Unknown(format!("for the earlier state, {why}")),
+    }
+}
+
+struct Reviewer<'a> {
+    charts: &'a Charts,
+    options: &'a Options<'a>,
+    slots: Semaphore,
+    done: Cell<usize>,
+    all: usize,
+}
+
+impl Reviewer<'_> {
+    fn chart(&self, side: &Side) -> Result<&Chart, Gap> {
+        match self.charts.get(&side.setup.chart) {
+            Some(Ok(chart)) => Ok(chart),
+            Some(Err(NoChart::Missing(why))) => Err(Gap::Faulty(why.clone())),
+            Some(Err(NoChart::Unreadable(why))) => Err(Gap::Broken(why.clone())),
+            Some(Err(NoChart::Unknown(why))) => Err(Gap::Unknown(why.clone())),
+            None => Err(Gap::Broken("its chart was not fetched".to_owned())),
+        }
+    }
+
+    /// Only fails if a program is missing.
+    async fn render(&self, side: &Side, is_upgrade: bool) -> Result<Result<Objects, Gap>, String> {
+        let _slot = self.slots.acquire().await;
+        self.done.set(self.done.get() + 1);
+        (self.options.progress)(self.done.get(), self.all);
+        let chart = match self.chart(side) {
+            Ok(chart) => chart,
+            Err(gap) => return Ok(Err(gap)),
+        };
+        Ok(
+            match render::objects(&self.options.helm, self.options.api_versions, chart, (side, is_upgrade))
+                .await
+            {
+                Ok(objects) => Ok(objects),
+                Err(Failure::Missing(why)) => return Err(format!("--render cannot work: {why}")),
+                Err(Failure::Broken(why)) => Err(Gap::Broken(why)),
+                Err(Failure::Refused(why)) if may_be_mended(&why, &side.setup.settings.values_from) => {
+                    Err(Gap::Unknown(format!("without the values of valuesFrom, {why}")))
+                }
+                Err(Failure::Refused(why)) => Err(Gap::Faulty(why)),
+            },
+        )
+    }
+
+    async fn workload<'j>(&self, classes: &[Class<'j>]) -> Result<Vec<Part<'j>>, String> {
+        let inputs = inputs(classes, self.charts);
+        let rendered = future::try_join_all(
+            inputs.iter().map(|((.., is_upgrade), side)| self.render(side, *is_upgrade)),
+        )
+        .await?;
+        let rendered: BTreeMap<_, _> = inputs.into_keys().zip(rendered).collect();
+        let mut parts = Vec::new();
+        for Class { rendered: picked, others } in classes {
+            let compare = |alike: &Vec<&'j Job>| {
+                let [old, new] = inputs_of(alike[0], self.charts).map(|it| Some(&rendered[&it?.0]));
+                Part { jobs: alike.clone(), rendered: alike.len(), finding: self.compare(alike[0], old, new) }
+            };
+            let known: Vec<_> = picked.iter().map(compare).collect();
+            let finding = if known.iter().all(|it| it.finding.is_like(&known[0].finding)) {
+                known[0].finding.clone()
+            } else {
+                Finding::Unknown(format!(
+                    "they have values of their own, and the {} that were rendered differ from each other: raise --sample",
+                    known.len()
+                ))
+            };
+            parts.extend(known);
+            parts.extend((!others.is_empty()).then(|| Part { jobs: others.clone(), rendered: 0, finding }));
+        }
+        Ok(parts)
+    }
+
+    fn compare(
+        &self,
+        job: &Job,
+        old: Option<&Result<Objects, Gap>>,
+        new: Option<&Result<Objects, Gap>>,
+    ) -> Finding {
+        let (old, new) = match (old.map(Result::as_ref).transpose(), new.map(Result::as_ref).transpose()) {
+            (Ok(old), Ok(new)) => (old, new),
+            (_, Err(gap)) => return finding(gap, true),
+            (Err(gap), _) => return finding(gap, false),
+        };
+        let [chart_before, chart_after] = [&job.old, &job.new].map(|side| self.chart(side.as_ref()?).ok());
+        let settings = job.new.as_ref().map(|it| &it.setup.settings);
+        let random = new.into_iter().flatten().flat_map(|(key, object)| {
+            let title = difference::title(&key.kind, &key.namespace, &key.name);
+            random_paths(&object.value, "").into_iter().map(move |path| format!("{title}: {path}"))
+        });
+        let values_from =
+            settings.filter(|it| !it.values_from.is_empty()).map(|_| "the values of `valuesFrom`");
+        let replaces_crds = settings.is_none_or(|it| it.helm.crds != Some(CrdPolicy::Create));
+        Finding::Compared(Comparison {
+            charts: [chart_before, chart_after].map(|it| Some(it?.title.clone())),
+            objects: difference::between(old, new, replaces_crds),
+            random: random.collect(),
+            has_secret: [old, new].into_iter().flatten().flat_map(Objects::keys).any(Key::is_secret),
+            unseen: chart_after.iter().flat_map(|it| it.unseen.iter().copied()).chain(values_from).collect(),
+        })
+    }
+}
+
+/// Renders and compares the workloads of `jobs`. Only fails if a program is missing.
+pub async fn review(jobs: &[Job], charts: &Charts, options: &Options<'_>) -> Result<Review, String> {
+    let mut workloads: BTreeMap<_, Vec<&Job>> = BTreeMap::new();
+    for job in jobs {
+        // Uninstalls come first.
+        workloads.entry((job.new.is_some(), &job.release, &job.workload)).or_default().push(job);
+    }
+    let workloads: Vec<_> = workloads.values().map(|jobs| classes(jobs, charts, options.sample)).collect();
+    let width = std::thread::available_parallelism().map_or(2, |cores| (cores.get() + 1).min(16));
+    let all = workloads.iter().map(|it| inputs(it, charts).len()).sum();
+    let reviewer = Reviewer { charts, options, slots: Semaphore::new(width), done: Cell::new(0), all };
+    let parts: Vec<_> =
+        stream::iter(&workloads).map(|it| reviewer.workload(it)).buffered(width).try_collect().await?;
+    Ok(Review::of(parts))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_certain_failure_of_the_new_state_or_of_this_run_is_an_error() {
+        let why = || "why".to_owned();
+        for (gap, of_old, of_new) in [
+            (Gap::Faulty(why()), false, true),
+            (Gap::Broken(why()), true, true),
+            (Gap::Unknown(why()), false, false),
+        ] {
+            let is_error = [false, true].map(|is_new| matches!(finding(&gap, is_new), Finding::Error(_)));
+            assert_eq!(is_error, [of_old, of_new], "{gap:?}");
+        }
+    }
+
+    #[test]
+    fn values_from_the_cluster_may_mend_a_failure_that_could_be_about_them() {
+        let (all, port) = (json!([{ "name": "all" }]), json!([{ "name": "one", "targetPath": "db.port" }]));
+        for (references, message, expected) in [
+            (&json!([]), "execution error: db.port is required", false),
+            (&all, "execution error: db.port is required", true),
+            (&all, "at '/db': missing property 'port'", true),
+            (&all, "at '/db/port': got string, want integer", false),
+            (&all, "parse error: function not defined", false),
+            (&all, "spec.helm.patches cannot be applied: null", false),
+            (&all, r#"execution error: NoSuchVariant: no variant "kiel""#, false),
+            (&all, r#"execution error: NoSuchVariant: no variant "default""#, true),
+            (&port, "at '/db/port': got string, want integer", true),
+            (&port, "execution error: db.host is required", false),
+        ] {
+            let mut references = references.clone();
+            references.as_array_mut().unwrap().iter_mut().for_each(|it| it["kind"] = "Secret".into());
+            let references: Vec<_> = serde_json::from_value(references).unwrap();
+            assert_eq!(may_be_mended(message, &references), expected, "{references:?} {message}");
+        }
+    }
+}

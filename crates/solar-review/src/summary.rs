@@ -1,0 +1,232 @@
+//! Groups the Targets by what happens to their objects.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Serialize;
+use solar_explain::fleet::counted;
+
+use crate::{Job, ObjectChange, Stage};
+
+/// How the objects of a workload differ.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Comparison {
+    /// The name and version of the chart before and afterwards.
+    pub charts: [Option<String>; 2],
+    pub objects: Vec<ObjectChange>,
+    pub random: BTreeSet<String>,
+    pub unseen: BTreeSet<&'static str>,
+    pub has_secret: bool,
+}
+
+/// What is known about a job.
+#[derive(Clone, Debug)]
+pub(crate) enum Finding {
+    Compared(Comparison),
+    /// It would fail on a cluster, or this run has failed.
+    Error(String),
+    /// Its objects are not known.
+    Unknown(String),
+}
+
+impl Finding {
+    pub fn is_like(&self, other: &Self) -> bool {
+        match (self, other) {
+            (Self::Compared(one), Self::Compared(other)) => {
+                one.charts == other.charts
+                    && one.objects.len() == other.objects.len()
+                    && one.objects.iter().zip(&other.objects).all(|(one, other)| one.is_like(other))
+            }
+            (Self::Error(one), Self::Error(other)) | (Self::Unknown(one), Self::Unknown(other)) => {
+                one == other
+            }
+            _ => false,
+        }
+    }
+}
+
+/// Jobs of one workload with one finding.
+pub(crate) struct Part<'a> {
+    pub jobs: Vec<&'a Job>,
+    /// For how many of them Helm has got their very input.
+    pub rendered: usize,
+    pub finding: Finding,
+}
+
+/// How many Targets of a group get the change in one stage.
+#[derive(Clone, Debug, Serialize)]
+pub struct InStage {
+    #[serde(flatten)]
+    pub(crate) stage: Stage,
+    pub(crate) targets: usize,
+}
+
+/// The Targets on which a workload changes in the same way.
+#[derive(Clone, Debug, Default, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Group {
+    /// Its Release.
+    pub release: String,
+    /// Its unique name.
+    pub workload: String,
+    /// The Targets.
+    pub targets: Vec<String>,
+    /// For how many of them the objects were rendered. The others are assumed to be like these.
+    pub rendered: usize,
+    pub(crate) stages: Vec<InStage>,
+    /// The name and version of its chart before.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub chart_before: Option<String>,
+    /// The same afterwards.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub chart_after: Option<String>,
+    /// The objects that change, or `None` if they are not known.
+    pub objects: Option<Vec<ObjectChange>>,
+    /// Why it would fail on a cluster, or why this run has failed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub error: Option<String>,
+    /// Why else its objects are not known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub doubt: Option<String>,
+    /// The fields that its chart fills at random.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub random: BTreeSet<String>,
+    /// What cannot be seen without a cluster.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub unseen: BTreeSet<&'static str>,
+    #[serde(skip)]
+    has_secret: bool,
+}
+
+impl Group {
+    fn of(Part { jobs, rendered, finding }: Part<'_>) -> Self {
+        let mut stages: BTreeMap<&Stage, usize> = BTreeMap::new();
+        for stage in jobs.iter().filter_map(|it| it.stage.as_ref()) {
+            *stages.entry(stage).or_default() += 1;
+        }
+        let targets: BTreeSet<_> = jobs.iter().map(|it| it.target.clone()).collect();
+        let group = Self {
+            release: jobs[0].release.clone(),
+            workload: jobs[0].workload.clone(),
+            targets: targets.into_iter().collect(),
+            rendered,
+            stages: stages
+                .into_iter()
+                .map(|(stage, targets)| InStage { stage: stage.clone(), targets })
+                .collect(),
+            ..Self::default()
+        };
+        match finding {
+            Finding::Error(why) => Self { error: Some(why), ..group },
+            Finding::Unknown(why) => Self { doubt: Some(why), ..group },
+            Finding::Compared(Comparison {
+                charts: [chart_before, chart_after],
+                objects,
+                random,
+                unseen,
+                has_secret,
+            }) => Self {
+                chart_before,
+                chart_after,
+                objects: Some(objects),
+                random,
+                unseen,
+                has_secret,
+                ..group
+            },
+        }
+    }
+
+    /// Returns the Release and its Targets, for a sentence.
+    fn subject(&self) -> String {
+        let on = match &self.targets[..] {
+            [only] => only.clone(),
+            all => format!("{}, such as {}", counted(all.len(), "Target"), all[0]),
+        };
+        format!("Release {} on {on}", self.release)
+    }
+
+    fn may_change(&self) -> bool {
+        self.objects.as_ref().is_none_or(|objects| !objects.is_empty())
+    }
+}
+
+/// The objects that a change affects.
+#[derive(Clone, Debug, Default)]
+pub struct Review {
+    /// The groups of all workloads.
+    pub groups: Vec<Group>,
+}
+
+impl Review {
+    /// Joins the parts of each workload that are alike.
+    pub(crate) fn of(workloads: Vec<Vec<Part<'_>>>) -> Self {
+        let mut groups = Vec::new();
+        for parts in workloads {
+            let mut joined: Vec<Part<'_>> = Vec::new();
+            for part in parts {
+                let Some(alike) = joined.iter_mut().find(|it| it.finding.is_like(&part.finding)) else {
+                    joined.push(part);
+                    continue;
+                };
+                alike.jobs.extend(part.jobs);
+                alike.rendered += part.rendered;
+                if let (Finding::Compared(own), Finding::Compared(other)) = (&mut alike.finding, part.finding)
+                {
+                    own.random.extend(other.random);
+                    own.unseen.extend(other.unseen);
+                    own.has_secret |= other.has_secret;
+                }
+            }
+            groups.extend(joined.into_iter().map(Group::of));
+        }
+        Self { groups }
+    }
+
+    /// Returns whether the values of `release` may end up in a Secret.
+    pub fn may_have_secrets(&self, release: &str) -> bool {
+        self.groups.iter().any(|it| it.release == release && (it.has_secret || it.objects.is_none()))
+    }
+
+    /// Returns a sentence for each group that would fail, or for which this run has failed.
+    pub fn errors(&self) -> Vec<String> {
+        self.groups
+            .iter()
+            .filter_map(|it| Some(format!("{}: {}", it.subject(), it.error.as_ref()?)))
+            .collect()
+    }
+
+    /// Returns a sentence for each other group whose objects are not known.
+    pub fn doubts(&self) -> Vec<String> {
+        let doubt = |it: &Group| Some(format!("{} is not rendered: {}", it.subject(), it.doubt.as_ref()?));
+        self.groups.iter().filter_map(doubt).collect()
+    }
+
+    /// Returns a sentence for each dangerous change.
+    pub fn dangers(&self) -> Vec<String> {
+        let objects =
+            self.groups.iter().flat_map(|group| group.objects.iter().flatten().map(move |it| (group, it)));
+        let sentence = |(group, object): (&Group, &ObjectChange)| {
+            let (what, verb) = (object.title(), crate::text::verb(object.action));
+            Some(format!("{}: {what} is {verb}: {}", group.subject(), object.danger.as_ref()?))
+        };
+        objects.filter_map(sentence).collect()
+    }
+
+    /// Returns a sentence for each Release whose objects change in later stages, but not in the first one.
+    pub fn idle_canaries(&self) -> Vec<String> {
+        let mut earliest: BTreeMap<&str, &Stage> = BTreeMap::new();
+        for group in self.groups.iter().filter(|it| it.may_change()) {
+            if let Some(InStage { stage, .. }) = group.stages.first() {
+                earliest.entry(&group.release).and_modify(|it| *it = stage.min(it)).or_insert(stage);
+            }
+        }
+        let sentence = |(release, stage): (&str, &Stage)| {
+            format!(
+                "Release {release} changes no object in its first stage, so that stage proves nothing. The first objects \
+                 change in stage {}, {}",
+                stage.number, stage.name
+            )
+        };
+        earliest.into_iter().filter(|(_, stage)| stage.number > 1).map(sentence).collect()
+    }
+}

@@ -1,0 +1,128 @@
+//! The flags of `plan`.
+
+use std::num::NonZeroUsize;
+use std::path::PathBuf;
+
+use clap::{ArgGroup, Args, ValueEnum};
+use solar_core::hostname::Hostname;
+
+use crate::cli::build::{self, FolderArgs};
+use crate::cli::connect::ConnectArgs;
+use crate::cli::transfer::RegistryArgs;
+
+/// Flags of `plan`.
+#[derive(Debug, Args)]
+#[command(group = ArgGroup::new("earlier").args(["from", "from_git"]))]
+pub struct PlanArgs {
+    /// A manifest, a folder of manifests, or - for standard input; can be repeated
+    #[arg(short, long = "filename", required = true, value_name = "PATH")]
+    pub files: Vec<PathBuf>,
+    /// Also read the folders within a folder
+    #[arg(short = 'R', long)]
+    pub recursive: bool,
+    /// Namespace of objects that name none; by default that of the context, or `default` without a cluster
+    #[arg(short, long, value_name = "NAME")]
+    pub namespace: Option<String>,
+    /// Compare with these earlier manifests instead of a cluster. What only they have is deleted; can be repeated
+    #[arg(long, value_name = "PATH")]
+    pub from: Vec<PathBuf>,
+    /// Compare with the same paths at this commit instead of a cluster. What only the commit has is deleted
+    #[arg(long, value_name = "REVISION")]
+    pub from_git: Option<String>,
+    /// Targets and other objects that are not in the manifests, as `kubectl get -o yaml` prints them; can be repeated
+    #[arg(long, value_name = "FILE", requires = "earlier")]
+    pub targets: Vec<PathBuf>,
+    /// Assume `kubectl apply --server-side`, which keeps a null in values
+    #[arg(long)]
+    pub server_side: bool,
+    /// Format of the output
+    #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
+    pub output: Format,
+    /// Exit with 1 only for these findings, instead of for any change. Errors always exit with 2
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "FINDINGS")]
+    pub fail_on: Vec<Finding>,
+    /// The --push of `build`; by default that of the stored Releases. Nothing is pushed
+    #[arg(long, value_name = "PREFIX", value_parser = build::Prefix)]
+    pub push: Option<Hostname>,
+    /// Whether and how to render.
+    #[command(flatten)]
+    pub rendering: RenderArgs,
+    /// How to read folders.
+    #[command(flatten)]
+    pub folders: FolderArgs,
+    /// Which cluster.
+    #[command(flatten)]
+    pub connect: ConnectArgs,
+}
+
+/// How `plan` and `rollout diff` render workloads.
+#[derive(Debug, Args)]
+pub struct RenderArgs {
+    /// Fetch the charts, render them with Helm, and show the objects that change
+    #[arg(long)]
+    pub render: bool,
+    /// How many Targets are rendered of those that only differ in the values that they give a workload
+    #[arg(long, default_value = "5", value_name = "COUNT")]
+    pub sample: NonZeroUsize,
+    /// The version of Kubernetes to render for, such as 1.33.2; a recent one by default
+    #[arg(long, value_name = "VERSION")]
+    pub kube_version: Option<String>,
+    /// APIs that charts may ask for and that the clusters have, such as monitoring.coreos.com/v1
+    #[arg(long, value_delimiter = ',', value_name = "APIS")]
+    pub api_versions: Vec<String>,
+    /// Use HTTP without TLS for all registries, and not only where a Registry says so
+    #[arg(long)]
+    pub plain_http: bool,
+    /// How to reach registries.
+    #[command(flatten)]
+    pub registries: RegistryArgs,
+}
+
+/// The format of a plan.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
+pub enum Format {
+    /// Text for people
+    #[default]
+    Text,
+    /// JSON for scripts
+    Json,
+    /// A comment for a pull request
+    Markdown,
+}
+
+/// What a pipeline may want to stop at.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub enum Finding {
+    /// Anything changes, or may
+    Change,
+    /// A workload is uninstalled
+    Uninstall,
+    /// A Release is held, or a Target that is not suspended gets no new chart
+    Hold,
+    /// A running workload changes at once, although its Release has stages
+    Bypass,
+    /// Something may change that the plan cannot show
+    Doubt,
+    /// An object with data is deleted, or an immutable field changes. Needs --render
+    Danger,
+    /// Objects change in later stages, but not in the first. Needs --render
+    Canary,
+    /// Nothing but errors
+    Error,
+}
+
+impl PlanArgs {
+    /// Returns whether the earlier state comes from files.
+    pub(super) fn is_offline(&self) -> bool {
+        self.from_git.is_some() || !self.from.is_empty()
+    }
+
+    /// Refuses a finding that could never be found, because a pipeline would rely on it.
+    pub(super) fn check(&self) -> Result<(), String> {
+        let needs_objects = self.fail_on.iter().any(|it| matches!(it, Finding::Danger | Finding::Canary));
+        if needs_objects && !self.rendering.render {
+            return Err("--fail-on danger and canary need --render".to_owned());
+        }
+        Ok(())
+    }
+}

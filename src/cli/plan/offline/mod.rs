@@ -1,0 +1,137 @@
+//! `plan --from` and `--from-git`: compares two states in files, without a cluster.
+
+mod admission;
+mod elsewhere;
+mod states;
+mod unknown;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
+use solar_core::hostname::Hostname;
+use solar_core::object::ObjectName;
+use solar_explain::escape;
+
+use self::states::States;
+use super::manifests::{self, Manifest};
+use super::report::Report;
+use super::world::World;
+use super::{Finding, Plan, PlanArgs, changes, folders, render, shorthand};
+use crate::cli::build::interruptible;
+
+/// The namespace of objects that name none, as for kubectl without a context.
+const DEFAULT_NAMESPACE: &str = "default";
+/// The annotations with which `build` names a commit. They change no workload.
+const SOURCE_ANNOTATIONS: &str = "solar.opendefense.cloud/source-";
+
+type Key = (&'static str, ObjectName);
+
+fn key(manifest: &Manifest) -> Key {
+    (manifest.kind, manifest.name.clone())
+}
+
+/// Returns whether two forms of one object have the same effect.
+fn is_same(old: &Value, new: &Value) -> bool {
+    let [old, new] = [old, new].map(|object| {
+        let mut object = object.clone();
+        if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut)
+            && let Value::Object(annotations) = metadata.entry("annotations").or_insert_with(|| json!({}))
+        {
+            annotations.retain(|key, _| !key.starts_with(SOURCE_ANNOTATIONS));
+        }
+        object
+    });
+    old == new
+}
+
+/// Compares the files with their earlier state.
+pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
+    let lines =
+        |errors: Vec<String>| errors.iter().map(|it| escape::line(it)).collect::<Vec<_>>().join("\nerror: ");
+    let namespace = args.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
+    let States { old, new, live, warnings, doubts } =
+        interruptible(|cancel| States::read(args, cancel)).map_err(lines)?;
+    let [warnings, doubts] = [warnings, doubts].map(|all| all.iter().map(|it| escape::line(it)).collect());
+    let mut report = Report { warnings, doubts, ..Report::default() };
+    report.doubts.extend(admission::check(&old, &new, namespace).map_err(lines)?);
+    report.warnings.extend(folders::renames(&old, &new, namespace));
+    unknown::other_kinds(&old, &new, namespace, &mut report);
+    let built = render::Built::of(old.iter().chain(&new));
+
+    let (mut old, mut new) = (manifests::pick(old, namespace)?, manifests::pick(new, namespace)?);
+    // The change may have edited the file of `--targets`, too.
+    let trusted = plain_hosts(&old);
+    let live = elsewhere::from_cluster(live, namespace, &old, &new)?;
+    old.extend(live.earlier);
+    new.extend(live.later);
+    if !old.iter().chain(&new).any(|it| it.kind == "Target") {
+        return Err("the files have no Target, so it is not known what would change: pass the output of \
+                    `kubectl get targets -A -o yaml` with --targets"
+            .to_owned());
+    }
+    let assumed = elsewhere::assumed(&old, &new);
+    report.warnings.extend(assumed.warning());
+    old.extend(assumed.manifests.iter().cloned());
+
+    // An older Release takes precedence over a rival.
+    let then = now - SignedDuration::from_hours(1);
+    let (mut world, before, faults) = World::assume(&old, args.rendering.render, then);
+    report.doubts.extend(faults);
+    let weak_before = world.weak_grants();
+    let known: BTreeSet<_> = old.iter().flat_map(|it| world.mistakes(it, &before)).collect();
+
+    let mut gone: BTreeMap<Key, &Manifest> = old.iter().map(|it| (key(it), it)).collect();
+    let mut changed = Vec::new();
+    let mut other_charts = Vec::new();
+    for manifest in new.iter().chain(&assumed.manifests) {
+        let earlier = gone.remove(&key(manifest)).map(|it| &it.object);
+        if earlier.is_none_or(|it| !is_same(it, &manifest.object)) {
+            changed.push(manifest.clone());
+        }
+        if earlier.is_none_or(|it| it["spec"]["chart"] != manifest.object["spec"]["chart"]) {
+            other_charts.push(manifest);
+        }
+    }
+    for (kind, name) in gone.keys() {
+        world.delete(kind, name);
+    }
+    report.warnings.extend(world.apply_all(&changed, args.server_side, now)?);
+    let mut after = world.outcome(now);
+    for (release, cause) in after.targets.values_mut().flat_map(|it| &mut it.held) {
+        if gone.contains_key(&("Release", release.clone())) {
+            "Its deletion is blocked while a Profile or a ReleaseBinding binds it: delete that, too"
+                .clone_into(cause);
+        }
+    }
+
+    let mistakes = new.iter().flat_map(|it| world.mistakes(it, &after));
+    let mistakes: Vec<_> = mistakes.filter(|it| !known.contains(it) && !assumed.may_explain(it)).collect();
+    report.likely.extend(mistakes.iter().any(|it| it.contains(shorthand::UNSERVED)).then_some(Finding::Hold));
+    report.warnings.extend(mistakes);
+    report.warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
+    report.groups = changes::between(&before, &after);
+    report.doubts.extend(other_charts.into_iter().filter_map(|it| world.doubt(it)));
+    report.doubts.extend(
+        changed.iter().filter_map(|it| unknown::doubt(it, "is new or edited", [&before, &after], &new)),
+    );
+    for manifest in gone.into_values() {
+        let Some(doubt) = unknown::doubt(manifest, "is deleted", [&before, &after], &new) else { continue };
+        report.likely.extend(unknown::binds(manifest).then_some(Finding::Uninstall));
+        report.doubts.push(doubt);
+    }
+    if args.rendering.render {
+        let access = render::Access { built: &built, trusted, plain: world.plain_hosts() };
+        let jobs = render::jobs(&report.groups, &before, &after);
+        drop((world, before, after));
+        report.review = Some(render::review(&args.rendering, args.folders.timeout, &jobs, &access)?);
+    }
+    Ok(report.finish(args))
+}
+
+/// Returns the hosts for which a Registry among the `manifests` has `plainHTTP`.
+fn plain_hosts(manifests: &[Manifest]) -> BTreeSet<String> {
+    let specs = manifests.iter().filter(|it| it.kind == "Registry").map(|it| &it.object["spec"]);
+    let hostnames = specs.filter(|it| it["plainHTTP"] == true).filter_map(|it| it["hostname"].as_str());
+    hostnames.map(|it| Hostname::parse(it).host.to_string()).collect()
+}

@@ -1,0 +1,150 @@
+//! Reads and builds the earlier and the new manifests.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use solar_build::{Commit, Object, Outcome, Sources};
+use tokio_util::sync::CancellationToken;
+
+use crate::cli::build::Place;
+use crate::cli::plan::PlanArgs;
+
+/// How many commits before one that cannot be built are tried.
+const MAX_PARENTS: usize = 5;
+
+/// The objects, as `build` would print them.
+pub(super) struct States {
+    pub old: Vec<Object>,
+    pub new: Vec<Object>,
+    /// The objects of `--targets`.
+    pub live: Vec<Object>,
+    pub warnings: Vec<String>,
+    pub doubts: Vec<String>,
+}
+
+fn is_standard_input(path: &Path) -> bool {
+    path == Path::new("-")
+}
+
+fn build(args: &PlanArgs, paths: &[PathBuf], place: Place<'_>, cancel: &CancellationToken) -> Outcome {
+    let sources = match Sources::list(paths, args.recursive) {
+        Ok(sources) => sources,
+        Err(why) => return Outcome { objects: Err(vec![why]), warnings: Vec::new(), root: None },
+    };
+    let mut outcome = args.folders.build(
+        &sources,
+        Place { namespace: args.namespace.as_deref(), may_be_empty: true, ..place },
+        cancel,
+    );
+    for (object, prefix) in outcome.objects.iter_mut().flatten().zip(args.push.iter().cycle()) {
+        object.set_prefix(&format!("oci://{prefix}"));
+    }
+    outcome
+}
+
+impl States {
+    pub fn read(args: &PlanArgs, cancel: &CancellationToken) -> Result<Self, Vec<String>> {
+        let all = || args.files.iter().chain(&args.from).chain(&args.targets);
+        if all().filter(|it| is_standard_input(it)).count() > 1 {
+            return Err(vec!["standard input can only be read once".to_owned()]);
+        }
+        let mut live = Vec::new();
+        for path in &args.targets {
+            let objects = Sources::list(std::slice::from_ref(path), false).and_then(|it| it.all_objects());
+            live.extend(objects.map_err(|why| vec![format!("--targets: {why}")])?);
+        }
+        let Earlier { outcome: mut old, mut warnings, mut doubts } = match &args.from_git {
+            Some(revision) => of_commit(args, revision, cancel)?,
+            None => Earlier { outcome: of_files(args, cancel)?, warnings: Vec::new(), doubts: Vec::new() },
+        };
+        let paths: Vec<_> =
+            args.files.iter().filter(|it| args.from_git.is_none() || it.exists()).cloned().collect();
+        let outcome = build(args, &paths, Place::default(), cancel);
+        // Warnings that the earlier state has, too, are not about this change.
+        warnings.extend(outcome.warnings.into_iter().filter(|it| !old.warnings.contains(it)));
+        let new = outcome.objects?;
+
+        // The change may be the correction. A state that cannot be built was never applied.
+        if let (Err(errors), Some(revision)) = (&old.objects, &args.from_git) {
+            let parents = (1..=MAX_PARENTS).map(|count| format!("{revision}~{count}"));
+            let mut tried =
+                parents.map_while(|parent| Some((of_commit(args, &parent, cancel).ok()?, parent)));
+            if let Some((earlier, parent)) = tried.find(|(it, _)| it.outcome.objects.is_ok()) {
+                doubts = earlier.doubts;
+                doubts.push(format!(
+                    "{revision} cannot be built, so this plan starts from {parent}: {}",
+                    errors[0]
+                ));
+                old = earlier.outcome;
+            }
+        }
+        let old = old.objects.map_err(|errors| {
+            let advice = "the earlier state cannot be built, so it was never applied: compare with the last state that was";
+            errors.into_iter().map(|why| format!("in the earlier state, {why}")).chain([advice.to_owned()]).collect::<Vec<_>>()
+        })?;
+        Ok(Self { old, new, live, warnings, doubts })
+    }
+}
+
+/// The earlier state, and what is to be said about the choice of it.
+struct Earlier {
+    outcome: Outcome,
+    warnings: Vec<String>,
+    doubts: Vec<String>,
+}
+
+fn of_files(args: &PlanArgs, cancel: &CancellationToken) -> Result<Outcome, Vec<String>> {
+    if let Some(missing) = args.from.iter().find(|it| !it.exists() && !is_standard_input(it)) {
+        return Err(vec![format!("--from: {} does not exist", missing.display())]);
+    }
+    // It is what runs, so it may name any folder. It may be a copy that lies anywhere.
+    Ok(build(args, &args.from, Place { root: Some(Path::new("/")), ..Place::default() }, cancel))
+}
+
+/// Builds the paths of `-f` as they were at `revision`.
+fn of_commit(args: &PlanArgs, revision: &str, cancel: &CancellationToken) -> Result<Earlier, Vec<String>> {
+    let (mut warnings, mut doubts) = (Vec::new(), Vec::new());
+    let failed = |why: String| vec![format!("--from-git: {why}")];
+    if args.files.iter().any(|it| is_standard_input(it)) {
+        return Err(failed(
+            "standard input has no earlier state: name files with -f, or use --from".to_owned(),
+        ));
+    }
+    let commit = Commit::copy(revision, &args.files[0], args.folders.timeout, cancel).map_err(failed)?;
+    if commit.is_ahead {
+        warnings.push(format!(
+            "{revision} has commits that this checkout lacks, and the plan shows them as undone: merge it first, or compare \
+             with `git merge-base HEAD {revision}`"
+        ));
+    }
+    let mut earlier = Vec::new();
+    for path in &args.files {
+        let copy = commit
+            .place_of(path)
+            .ok_or_else(|| failed(format!("{} lies in another checkout", path.display())))?;
+        if !copy.exists() && !path.exists() {
+            return Err(failed(format!("{} exists neither now nor at {revision}", path.display())));
+        }
+        earlier.extend(copy.exists().then_some(copy));
+    }
+    let place = Place { root: Some(commit.top()), commit: Some(&commit), ..Place::default() };
+    let Outcome { objects, warnings: of_build, root } = build(args, &earlier, place, cancel);
+    let shorten = |texts: Vec<String>| texts.iter().map(|it| commit.shorten(it)).collect::<Vec<_>>();
+    let mut objects = objects.map_err(shorten);
+    objects.iter_mut().flatten().for_each(|it| it.file = commit.shorten(&it.file));
+    let read: BTreeSet<_> = objects.iter().flatten().map(|it| &it.file).collect();
+    let outside =
+        commit.deleted_manifests().into_iter().filter(|file| !earlier.iter().any(|it| file.starts_with(it)));
+    let outside: Vec<_> = outside
+        .map(|file| commit.shorten(&file.display().to_string()))
+        .filter(|it| !read.contains(it))
+        .collect();
+    if !outside.is_empty() {
+        doubts.push(format!(
+            "files with the controller's objects are deleted or moved outside the paths of -f, so the plan does not see that: \
+             {}. If they were applied, also name their folder with -f",
+            solar_review::text::named(&outside)
+        ));
+    }
+    Ok(Earlier { outcome: Outcome { objects, warnings: shorten(of_build), root }, warnings, doubts })
+}

@@ -1,0 +1,95 @@
+//! Edits whose effect depends on objects that the files lack.
+
+use std::collections::BTreeSet;
+
+use solar_build::{Object, check};
+use solar_core::object::ObjectName;
+use solar_explain::escape;
+
+use super::elsewhere::referred;
+use crate::cli::plan::Finding;
+use crate::cli::plan::folders::name_of;
+use crate::cli::plan::manifests::Manifest;
+use crate::cli::plan::report::Report;
+use crate::cli::plan::world::Outcome;
+
+/// Returns why an `edited` or deleted object may change more than the earlier and the new outcome show. `all` are the new
+/// manifests.
+pub(super) fn doubt(
+    edited: &Manifest,
+    event: &str,
+    outcomes: [&Outcome; 2],
+    all: &[Manifest],
+) -> Option<String> {
+    let Manifest { kind, name, .. } = edited;
+    let is_bound = |release: &ObjectName| {
+        let mut targets = outcomes.iter().flat_map(|it| it.targets.values());
+        targets.any(|it| it.bound.contains(release))
+            && outcomes.iter().any(|it| it.releases.contains_key(release))
+    };
+    let is_known = |target: &ObjectName| outcomes.iter().any(|it| it.targets.contains_key(target));
+    let lack = match *kind {
+        "Release" if !is_bound(name) => "it is bound to no Target in the files".to_owned(),
+        "ReleaseBinding" if let Some(target) = referred(edited, "targetRef").filter(|it| !is_known(it)) => {
+            format!("the files lack its Target {target}")
+        }
+        "Profile" | "ReleaseBinding"
+            if let Some(release) = referred(edited, "releaseRef").filter(|it| !is_bound(it)) =>
+        {
+            format!("the files lack its Release {release}, or the Targets of that")
+        }
+        "Target" if outcomes[0].targets.contains_key(name) => {
+            format!(
+                "the files have no Release of namespace {}, which may bind it",
+                unseen_namespace(name, all)?
+            )
+        }
+        _ => return None,
+    };
+    Some(format!(
+        "{kind} {name} {event}, but {lack}. If the cluster has more objects, pass them with --targets"
+    ))
+}
+
+/// Returns whether the deletion of an object unbinds a Release.
+pub(super) fn binds(Manifest { kind, object, .. }: &Manifest) -> bool {
+    matches!(*kind, "Profile" | "ReleaseBinding")
+        || *kind == "Release" && !object["spec"]["targetSelector"].is_null()
+}
+
+/// Adds the deleted objects of other API groups to `report`, because a pipeline prunes them, too.
+pub(super) fn other_kinds(old: &[Object], new: &[Object], namespace: &str, report: &mut Report) {
+    let [old, new] = [old, new].map(|objects| {
+        let others = objects.iter().filter(|it| check::own_kind(&it.value) == Ok(None));
+        let key =
+            |it: &Object| (it.value["kind"].as_str().unwrap_or_default().to_owned(), name_of(it, namespace));
+        others.map(key).collect::<BTreeSet<_>>()
+    });
+    for (kind, name) in old.difference(&new) {
+        if kind == "Namespace" {
+            report.likely.push(Finding::Uninstall);
+            report.doubts.push(escape::line(&format!(
+                "Namespace {} is deleted from the management cluster, with all Releases and Targets in it",
+                name.name
+            )));
+        } else {
+            report
+                .warnings
+                .push(escape::line(&format!("{kind} {name} is deleted from the management cluster")));
+        }
+    }
+}
+
+/// Returns a namespace that may bind Releases to `target`, and of which the manifests have none.
+fn unseen_namespace<'a>(target: &'a ObjectName, all: &'a [Manifest]) -> Option<&'a str> {
+    let releases = || all.iter().filter(|it| it.kind == "Release");
+    if releases().next().is_none() {
+        return Some(&target.namespace);
+    }
+    let grants = all.iter().filter(|it| it.kind == "ReferenceGrant" && it.name.namespace == target.namespace);
+    let sources = grants.filter_map(|it| it.object["spec"]["from"].as_array()).flatten();
+    let binders = sources.filter(|it| it["kind"] == "Profile" || it["kind"] == "ReleaseBinding");
+    binders
+        .filter_map(|it| it["namespace"].as_str())
+        .find(|it| releases().all(|release| *release.name.namespace != **it))
+}

@@ -1,0 +1,103 @@
+//! `--render`: fetches the charts of the workloads that change, and has their objects compared.
+
+mod charts;
+mod revisions;
+
+use std::cell::OnceCell;
+use std::time::Duration;
+
+use solar_core::rollout;
+use solar_explain::escape;
+use solar_review::helm::Helm;
+use solar_review::text::{self, Line, Tone};
+use solar_review::{Job, Options, Review, Stage};
+
+pub(super) use self::charts::{Access, Built};
+pub(in crate::cli) use self::revisions::of_revisions;
+use super::RenderArgs;
+use super::changes::{Action, Groups};
+use super::workloads::Workload;
+use super::world::Outcome;
+use crate::cli::build::interruptible;
+use crate::cli::transfer::{Progress, Threads};
+use crate::terminal::{Color, Terminal};
+
+/// Returns a job for each workload in `groups` whose objects may change.
+pub(super) fn jobs(groups: &Groups, before: &Outcome, after: &Outcome) -> Vec<Job> {
+    let mut jobs = Vec::new();
+    for (change, targets) in groups {
+        let (has_old, has_new) = match change.action {
+            Action::Install => (false, true),
+            Action::Upgrade => (true, true),
+            Action::Uninstall => (true, false),
+            Action::Keep | Action::Blocked | Action::Unblocked => continue,
+        };
+        let release = rollout::target_name(&change.release, "");
+        let find = |workloads: Vec<&Workload>| {
+            let own = workloads.iter().find(|it| it.release == release);
+            own.or_else(|| workloads.iter().find(|it| it.unique_name == change.workload)).map(|it| it.side())
+        };
+        for target in targets {
+            let new = &after.targets[&rollout::target_name(target, "")];
+            jobs.push(Job {
+                release: change.release.clone(),
+                workload: change.workload.clone(),
+                target: target.clone(),
+                stage: change
+                    .stage_number
+                    .zip(change.stage.clone())
+                    .map(|(number, name)| Stage { number, name }),
+                old: before.earlier(&new.target).filter(|_| has_old).and_then(|it| find(it.running())),
+                new: find(new.wanted.iter().collect()).filter(|_| has_new),
+            });
+        }
+    }
+    jobs
+}
+
+/// Fetches the charts of `jobs`, and compares their objects.
+pub(super) fn review(
+    args: &RenderArgs,
+    timeout: Duration,
+    jobs: &[Job],
+    access: &Access<'_>,
+) -> Result<Review, String> {
+    let reviewed = interruptible(|cancel| {
+        let registries = args.registries.open(Threads::One).map_err(|why| vec![why])?;
+        let line = OnceCell::new();
+        let options = Options {
+            helm: Helm { kube_version: args.kube_version.as_deref(), timeout, timeout_flag: "--timeout" },
+            api_versions: &args.api_versions,
+            sample: args.sample.get(),
+            progress: &|done, all| line.get_or_init(|| Progress::counting("Rendering", all)).count(done),
+        };
+        let reviewed = registries.runtime.block_on(cancel.run_until_cancelled(async {
+            let charts =
+                charts::fetch(&registries, access, args.plain_http, solar_review::addresses(jobs)).await;
+            solar_review::review(jobs, &charts, &options).await
+        }));
+        line.get().iter().for_each(|line| line.finish());
+        reviewed.unwrap_or_else(|| Err("interrupted".to_owned())).map_err(|why| vec![why])
+    });
+    reviewed.map_err(|errors| errors.concat())
+}
+
+/// Returns the groups of `review` for a terminal, with an empty line after each.
+pub(in crate::cli) fn lines(review: &Review, terminal: Terminal) -> Vec<String> {
+    let paint = |Line { tone, text }| match tone {
+        Tone::Bad => terminal.paint(Color::Bad, &text),
+        Tone::Good => terminal.paint(Color::Good, &text),
+        Tone::Changed => terminal.paint(Color::Waiting, &text),
+        Tone::Dim => terminal.paint(Color::Dim, &text),
+        Tone::Plain => text,
+    };
+    let of_group = |group| {
+        [text::heading(group)].into_iter().chain(text::details(group)).map(paint).chain([String::new()])
+    };
+    review.groups.iter().flat_map(of_group).collect()
+}
+
+/// Repeats the `dangers`, which could get lost among many objects.
+pub(in crate::cli) fn danger_lines(dangers: &[String], terminal: Terminal) -> impl Iterator<Item = String> {
+    dangers.iter().map(move |it| terminal.paint(Color::Bad, &escape::line(&format!("!!! DANGER: {it}"))))
+}

@@ -1,0 +1,152 @@
+//! Joins the changes, the objects and the warnings of a plan, in the format that was asked for.
+
+use clap::ValueEnum as _;
+use serde_json::json;
+use solar_explain::escape;
+use solar_review::markdown::{self, Block};
+use solar_review::{Review, text};
+
+use super::changes::{Action, Change, Groups};
+use super::{Finding, Format, Plan, PlanArgs, print, render};
+use crate::terminal::{Terminal, counted};
+
+pub(super) const NO_DELETIONS: &str =
+    "against a cluster, `plan` does not see deleted files. Compare with a commit to see them: --from-git";
+
+/// All that a plan has found.
+#[derive(Default)]
+pub(super) struct Report {
+    pub groups: Groups,
+    /// The objects, with `--render`.
+    pub review: Option<Review>,
+    pub warnings: Vec<String>,
+    /// Why workloads may change in a way that the plan does not show.
+    pub doubts: Vec<String>,
+    /// The findings that only a warning or a doubt points to.
+    pub likely: Vec<Finding>,
+}
+
+/// Returns the comment for a plan that could not be made.
+pub(super) fn failure_as_markdown(message: &str) -> String {
+    let lines: Vec<_> = format!("error: {message}").lines().map(str::to_owned).collect();
+    markdown::comment("Plan: failed, so nothing is known about this change", [&lines, &[]], &[])
+}
+
+/// Says why the exit code is 1.
+pub(super) fn failed_on(findings: &[Finding]) -> String {
+    let names: Vec<_> =
+        findings.iter().filter_map(|it| Some(it.to_possible_value()?.get_name().to_owned())).collect();
+    format!("This plan fails because of --fail-on {}.", names.join(","))
+}
+
+/// Returns the finding that a change is, beyond being a change.
+fn finding_of(change: &Change) -> Option<Finding> {
+    match change.action {
+        Action::Uninstall => Some(Finding::Uninstall),
+        Action::Blocked if !change.is_suspended => Some(Finding::Hold),
+        Action::Upgrade if change.bypasses_stages => Some(Finding::Bypass),
+        Action::Upgrade | Action::Install | Action::Keep | Action::Blocked | Action::Unblocked => None,
+    }
+}
+
+impl Report {
+    pub fn finish(mut self, args: &PlanArgs) -> Plan {
+        let (mut errors, mut dangers, mut canaries) = Default::default();
+        if let Some(review) = &self.review {
+            (errors, dangers, canaries) = (review.errors(), review.dangers(), review.idle_canaries());
+            self.doubts.extend(review.doubts().iter().map(|it| escape::line(it)));
+            self.groups = without_secrets(std::mem::take(&mut self.groups), review);
+        }
+        let has_changes = !(self.groups.is_empty() && self.doubts.is_empty());
+        let is_found = |finding: &&Finding| match finding {
+            Finding::Change => has_changes,
+            Finding::Uninstall | Finding::Hold | Finding::Bypass => {
+                self.likely.contains(finding)
+                    || self.groups.keys().any(|it| finding_of(it) == Some(**finding))
+            }
+            Finding::Doubt => !self.doubts.is_empty(),
+            Finding::Danger => !Vec::is_empty(&dangers),
+            Finding::Canary => !Vec::is_empty(&canaries),
+            Finding::Error => false,
+        };
+        let failed_on: Vec<_> = args.fail_on.iter().filter(is_found).copied().collect();
+        let warnings = [&self.warnings[..], &canaries, &self.doubts].concat();
+        let plan = Plan { text: String::new(), has_changes, failed_on, warnings, errors };
+        let text = match args.output {
+            Format::Text => self.text(&dangers),
+            Format::Json => self.json(&plan, args),
+            Format::Markdown => self.markdown(&plan, &dangers, args),
+        };
+        Plan { text, ..plan }
+    }
+
+    fn summary(&self) -> String {
+        match (self.groups.is_empty(), self.doubts.is_empty()) {
+            (true, true) => "No workload would change.".to_owned(),
+            (true, false) => "Workloads may change: see the warnings.".to_owned(),
+            (false, _) => print::summary(&self.groups),
+        }
+    }
+
+    fn text(&self, dangers: &[String]) -> String {
+        let terminal = Terminal::of_stdout();
+        let mut lines = print::lines(&self.groups, true, terminal);
+        lines.extend(self.review.iter().flat_map(|it| render::lines(it, terminal)));
+        lines.extend(render::danger_lines(dangers, terminal));
+        lines.push(self.summary());
+        lines.join("\n")
+    }
+
+    fn json(&self, plan: &Plan, args: &PlanArgs) -> String {
+        let mut fields = print::json(&self.groups, &self.doubts);
+        if let Some(review) = &self.review {
+            (fields["rendered"], fields["errors"]) = (json!(review.groups), json!(plan.errors));
+        }
+        if self.review.is_some() || args.is_offline() {
+            fields["warnings"] = json!(plan.warnings);
+        }
+        escape::lines(&format!("{fields:#}"))
+    }
+
+    fn markdown(&self, plan: &Plan, dangers: &[String], args: &PlanArgs) -> String {
+        let counts = [(plan.errors.len(), "error"), (dangers.len(), "dangerous change")];
+        let counts =
+            counts.into_iter().filter(|(count, _)| *count > 0).map(|(count, noun)| counted(count, noun));
+        let summary = self.summary().trim_end_matches('.').to_owned();
+        let heading = format!("Plan: {}", counts.chain([summary]).collect::<Vec<_>>().join("; "));
+
+        let mut attention: Vec<_> =
+            (!plan.failed_on.is_empty()).then(|| failed_on(&plan.failed_on)).into_iter().collect();
+        attention.extend(plan.errors.iter().map(|it| format!("error: {it}")));
+        attention.extend(render::danger_lines(dangers, Terminal::default()));
+        attention.extend(plan.warnings.iter().map(|it| format!("warning: {it}")));
+        attention.extend((!args.is_offline()).then(|| format!("note: {NO_DELETIONS}")));
+
+        let [mut short, long] = [false, true].map(|it| print::lines(&self.groups, it, Terminal::default()));
+        let settings = (long != short).then(|| Block { title: "Settings".to_owned(), lines: long });
+        short.retain(|line| !line.is_empty());
+        let objects = self.review.iter().flat_map(|it| &it.groups).map(|group| Block {
+            title: text::heading(group).text,
+            lines: text::details(group).into_iter().map(|it| it.text).collect(),
+        });
+        let folded: Vec<_> = settings.into_iter().chain(objects).collect();
+        markdown::comment(&heading, [&attention, &short], &folded)
+    }
+}
+
+/// Hides the values and patches of each Release that has a Secret or may have one, because they may be its data.
+fn without_secrets(groups: Groups, review: &Review) -> Groups {
+    let mut joined = Groups::new();
+    for (mut change, targets) in groups {
+        // The objects show what this hash stands for.
+        change.diff.retain(|it| it.path != "resources");
+        if review.may_have_secrets(&change.release) {
+            change.diff.iter_mut().for_each(crate::cli::diff::Difference::hide);
+        }
+        joined.entry(change).or_default().extend(targets);
+    }
+    for targets in joined.values_mut() {
+        targets.sort();
+    }
+    joined
+}

@@ -1,0 +1,285 @@
+//! The objects that `--render` shows.
+
+use serde_json::json;
+
+use super::{Ran, chart, fleet, name, plan, plan_command, stages, target, with_script};
+use crate::repository::{Repository, config_map};
+
+const SITE: &str = "site: '{{ .Values.site }}'";
+
+fn site() -> serde_json::Value {
+    json!([{ "from": "userdata.site", "to": "site" }])
+}
+
+#[test]
+fn targets_with_the_same_difference_are_one_group_whatever_their_values() {
+    let Some(repository) = fleet() else { return };
+    chart(&repository, &config_map("web", &format!("count: '{{{{ .Values.count }}}}', {SITE}")));
+    let canary =
+        json!([{ "targetSelector": { "matchLabels": { "ring": "canary" } }, "values": { "unused": 1 } }]);
+    name(
+        &repository,
+        "web",
+        json!({ "values": { "count": 1 }, "valuesFromTarget": site(), "overrides": canary, "rollout": stages() }),
+    );
+    repository.commit("Begin");
+    repository.replace("fleet/web.yaml", r#""count":1"#, r#""count":2"#);
+    assert_eq!(plan(&repository, "--render -o json").groups(), ["a, b, canary: change ConfigMap web"]);
+    plan(&repository, "--render")
+        .is(1, &["1 in stage 1, first; 2 in stage 2, rest", "+ values.count: 2"])
+        .lacks("warning");
+
+    repository.replace("app/templates/map.yaml", "site: '", "site: 'at ");
+    let each = ["canary", "a", "b"].map(|it| format!("{it}: change ConfigMap web"));
+    assert_eq!(plan(&repository, "--render -o json").groups(), each);
+    plan(&repository, "--render --sample 1").is(1, &["rendered for 1 of these Targets"]);
+}
+
+#[test]
+fn helm_is_called_for_groups_and_only_for_releases_that_change() {
+    let Some(repository) = fleet() else { return };
+    repository.write("app/map.yaml", config_map("web", "text: a, site: '${SITE}'"));
+    repository.write("other/map.yaml", config_map("other", "text: a"));
+    name(&repository, "web", json!({ "valuesFromTarget": [{ "from": "name", "to": "variables.SITE" }] }));
+    name(&repository, "other", json!({ "chart": { "url": "file://../other" } }));
+    let many = (0..200).map(|at| target(&format!("t{at}"), json!({}), json!({})));
+    repository.write("fleet/many.yaml", many.collect::<Vec<_>>().join("\n---\n"));
+    repository.commit("Begin");
+    repository.replace("app/map.yaml", "text: a", "text: b");
+
+    let (log, helm) = (repository.outside.path().join("calls"), test_bed::tool("helm").unwrap());
+    let path = with_script(
+        &repository,
+        "helm",
+        &format!("echo \"$*\" >>{}\nexec {} \"$@\"", log.display(), helm.display()),
+    );
+    let run = || {
+        Ran::of(
+            plan_command(&repository, "--from-git HEAD -R -f fleet --render --sample 2").env("PATH", &path),
+        )
+    };
+    run().is(1, &["on 203 Targets: 1 changed", "rendered for 2 of these Targets"]);
+    let calls = std::fs::read_to_string(log).unwrap();
+    assert!(calls.lines().count() == 8 && !calls.contains("other"), "{calls}");
+
+    // The Targets that were not rendered are not taken for any of those that differ.
+    repository.replace("app/map.yaml", "${SITE}", "at ${SITE}");
+    run().is(1, &["on 201 Targets: NOT RENDERED", "raise --sample"]);
+}
+
+#[test]
+fn an_overlay_changes_its_own_targets_and_a_missing_variant_is_an_error() {
+    let Some(repository) = Repository::example() else { return };
+    let rendered =
+        |flags: &str| plan(&repository, &format!("--targets targets.yaml --render --sample 1 {flags}"));
+    repository.replace("fleet/banner.yaml", "spec:\n", "spec:\n  rollout: {stages: [{name: lab, targetSelector: {matchExpressions: [{key: ring, operator: DoesNotExist}]}}]}\n");
+    repository.commit("Add stages");
+    repository.replace("applications/banner/overlays/hamburg/kustomization.yaml", "Moin", "Moin moin");
+    assert_eq!(rendered("-o json").groups(), ["edge-2, lab: ", "edge-1: change ConfigMap banner"]);
+    rendered("--fail-on canary").is(1, &["changes no object in its first stage"]);
+
+    repository.replace("applications/banner/overlays/munich/kustomization.yaml", "Servus", "Habedere");
+    rendered("--fail-on canary").is(0, &[]).lacks("first stage");
+    repository.output("rm", &["-r", "applications/banner/overlays/default"]);
+    rendered("--fail-on error")
+        .is(2, &["error: Release fleet/banner on fleet/edge-2: ", "no variant \"kiel\""]);
+}
+
+#[test]
+fn what_would_fail_on_a_cluster_is_an_error_and_its_correction_is_not() {
+    let Some(repository) = fleet() else { return };
+    chart(&repository, &config_map("web", r#"text: '{{ required "needs a text" .Values.text }}'"#));
+    repository.write(
+        "app/values.schema.json",
+        r#"{"properties": {"count": {"type": "integer"}, "key": {"pattern": "^a"}}}"#,
+    );
+    name(&repository, "web", json!({ "values": { "text": "a" } }));
+    repository.commit("Begin");
+    let wrong_patch =
+        json!([{ "patch": "- {op: remove, path: /nothing}", "target": { "kind": "ConfigMap" } }]);
+    for (more, part) in [
+        (json!({ "values": { "text": "a", "count": "two" } }), "schema"),
+        (
+            json!({ "values": { "text": "a" }, "helm": { "patches": wrong_patch } }),
+            "spec.helm.patches cannot be applied",
+        ),
+        (json!({ "values": { "text": "a", "key": "s3cret" } }), "pattern"),
+        (json!({}), "needs a text"),
+    ] {
+        name(&repository, "web", more);
+        plan(&repository, "--render --fail-on uninstall")
+            .is(2, &["error: Release fleet/web on 3 Targets", part, "NOT RENDERED"])
+            .lacks("s3cret");
+    }
+    plan(&repository, "--render -o markdown").is(2, &["### Plan: 1 error; 3 Targets: 3 to upgrade"]);
+
+    name(&repository, "web", json!({ "valuesFrom": [{ "kind": "Secret", "name": "all" }] }));
+    plan(&repository, "--render").is(1, &["is not rendered: without the values of valuesFrom"]);
+    name(
+        &repository,
+        "web",
+        json!({ "valuesFrom": [{ "kind": "Secret", "name": "one", "targetPath": "text" }] }),
+    );
+    plan(&repository, "--render")
+        .is(1, &["+  text: from-the-cluster", "not seen: the values of `valuesFrom`"]);
+
+    name(&repository, "web", json!({}));
+    repository.commit("Break it");
+    name(&repository, "web", json!({ "values": { "text": "a" } }));
+    plan(&repository, "--render").is(1, &["is not rendered: for the earlier state, "]).lacks("error:");
+}
+
+#[test]
+fn dangers_are_marked_and_what_helm_leaves_alone_is_not() {
+    let Some(repository) = fleet() else { return };
+    let object = |api: &str, kind: &str, name: &str, annotations: &str, rest: &str| {
+        format!(
+            "---\napiVersion: {api}\nkind: {kind}\nmetadata: {{name: {name}, annotations: {{{annotations}}}}}\n{rest}\n"
+        )
+    };
+    let crd = |name: &str| object("apiextensions.k8s.io/v1", "CustomResourceDefinition", name, "", "");
+    let lasting = |word: &str| {
+        object("apps/v1", "Deployment", "web", "", &format!("spec: {{selector: {word}}}"))
+            + &object("batch/v1", "Job", "once", "", &format!("spec: {{template: {word}}}"))
+            + &object(
+                "batch/v1",
+                "Job",
+                "hook",
+                "helm.sh/hook: pre-upgrade",
+                &format!("spec: {{template: {word}}}"),
+            )
+    };
+    let claims = object("v1", "PersistentVolumeClaim", "data", "", "")
+        + &object("v1", "PersistentVolumeClaim", "kept", "helm.sh/resource-policy: keep", "");
+    chart(&repository, &(lasting("a") + &claims + &crd("templated")));
+    repository.write("app/crds/a.yaml", crd("plain"));
+    name(&repository, "web", json!({}));
+    repository.commit("Begin");
+    chart(&repository, &lasting("b"));
+    repository.output("rm", &["-r", "app/crds"]);
+
+    let found = plan(&repository, "--render -o json").json()["rendered"][0]["objects"].take();
+    let found = found
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|it| format!("{} {} {}", it["action"], it["name"], it["danger"].is_string()));
+    assert_eq!(
+        found.collect::<Vec<_>>().join(", ").replace('"', ""),
+        "delete templated true, delete data true, change web true, change once true, leave plain false, leave kept false, \
+         change hook false"
+    );
+    plan(&repository, "--render --fail-on danger")
+        .is(1, &["Deployment web is changed: spec.selector is immutable"]);
+}
+
+#[test]
+fn random_fields_are_no_changes_and_the_data_of_a_secret_is_never_printed() {
+    let Some(repository) = fleet() else { return };
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: login}\ndata:\n  given: {{ b64enc .Values.password }}\n  \
+                  made: {{ randAlphaNum 20 | b64enc }}\nstringData: {plain: {{ .Values.password }}}\n";
+    let map = config_map(
+        "job-{{ randAlpha 9 | lower }}",
+        r#"at: '{{ now | unixEpoch }}', old: '{{ len (lookup "v1" "Secret" "a" "b") }}'"#,
+    );
+    chart(&repository, &format!("{secret}---\n{map}"));
+    name(&repository, "web", json!({ "values": { "password": "first-s3cret", "unused": 1 } }));
+    repository.commit("Begin");
+
+    repository.replace("fleet/web.yaml", r#""unused":1"#, r#""unused":2"#);
+    plan(&repository, "--render")
+        .is(1, &["no object changes", "filled at random: Secret login: data.made", "data.at", "`lookup`"]);
+    repository.replace("fleet/web.yaml", "first-s3cret", "other-s3cret");
+    for format in ["text", "json", "markdown"] {
+        let ran = plan(&repository, &format!("--render -o {format}"));
+        // The second is the end of both passwords in Base64.
+        ran.is(1, &["values.password", "<hidden, new>"]).lacks("s3cret").lacks("czNjcmV0");
+    }
+}
+
+#[test]
+fn patches_are_applied_as_by_flux() {
+    let Some(repository) = fleet() else { return };
+    chart(
+        &repository,
+        &format!(
+            "{}  labels: {{pick: me}}\n---\n{}",
+            "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: one\n",
+            config_map("two", "a: b")
+        ),
+    );
+    name(&repository, "web", json!({}));
+    repository.commit("Begin");
+    let add = json!({ "patch": "- {op: add, path: /data, value: {a: patched}}", "target": { "labelSelector": "pick=me" } });
+    let delete =
+        json!({ "patch": "{apiVersion: v1, kind: ConfigMap, metadata: {name: two}, $patch: delete}" });
+    name(&repository, "web", json!({ "helm": { "patches": [add, delete] } }));
+    assert_eq!(
+        plan(&repository, "--render -o json").groups(),
+        ["a, b, canary: delete ConfigMap two, change ConfigMap one"]
+    );
+}
+
+#[test]
+fn a_comment_fits_and_foreign_text_stays_text() {
+    let Some(repository) = fleet() else { return };
+    chart(&repository, &config_map("web", "text: {{ toJson .Values.text }}"));
+    name(&repository, "web", json!({}));
+    repository.commit("Begin");
+    let text = format!("```\n@team\n</details>\u{1b}[2J\n{}", "a line of a long file\n".repeat(5_000));
+    name(
+        &repository,
+        "web",
+        json!({ "values": { "text": text.replace('\u{1b}', ""), "other": "\u{1b}[2J" } }),
+    );
+    let comment = plan(&repository, "--render -o markdown").printed;
+    assert!(
+        comment.len() <= 65_000 && comment.contains("Cut here") && !comment.contains('\u{1b}'),
+        "{comment:.2000}"
+    );
+    let outside: String = comment.split("\n```").step_by(2).collect();
+    assert!(
+        comment.starts_with("### Plan: 3 Targets") && comment.contains("@team") && !outside.contains("@team"),
+        "{outside}"
+    );
+    plan(&repository, "--render").is(1, &[r"\u001b[2J"]).lacks("\u{1b}");
+}
+
+#[test]
+fn an_upgrade_is_rendered_as_one_and_a_change_beside_a_random_word_is_seen() {
+    let Some(repository) = fleet() else { return };
+    let file = r#"{{ printf "host=%s\nkey=%s" .Values.host (randAlpha 20) | b64enc }}"#;
+    let secret = format!("apiVersion: v1\nkind: Secret\nmetadata: {{name: web}}\ndata:\n  file: {file}\n");
+    chart(&repository, &secret);
+    name(&repository, "web", json!({ "values": { "host": "a" } }));
+    repository.commit("Begin");
+    name(&repository, "web", json!({ "values": { "host": "b" } }));
+    chart(
+        &repository,
+        &format!(
+            "{secret}{{{{ if .Release.IsUpgrade }}}}\n---\n{}{{{{ end }}}}",
+            config_map("migration", "")
+        ),
+    );
+    assert_eq!(
+        plan(&repository, "--render -o json").groups(),
+        ["a, b, canary: change Secret web, create ConfigMap migration"]
+    );
+}
+
+#[test]
+fn a_new_label_of_the_chart_takes_one_line_and_does_not_hide_other_changes() {
+    let Some(repository) = fleet() else { return };
+    repository.output("helm", &["create", "app"]);
+    name(&repository, "web", json!({}));
+    repository.commit("Begin");
+    repository.replace("app/values.yaml", "type: ClusterIP", "type: NodePort");
+    let parts = [
+        "=== Service web-app is changed",
+        "+  type: NodePort",
+        "=== ServiceAccount web-app only gets the label of the new chart\n",
+    ];
+    plan(&repository, "--render")
+        .is(1, &parts)
+        .is(1, &["Deployment web-app only gets the label of the new chart, and so do its Pods"]);
+}

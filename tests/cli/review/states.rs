@@ -1,0 +1,296 @@
+//! What `plan` makes of two states in files.
+
+use serde_json::json;
+
+use super::{Ran, chart, fleet, name, plan, plan_command, stages, target};
+use crate::repository::{Repository, config_map, object, release};
+
+fn with_web(more: serde_json::Value) -> Option<Repository> {
+    let repository = fleet()?;
+    chart(&repository, &config_map("web", "text: a"));
+    name(&repository, "web", more);
+    repository.commit("Begin");
+    Some(repository)
+}
+
+#[test]
+fn a_deleted_file_uninstalls_and_the_checkout_stays_as_it_is() {
+    let Some(repository) = with_web(json!({ "maxUninstalls": 2 })) else { return };
+    plan(&repository, "").is(0, &["No workload would change."]).lacks("warning");
+    repository.output("rm", &["-r", "fleet/web.yaml", "app"]);
+    let state = || repository.output("sh", &["-c", "find . -type f | sort | xargs sha256sum"]);
+    let (before, temporary) = (state(), tempfile::tempdir().unwrap());
+    let mut command = plan_command(&repository, "--from-git main -R -f fleet --render");
+    Ran::of(command.env("TMPDIR", temporary.path())).is(
+        1,
+        &[
+            "!!! UNINSTALL web (Release fleet/web) from 3 Targets, beyond maxUninstalls",
+            "=== ConfigMap web is deleted",
+        ],
+    );
+    assert_eq!((state(), temporary.path().read_dir().unwrap().count()), (before, 0));
+
+    // Also if -f names the file itself, or from another folder.
+    let mut command = plan_command(&repository, "--from-git HEAD -f web.yaml -f targets -f registry.yaml");
+    Ran::of(command.current_dir(repository.root.join("fleet"))).is(1, &["3 to UNINSTALL"]);
+}
+
+#[test]
+fn fail_on_only_fails_for_the_named_findings() {
+    let Some(repository) = with_web(
+        json!({ "rollout": stages(), "valuesFromTarget": [{ "from": "userdata.site", "to": "site" }] }),
+    ) else {
+        return;
+    };
+    let codes = || {
+        let findings = ["change", "uninstall", "hold", "bypass", "doubt", "error"];
+        let failing =
+            findings.into_iter().filter(|it| plan(&repository, &format!("--fail-on {it}")).code == Some(1));
+        let failing = failing.collect::<Vec<_>>().join(" ");
+        repository.git(&["checkout", "--quiet", "."]);
+        failing
+    };
+    assert_eq!(codes(), "");
+    repository.replace("app/templates/map.yaml", "text: a", "text: b");
+    assert_eq!(codes(), "change");
+    repository.output("rm", &["fleet/web.yaml"]);
+    plan(&repository, "--fail-on hold,uninstall").is(1, &["because of --fail-on uninstall."]);
+    assert_eq!(codes(), "change uninstall");
+    repository.write("fleet/targets/a.yaml", target("a", json!({ "ring": "prod" }), json!({})));
+    assert_eq!(codes(), "change hold");
+    repository.replace("fleet/targets/a.yaml", r#""site":"a""#, r#""site":"moved""#);
+    assert_eq!(codes(), "change bypass");
+}
+
+#[test]
+fn the_earlier_state_counts_as_installed_for_the_rules_of_the_controller() {
+    let prod = json!({ "matchLabels": { "ring": "prod" } });
+    let Some(repository) = with_web(json!({ "targetSelector": prod, "rollout": stages() })) else { return };
+    let tried = |path: &str, old: &str, new: &str| {
+        repository.replace(path, old, new);
+        let ran = plan(&repository, "");
+        repository.git(&["checkout", "--quiet", "."]);
+        ran
+    };
+    tried("app/templates/map.yaml", "text: a", "text: b").is(1, &["on 2 Targets, in stage 2, rest"]);
+    tried("fleet/web.yaml", r#""prod""#, r#""canary""#).is(1, &["3 Targets: 2 to UNINSTALL, 1 to install"]);
+    tried("fleet/web.yaml", r#""prod""#, r#""prdo""#).is(0, &["selects no Target any more"]);
+    tried("fleet/web.yaml", &format!(r#""targetSelector":{prod}"#), r#""priority":1"#)
+        .is(1, &["2 to UNINSTALL"]);
+    tried("fleet/web.yaml", r#""targetNamespace":"web""#, r#""targetNamespace":"other""#)
+        .is(1, &["Hold Release fleet/web on 2 Targets"]);
+    tried("fleet/targets/a.yaml", "prod", "other").is(1, &["1 Target: 1 to UNINSTALL"]);
+    tried("fleet/web.yaml", r#""name":"web""#, r#""name":"shop""#)
+        .is(1, &["2 to UNINSTALL, 2 to install", "add `uniqueName: web`"]);
+    tried("fleet/targets/a.yaml", r#""name":"a""#, r#""name":"c""#)
+        .is(1, &["The Target is deleted", "1 to install"]);
+
+    repository.replace("fleet/targets/a.yaml", r#""spec":{"#, r#""spec":{"formerNames":["a"],"#);
+    tried("fleet/targets/a.yaml", r#""name":"a""#, r#""name":"c""#).is(0, &["No workload would change"]);
+    repository.replace("fleet/web.yaml", r#""spec":{"#, r#""spec":{"uniqueName":"web","#);
+    tried("fleet/web.yaml", r#""name":"web""#, r#""name":"shop""#)
+        .is(1, &["2 to upgrade"])
+        .lacks("UNINSTALL");
+}
+
+#[test]
+fn profiles_and_bindings_in_files_bind_and_unbind() {
+    let Some(repository) = with_web(json!({ "targetSelector": null })) else { return };
+    let web = json!({ "name": "web" });
+    let profile = json!({ "releaseRef": web, "targetSelector": { "matchLabels": { "ring": "prod" } } });
+    repository.write("fleet/profile.yaml", object("Profile", "prod", profile));
+    repository.write(
+        "fleet/binding.yaml",
+        object("ReleaseBinding", "one", json!({ "releaseRef": web, "targetRef": { "name": "canary" } })),
+    );
+    plan(&repository, "").is(1, &["3 to install"]);
+    repository.commit("Bind");
+    for (file, expected) in [
+        ("profile", "2 to UNINSTALL"),
+        ("binding", "1 to UNINSTALL"),
+        ("web", "Hold Release fleet/web on 3 Targets"),
+    ] {
+        repository.output("rm", &[&format!("fleet/{file}.yaml")]);
+        plan(&repository, "").is(1, &[expected]);
+        repository.git(&["checkout", "--quiet", "."]);
+    }
+    repository.replace("fleet/profile.yaml", r#""ring":"prod""#, r#""ring":"canary""#);
+    plan(&repository, "").is(1, &["2 to UNINSTALL"]);
+}
+
+#[test]
+fn targets_come_from_a_file_and_without_any_nothing_is_called_unchanged() {
+    let Some(repository) = Repository::example() else { return };
+    repository.output("rm", &["fleet/policies.yaml"]);
+    plan(&repository, "--fail-on uninstall").is(2, &["no Target", "--targets"]).lacks("No workload");
+    plan(&repository, "--targets targets.yaml")
+        .is(1, &["UNINSTALL policies (Release fleet/policies) from 3 Targets"]);
+
+    // Without its Registry, and with what the server adds.
+    let mut live: serde_json::Value =
+        serde_json::from_str(&target("lab", json!({}), json!({ "site": "x" }))).unwrap();
+    live["metadata"]["resourceVersion"] = "7".into();
+    live["status"] = json!({ "chartURL": "oci://registry.example/a:1" });
+    repository
+        .write("../live.yaml", json!({ "apiVersion": "v1", "kind": "List", "items": [live] }).to_string());
+    plan(&repository, "--targets ../live.yaml")
+        .is(1, &["1 to UNINSTALL", "assumed to exist: Registry fleet/charts"]);
+
+    repository.replace("../live.yaml", r#""namespace":"fleet""#, r#""namespace":"elsewhere""#);
+    plan(&repository, "--targets ../live.yaml --fail-on uninstall")
+        .is(1, &["Release fleet/policies is deleted, but it is bound to no Target"]);
+}
+
+#[test]
+fn a_version_that_the_files_lack_is_never_shown_as_unchanged() {
+    let Some(repository) = fleet() else { return };
+    let web = |version: &str| {
+        release("web", json!({ "componentVersionRef": { "name": version }, "targetSelector": {} }))
+    };
+    repository.write("fleet/web.yaml", web("web-1"));
+    repository.commit("Begin");
+    repository.write("fleet/web.yaml", web("web-2"));
+    plan(&repository, "--render")
+        .is(1, &["3 to upgrade", "NOT RENDERED", "ComponentVersion web-2 is not known"]);
+    plan(&repository, "--render --fail-on doubt").is(1, &[]);
+}
+
+#[test]
+fn an_earlier_copy_may_lie_anywhere_and_a_first_commit_installs_everything() {
+    let Some(repository) = fleet() else { return };
+    repository.git(&["commit", "--quiet", "--allow-empty", "--message", "Empty"]);
+    chart(&repository, &config_map("web", "text: a"));
+    name(&repository, "web", json!({}));
+    plan(&repository, "").is(1, &["3 to install"]);
+
+    let old = repository.outside.path().join("old");
+    repository.output("sh", &["-c", "mkdir ../old && cp -R fleet app ../old"]);
+    repository.replace("app/templates/map.yaml", "text: a", "text: b");
+    let flags = format!("--from {}/fleet -R -f fleet --render -o json", old.display());
+    assert_eq!(
+        Ran::of(&mut plan_command(&repository, &flags)).groups(),
+        ["a, b, canary: change ConfigMap web"]
+    );
+}
+
+#[test]
+fn a_kustomization_that_lists_releases_is_built_and_other_files_are_left_out() {
+    let Some(repository) = fleet() else { return };
+    chart(&repository, &config_map("web", "text: '{{ .Values.text }}'"));
+    repository.write(
+        "fleet/apps/base/web.yaml",
+        release("web", json!({ "chart": { "url": "file://../../../app" }, "targetSelector": {} })),
+    );
+    repository.write("fleet/apps/base/kustomization.yaml", "resources: [web.yaml]");
+    repository.write("fleet/apps/patch.yaml", release("web", json!({ "values": { "text": "patched" } })));
+    repository.write("fleet/apps/kustomization.yaml", "resources: [base]\npatches: [{path: patch.yaml}]");
+    repository.write("fleet/renovate.json", r#"{"extends": []}"#);
+    repository.write("fleet/README.md", "# Fleet");
+    repository.commit("Begin");
+
+    repository.replace("fleet/apps/patch.yaml", "patched", "again");
+    plan(&repository, "--render").is(1, &["-  text: patched", "+  text: again"]).lacks("warning");
+    repository.write("fleet/apps/base/kustomization.yaml", "resources: []");
+    repository.write("fleet/apps/kustomization.yaml", "resources: [base, ../registry.yaml]");
+    plan(&repository, "").is(1, &["3 to UNINSTALL", "fleet/apps/base/web.yaml is left out"]);
+}
+
+#[test]
+fn the_earlier_commit_of_a_submodule_is_read_and_a_branch_that_is_behind_gets_a_warning() {
+    let (Some(repository), Some(inner)) = (fleet(), Repository::new()) else { return };
+    inner.write("map.yaml", config_map("web", "text: a"));
+    inner.commit("Begin");
+    repository.git(&[
+        "-c",
+        "protocol.file.allow=always",
+        "submodule",
+        "add",
+        "--quiet",
+        inner.root.to_str().unwrap(),
+        "app",
+    ]);
+    name(&repository, "web", json!({}));
+    repository.commit("Begin");
+    repository.replace("app/map.yaml", "text: a", "text: b");
+    plan(&repository, "--render").is(1, &["-  text: a", "+  text: b"]).lacks("has commits");
+
+    let later = repository.commit("Later");
+    repository.git(&["reset", "--quiet", "HEAD~"]);
+    Ran::of(&mut plan_command(&repository, &format!("--from-git {later} -R -f fleet")))
+        .is(1, &["has commits that this checkout lacks"]);
+}
+
+#[test]
+fn an_edit_whose_effect_lies_outside_the_files_is_a_doubt() {
+    let Some(repository) = with_web(json!({})) else { return };
+    let other = json!({ "name": "other" });
+    repository.write(
+        "fleet/profile.yaml",
+        object("Profile", "p", json!({ "releaseRef": other, "targetSelector": {} })),
+    );
+    repository.write(
+        "fleet/binding.yaml",
+        object("ReleaseBinding", "b", json!({ "releaseRef": { "name": "web" }, "targetRef": other })),
+    );
+    let group = "solar.opendefense.cloud";
+    let grant = json!({ "from": [{ "group": group, "kind": "Profile", "namespace": "bakery" }], "to": [{ "group": group, "kind": "Target" }] });
+    repository.write("fleet/grant.yaml", object("ReferenceGrant", "bakery", grant));
+    repository.write("more/web.yaml", release("more", json!({ "componentVersionRef": other })));
+    repository.commit("Add more");
+    for (edit, part) in [
+        ("rm fleet/profile.yaml", "the files lack its Release fleet/other"),
+        ("rm fleet/binding.yaml", "the files lack its Target fleet/other"),
+        ("sed -i s/prod/test/ fleet/targets/a.yaml", "no Release of namespace bakery"),
+        ("rm more/web.yaml", "outside the paths of -f, so the plan does not see that: more/web.yaml"),
+    ] {
+        repository.output("sh", &["-c", edit]);
+        plan(&repository, "--fail-on doubt").is(1, &[part]);
+        repository.git(&["checkout", "--quiet", "."]);
+    }
+}
+
+#[test]
+fn a_kustomization_decides_about_its_folders_unless_they_are_named() {
+    let Some(repository) = fleet() else { return };
+    chart(&repository, &config_map("web", ""));
+    repository.write("fleet/kustomization.yaml", "resources: [registry.yaml, targets/a.yaml]");
+    repository.commit("Begin");
+    repository.write(
+        "fleet/team/web.yaml",
+        release("web", json!({ "chart": { "url": "file://../../app" }, "targetSelector": {} })),
+    );
+    plan(&repository, "").is(0, &["fleet/team/web.yaml is left out"]);
+    plan(&repository, "-f fleet/team/web.yaml").is(1, &["1 to install"]);
+    repository.write("fleet/team/kustomization.yaml", "resources: [web.yaml]");
+    plan(&repository, "").is(0, &["fleet/team/web.yaml is left out"]);
+    plan(&repository, "-f fleet/team").is(1, &["1 to install"]);
+}
+
+#[test]
+fn a_pipeline_stops_for_a_deleted_namespace_and_an_unserved_chart_but_not_for_a_suspended_target() {
+    let Some(repository) = with_web(json!({})) else { return };
+    repository.write("fleet/namespace.yaml", "apiVersion: v1\nkind: Namespace\nmetadata: {name: fleet}");
+    repository
+        .write("fleet/secret.yaml", "apiVersion: v1\nkind: Secret\nmetadata: {name: push, namespace: fleet}");
+    let suspended = r#""metadata":{"annotations":{"solar.opendefense.cloud/suspend":"true"},"#;
+    repository.replace("fleet/targets/a.yaml", r#""metadata":{"#, suspended);
+    repository.commit("Add more");
+    let unserved = release(
+        "new",
+        json!({ "chart": { "url": "oci://other.example/new", "version": "1.0.0" }, "targetSelector": {} }),
+    );
+    for (edit, code, part) in [
+        ("rm fleet/namespace.yaml", 1, "Namespace fleet is deleted from the management cluster"),
+        ("rm fleet/secret.yaml", 0, "Secret fleet/push is deleted"),
+        (
+            "sed -i s/text/word/ app/templates/map.yaml",
+            0,
+            "No new chart for 1 Target: The Target is suspended",
+        ),
+        (&format!("echo '{unserved}' >fleet/new.yaml"), 1, "create one with the hostname other.example"),
+    ] {
+        repository.output("sh", &["-c", edit]);
+        plan(&repository, "--fail-on uninstall,hold").is(code, &[part]);
+        repository.git(&["checkout", "--quiet", "."]);
+    }
+}
