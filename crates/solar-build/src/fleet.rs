@@ -20,7 +20,7 @@ pub(crate) struct Fleet {
     inputs: Inputs,
 }
 
-/// Returns those among `files`, without the ones that another one includes or leaves out.
+/// Returns the outermost such kustomizations among `files`. An inner one only counts if the outer one lists it.
 pub(crate) fn find(context: &Context<'_>, files: &[Candidate<'_>]) -> Vec<Fleet> {
     let by_folder: BTreeMap<_, _> =
         files.iter().filter(|it| it.is_kustomization()).map(|it| (&it.folder, it)).collect();

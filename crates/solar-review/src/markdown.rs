@@ -1,4 +1,4 @@
-//! A comment for a pull request. All foreign text stands in code, where it mentions nobody.
+//! A comment for a pull request. Foreign text only appears inside code blocks, where `@name` notifies nobody.
 
 use solar_explain::escape;
 use solar_explain::fleet::{counted, grouped};
@@ -12,7 +12,7 @@ const MAX_FOLDED: usize = 60;
 /// The most characters of a line, and of the title of a block.
 const MAX_LINE: usize = 600;
 const MAX_TITLE: usize = 200;
-/// Room for the note that says what is left out.
+/// The bytes that are reserved for a note about a cut.
 const NOTE: usize = 200;
 
 /// Lines of any text.
@@ -83,7 +83,7 @@ fn code(language: &str, lines: &[String], room: usize) -> String {
     for (done, line) in lines.iter().enumerate() {
         let line = escape::line(line);
         let end = line.char_indices().nth(MAX_LINE).map_or(line.len(), |(at, _)| at);
-        // Only a line that begins with backticks ends the block. GitLab takes one that begins with a slash for a command.
+        // Leading backticks would end the block, and GitLab could run a line with a leading slash as a quick action.
         let guard = if line.trim_start().starts_with('`') || line.starts_with('/') { "\\" } else { "" };
         let line = format!("{guard}{}{}\n", &line[..end], if end < line.len() { " ... (cut)" } else { "" });
         if text.len() + line.len() + NOTE > room {

@@ -109,7 +109,8 @@ pub(crate) fn mask_random(value: &mut Value, again: &Value) {
     }
 }
 
-/// Replaces the words from the first to the last one that differs. A word may contain the signs of Base64 and of times.
+/// Masks the span between the common first and last words. `+`, `/`, `=` and `:` split no words, because Base64 and
+/// timestamps contain them.
 fn mask_line(line: &str, again: &str) -> String {
     let [own, other] = [line, again]
         .map(|it| it.split_inclusive([' ', '"', '\'', '@', '?', '&', ';', ',']).collect::<Vec<_>>());

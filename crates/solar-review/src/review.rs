@@ -21,7 +21,7 @@ pub struct Options<'a> {
     pub helm: Helm<'a>,
     /// The APIs that the clusters have beyond the usual ones.
     pub api_versions: &'a [String],
-    /// How many Targets are rendered of those that only differ in their own values.
+    /// The most Targets to render per group, if each has its own values.
     pub sample: usize,
     /// Called with the number of renderings so far and their total.
     pub progress: &'a dyn Fn(usize, usize),
@@ -108,8 +108,8 @@ const LACKS_VALUE: [&str; 8] = [
     "null",
 ];
 
-/// Returns whether the values from the cluster could mend the failure with this `message`.
-fn may_be_mended(message: &str, values_from: &[ValuesReference]) -> bool {
+/// Returns whether Helm may only have failed with this `message` because `valuesFrom` was not read.
+fn may_lack_values(message: &str, values_from: &[ValuesReference]) -> bool {
     if message.starts_with(crate::patches::FAILED) || message.contains("parse error") {
         return false;
     }
@@ -166,7 +166,7 @@ impl Reviewer<'_> {
                 Ok(objects) => Ok(objects),
                 Err(Failure::Missing(why)) => return Err(format!("--render cannot work: {why}")),
                 Err(Failure::Broken(why)) => Err(Gap::Broken(why)),
-                Err(Failure::Refused(why)) if may_be_mended(&why, &side.setup.settings.values_from) => {
+                Err(Failure::Refused(why)) if may_lack_values(&why, &side.setup.settings.values_from) => {
                     Err(Gap::Unknown(format!("without the values of valuesFrom, {why}")))
                 }
                 Err(Failure::Refused(why)) => Err(Gap::Faulty(why)),
@@ -266,7 +266,7 @@ mod tests {
     }
 
     #[test]
-    fn values_from_the_cluster_may_mend_a_failure_that_could_be_about_them() {
+    fn a_failure_is_uncertain_if_values_from_the_cluster_could_prevent_it() {
         let (all, port) = (json!([{ "name": "all" }]), json!([{ "name": "one", "targetPath": "db.port" }]));
         for (references, message, expected) in [
             (&json!([]), "execution error: db.port is required", false),
@@ -283,7 +283,7 @@ mod tests {
             let mut references = references.clone();
             references.as_array_mut().unwrap().iter_mut().for_each(|it| it["kind"] = "Secret".into());
             let references: Vec<_> = serde_json::from_value(references).unwrap();
-            assert_eq!(may_be_mended(message, &references), expected, "{references:?} {message}");
+            assert_eq!(may_lack_values(message, &references), expected, "{references:?} {message}");
         }
     }
 }

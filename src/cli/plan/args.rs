@@ -61,7 +61,7 @@ pub struct RenderArgs {
     /// Fetch the charts, render them with Helm, and show the objects that change
     #[arg(long)]
     pub render: bool,
-    /// How many Targets are rendered of those that only differ in the values that they give a workload
+    /// The most Targets to render per group, if each gives the workload its own values
     #[arg(long, default_value = "5", value_name = "COUNT")]
     pub sample: NonZeroUsize,
     /// The version of Kubernetes to render for, such as 1.33.2; a recent one by default

@@ -62,7 +62,7 @@ fn helm_is_called_for_groups_and_only_for_releases_that_change() {
     let calls = std::fs::read_to_string(log).unwrap();
     assert!(calls.lines().count() == 8 && !calls.contains("other"), "{calls}");
 
-    // The Targets that were not rendered are not taken for any of those that differ.
+    // If the rendered Targets differ from each other, nothing is assumed about the others.
     repository.replace("app/map.yaml", "${SITE}", "at ${SITE}");
     run().is(1, &["on 201 Targets: NOT RENDERED", "raise --sample"]);
 }

@@ -17,7 +17,7 @@ pub(super) fn check(old: &[Object], new: &[Object], namespace: &str) -> Result<O
     };
     let earlier: BTreeMap<_, _> = old.iter().filter_map(|it| Some((key(it)?, it))).collect();
     let is_changed = |(key, object): &(_, &Object)| {
-        earlier.get(key).is_none_or(|it| !super::is_same(&it.value, &object.value))
+        earlier.get(key).is_none_or(|it| !super::edits::is_same(&it.value, &object.value))
     };
     let changed: Vec<_> = new.iter().filter_map(|it| Some((key(it)?, it))).filter(is_changed).collect();
 

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use solar_build::Object;
 use solar_core::object::ObjectName;
 
-use super::{Key, key};
+use super::edits::{Key, key};
 use crate::cli::plan::manifests::{self, Manifest};
 use crate::cli::plan::workloads::UNKNOWN_HOST;
 

@@ -1,49 +1,27 @@
 //! `plan --from` and `--from-git`: compares two states in files, without a cluster.
 
 mod admission;
+mod edits;
 mod elsewhere;
 mod states;
 mod unknown;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use jiff::{SignedDuration, Timestamp};
-use serde_json::{Value, json};
 use solar_core::hostname::Hostname;
-use solar_core::object::ObjectName;
 use solar_explain::escape;
 
+use self::edits::Edits;
 use self::states::States;
 use super::manifests::{self, Manifest};
 use super::report::Report;
-use super::world::World;
+use super::world::{Outcome, World};
 use super::{Finding, Plan, PlanArgs, changes, folders, render, shorthand};
 use crate::cli::build::interruptible;
 
 /// The namespace of objects that name none, as for kubectl without a context.
 const DEFAULT_NAMESPACE: &str = "default";
-/// The annotations with which `build` names a commit. They change no workload.
-const SOURCE_ANNOTATIONS: &str = "solar.opendefense.cloud/source-";
-
-type Key = (&'static str, ObjectName);
-
-fn key(manifest: &Manifest) -> Key {
-    (manifest.kind, manifest.name.clone())
-}
-
-/// Returns whether two forms of one object have the same effect.
-fn is_same(old: &Value, new: &Value) -> bool {
-    let [old, new] = [old, new].map(|object| {
-        let mut object = object.clone();
-        if let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut)
-            && let Value::Object(annotations) = metadata.entry("annotations").or_insert_with(|| json!({}))
-        {
-            annotations.retain(|key, _| !key.starts_with(SOURCE_ANNOTATIONS));
-        }
-        object
-    });
-    old == new
-}
 
 /// Compares the files with their earlier state.
 pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
@@ -81,29 +59,9 @@ pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
     let weak_before = world.weak_grants();
     let known: BTreeSet<_> = old.iter().flat_map(|it| world.mistakes(it, &before)).collect();
 
-    let mut gone: BTreeMap<Key, &Manifest> = old.iter().map(|it| (key(it), it)).collect();
-    let mut changed = Vec::new();
-    let mut other_charts = Vec::new();
-    for manifest in new.iter().chain(&assumed.manifests) {
-        let earlier = gone.remove(&key(manifest)).map(|it| &it.object);
-        if earlier.is_none_or(|it| !is_same(it, &manifest.object)) {
-            changed.push(manifest.clone());
-        }
-        if earlier.is_none_or(|it| it["spec"]["chart"] != manifest.object["spec"]["chart"]) {
-            other_charts.push(manifest);
-        }
-    }
-    for (kind, name) in gone.keys() {
-        world.delete(kind, name);
-    }
-    report.warnings.extend(world.apply_all(&changed, args.server_side, now)?);
-    let mut after = world.outcome(now);
-    for (release, cause) in after.targets.values_mut().flat_map(|it| &mut it.held) {
-        if gone.contains_key(&("Release", release.clone())) {
-            "Its deletion is blocked while a Profile or a ReleaseBinding binds it: delete that, too"
-                .clone_into(cause);
-        }
-    }
+    new.extend(assumed.manifests.iter().cloned());
+    let edits = Edits::between(&old, &new);
+    let after = apply(&mut world, &edits, args.server_side, now, &mut report)?;
 
     let mistakes = new.iter().flat_map(|it| world.mistakes(it, &after));
     let mistakes: Vec<_> = mistakes.filter(|it| !known.contains(it) && !assumed.may_explain(it)).collect();
@@ -111,15 +69,8 @@ pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
     report.warnings.extend(mistakes);
     report.warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
     report.groups = changes::between(&before, &after);
-    report.doubts.extend(other_charts.into_iter().filter_map(|it| world.doubt(it)));
-    report.doubts.extend(
-        changed.iter().filter_map(|it| unknown::doubt(it, "is new or edited", [&before, &after], &new)),
-    );
-    for manifest in gone.into_values() {
-        let Some(doubt) = unknown::doubt(manifest, "is deleted", [&before, &after], &new) else { continue };
-        report.likely.extend(unknown::binds(manifest).then_some(Finding::Uninstall));
-        report.doubts.push(doubt);
-    }
+    report.doubts.extend(edits.with_other_chart.iter().filter_map(|it| world.doubt(it)));
+    unknown::effects(&edits, [&before, &after], &new, &mut report);
     if args.rendering.render {
         let access = render::Access { built: &built, trusted, plain: world.plain_hosts() };
         let jobs = render::jobs(&report.groups, &before, &after);
@@ -127,6 +78,29 @@ pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
         report.review = Some(render::review(&args.rendering, args.folders.timeout, &jobs, &access)?);
     }
     Ok(report.finish(args))
+}
+
+/// Makes the `edits` in `world`, and returns what the Targets install then.
+fn apply(
+    world: &mut World,
+    edits: &Edits<'_>,
+    is_server_side: bool,
+    now: Timestamp,
+    report: &mut Report,
+) -> Result<Outcome, String> {
+    for (kind, name) in edits.deleted.keys() {
+        world.delete(kind, name);
+    }
+    report.warnings.extend(world.apply_all(&edits.changed, is_server_side, now)?);
+    let mut outcome = world.outcome(now);
+    // The Targets would each name their own binding of a Release that does not exist.
+    for (release, cause) in outcome.targets.values_mut().flat_map(|it| &mut it.held) {
+        if edits.deleted.contains_key(&("Release", release.clone())) {
+            "Its deletion is blocked while a Profile or a ReleaseBinding binds it: delete that, too"
+                .clone_into(cause);
+        }
+    }
+    Ok(outcome)
 }
 
 /// Returns the hosts for which a Registry among the `manifests` has `plainHTTP`.

@@ -9,7 +9,7 @@ use tokio_util::sync::CancellationToken;
 use crate::cli::build::Place;
 use crate::cli::plan::PlanArgs;
 
-/// How many commits before one that cannot be built are tried.
+/// If the earlier commit cannot be built, this many of its ancestors are tried.
 const MAX_PARENTS: usize = 5;
 
 /// The objects, as `build` would print them.
@@ -36,8 +36,10 @@ fn build(args: &PlanArgs, paths: &[PathBuf], place: Place<'_>, cancel: &Cancella
         Place { namespace: args.namespace.as_deref(), may_be_empty: true, ..place },
         cancel,
     );
-    for (object, prefix) in outcome.objects.iter_mut().flatten().zip(args.push.iter().cycle()) {
-        object.set_prefix(&format!("oci://{prefix}"));
+    if let (Ok(objects), Some(prefix)) = (&mut outcome.objects, &args.push) {
+        for object in objects {
+            object.set_prefix(&format!("oci://{prefix}"));
+        }
     }
     outcome
 }
@@ -97,7 +99,7 @@ fn of_files(args: &PlanArgs, cancel: &CancellationToken) -> Result<Outcome, Vec<
     if let Some(missing) = args.from.iter().find(|it| !it.exists() && !is_standard_input(it)) {
         return Err(vec![format!("--from: {} does not exist", missing.display())]);
     }
-    // It is what runs, so it may name any folder. It may be a copy that lies anywhere.
+    // The earlier state is trusted, and may be a copy outside any checkout, so it has no root.
     Ok(build(args, &args.from, Place { root: Some(Path::new("/")), ..Place::default() }, cancel))
 }
 

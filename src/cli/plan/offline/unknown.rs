@@ -6,6 +6,7 @@ use solar_build::{Object, check};
 use solar_core::object::ObjectName;
 use solar_explain::escape;
 
+use super::edits::Edits;
 use super::elsewhere::referred;
 use crate::cli::plan::Finding;
 use crate::cli::plan::folders::name_of;
@@ -13,14 +14,19 @@ use crate::cli::plan::manifests::Manifest;
 use crate::cli::plan::report::Report;
 use crate::cli::plan::world::Outcome;
 
-/// Returns why an `edited` or deleted object may change more than the earlier and the new outcome show. `all` are the new
+/// Adds a doubt for each of the `edits` that may change more than the earlier and the new outcome show. `all` are the new
 /// manifests.
-pub(super) fn doubt(
-    edited: &Manifest,
-    event: &str,
-    outcomes: [&Outcome; 2],
-    all: &[Manifest],
-) -> Option<String> {
+pub(super) fn effects(edits: &Edits<'_>, outcomes: [&Outcome; 2], all: &[Manifest], report: &mut Report) {
+    report.doubts.extend(edits.changed.iter().filter_map(|it| doubt(it, "is new or edited", outcomes, all)));
+    for manifest in edits.deleted.values() {
+        if let Some(doubt) = doubt(manifest, "is deleted", outcomes, all) {
+            report.likely.extend(binds(manifest).then_some(Finding::Uninstall));
+            report.doubts.push(doubt);
+        }
+    }
+}
+
+fn doubt(edited: &Manifest, event: &str, outcomes: [&Outcome; 2], all: &[Manifest]) -> Option<String> {
     let Manifest { kind, name, .. } = edited;
     let is_bound = |release: &ObjectName| {
         let mut targets = outcomes.iter().flat_map(|it| it.targets.values());
@@ -52,7 +58,7 @@ pub(super) fn doubt(
 }
 
 /// Returns whether the deletion of an object unbinds a Release.
-pub(super) fn binds(Manifest { kind, object, .. }: &Manifest) -> bool {
+fn binds(Manifest { kind, object, .. }: &Manifest) -> bool {
     matches!(*kind, "Profile" | "ReleaseBinding")
         || *kind == "Release" && !object["spec"]["targetSelector"].is_null()
 }
