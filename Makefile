@@ -1,5 +1,5 @@
 # Commands for contributors and CI, the fastest first.
-.PHONY: help tables check test full test-fast test-build program tools sim lint lint-rest fmt crds docs chart image bench fuzz real-node dev
+.PHONY: help tables check test full test-fast test-build program tools sim digests lint lint-rest fmt crds docs chart image bench fuzz real-node dev
 
 CARGO ?= cargo
 # The Kubernetes version for the tests, if not the one in tests/tools/kubernetes/go.mod.
@@ -44,6 +44,9 @@ tools: ## Build the real servers and tools for the tests, once (needs Go); KUBE_
 # The build of `make test` is reused. PROFILE=release takes a quarter of an hour to build, and runs faster.
 sim: ## Simulate SEEDS seeds (100) from FROM (0) for at most LIMIT seconds, or one SEED with its TRACE; STORY selects one story
 	$(CARGO) test --profile $(or $(PROFILE),test) $(EVERYTHING) --test simulation -- --ignored --exact many_seeds --nocapture
+
+digests: ## Print a digest of the controller's writes for each known seed, and for SEEDS (300) others of each STORY
+	@$(CARGO) test --quiet --profile $(or $(PROFILE),test) $(EVERYTHING) --test simulation -- --ignored --exact digests --nocapture
 
 lint: ## Check formatting and lints; warnings are errors
 	$(CARGO) fmt --all --check

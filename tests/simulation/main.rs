@@ -97,6 +97,24 @@ impl Story {
         }
     }
 
+    fn known_seeds(self) -> &'static [u64] {
+        match self {
+            Self::Fleet => SEEDS,
+            Self::Rollouts => ROLLOUT_SEEDS,
+            Self::Health => HEALTH_SEEDS,
+            Self::Teams => TEAM_SEEDS,
+            Self::Versions => VERSION_SEEDS,
+            Self::Limits => LIMIT_SEEDS,
+        }
+    }
+
+    /// Returns one digest of all that the controller writes in a run.
+    fn digest(self, seed: u64) -> String {
+        let (_, writes) =
+            self.run(seed, Keep::Nothing).unwrap_or_else(|why| panic!("{} {seed}: {why}", self.name()));
+        format!("{} writes {}", writes.len(), solar_core::hash::sha256_hex(writes.join("\n").as_bytes()))
+    }
+
     /// Returns the story in `STORY`, or all.
     fn selected() -> Vec<Self> {
         let wanted = std::env::var("STORY").unwrap_or_default();
@@ -110,10 +128,12 @@ impl Story {
         stories
     }
 
-    /// Returns a summary of the run, or the message of the failed check.
-    fn run(self, seed: u64, keep: Keep) -> Result<String, String> {
+    /// Returns a summary of the run and the controller's writes, or the message of the failed check.
+    fn run(self, seed: u64, keep: Keep) -> Result<(String, Vec<String>), String> {
         match self {
-            Self::Fleet => story::run(seed, keep).map(|report| format!("{:?}", report.summary)),
+            Self::Fleet => {
+                story::run(seed, keep).map(|(report, writes)| (format!("{:?}", report.summary), writes))
+            }
             Self::Rollouts | Self::Health => rollouts::run(seed, self == Self::Health),
             Self::Teams => teams::run(seed, keep, Plot::Mistakes),
             Self::Versions => teams::run(seed, keep, Plot::Versions),
@@ -186,8 +206,8 @@ fn all(stories: &[Story], seeds: impl Iterator<Item = u64> + Send) -> Vec<String
 
 #[test]
 fn one_seed_is_one_run_twice_in_a_process_and_once_in_another() {
-    let first = story::run(REPLAYED, Keep::Text).unwrap_or_else(|why| panic!("{why}"));
-    let second = story::run(REPLAYED, Keep::Text).unwrap_or_else(|why| panic!("{why}"));
+    let (first, _) = story::run(REPLAYED, Keep::Text).unwrap_or_else(|why| panic!("{why}"));
+    let (second, _) = story::run(REPLAYED, Keep::Text).unwrap_or_else(|why| panic!("{why}"));
     assert!(first.summary.lines > 1_000, "{:?}", first.summary);
     assert_eq!(first.summary, second.summary, "{:?}", difference(&first, &second));
     let text = first.text.as_deref().unwrap_or_default();
@@ -216,12 +236,12 @@ fn difference(a: &story::Report, b: &story::Report) -> Option<String> {
 #[test]
 #[ignore = "the other half of the replay test"]
 fn the_trace_of_a_seed() {
-    let report = story::run(REPLAYED, Keep::Summary).unwrap_or_else(|why| panic!("{why}"));
+    let (report, _) = story::run(REPLAYED, Keep::Summary).unwrap_or_else(|why| panic!("{why}"));
     println!("{:?}", report.summary);
 }
 
 /// Runs for `make sim`: `SEEDS` seeds beginning with `FROM`, for at most `LIMIT` seconds; or one `SEED`, with its trace
-/// in the file `TRACE`. `STORY` selects one story.
+/// in the file `TRACE` and its writes in the file `WRITES`. `STORY` selects one story.
 #[test]
 #[ignore = "runs as many seeds as it is told to: make sim"]
 fn many_seeds() {
@@ -231,7 +251,12 @@ fn many_seeds() {
         for story in stories {
             match story.run(seed, keep.clone()) {
                 Err(why) => panic!("seed {seed}: {why}"),
-                Ok(summary) => println!("seed {seed}, {}: {summary}", story.name()),
+                Ok((summary, writes)) => {
+                    println!("seed {seed}, {}: {summary}", story.name());
+                    if let Some(path) = std::env::var_os("WRITES") {
+                        std::fs::write(path, writes.join("\n")).unwrap();
+                    }
+                }
             }
         }
         return;
@@ -249,6 +274,31 @@ fn many_seeds() {
     let failed = all(&stories, seeds);
     println!("{} seeds from {from} on in {:.0} s", done.into_inner(), began.elapsed().as_secs_f64());
     assert!(failed.is_empty(), "{} failed:\n{}", failed.len(), failed.join("\n\n"));
+}
+
+#[test]
+fn the_writes_of_each_story_only_depend_on_the_seed() {
+    for story in [Story::Fleet, Story::Rollouts, Story::Health, Story::Teams, Story::Versions, Story::Limits]
+    {
+        let [first, again, other] = [0, 0, 1].map(|seed| story.digest(seed));
+        assert!(first == again && first != other, "{}: {first}, {again}, {other}", story.name());
+    }
+}
+
+/// Runs for `make digests`: prints a digest of the writes for each known seed, and for `SEEDS` others beginning with `FROM`.
+#[test]
+#[ignore = "runs as many seeds as it is told to: make digests"]
+fn digests() {
+    let from = number("FROM").unwrap_or(1_000_000);
+    let others = from..from + number("SEEDS").unwrap_or(300);
+    let seeds = |story: Story| {
+        story.known_seeds().iter().copied().chain(others.clone()).map(move |seed| (story, seed))
+    };
+    let runs: Vec<_> = Story::selected().into_iter().flat_map(seeds).collect();
+    let digests = solar_build::parallel::map(&runs, |(story, seed)| story.digest(*seed));
+    for ((story, seed), digest) in runs.iter().zip(digests) {
+        println!("digest {} {seed}: {digest}", story.name());
+    }
 }
 
 /// Returns `--max-concurrent-reconciles` for `seed`. With few slots, even three Targets postpone their bookkeeping.

@@ -18,7 +18,6 @@ use solar_controller::actors::app::{Options, Ports};
 use solar_controller::actors::root::{self, Running, State};
 use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::cpu::Cpu;
-use solar_controller::adapters::kubernetes::{Api, bounded};
 use solar_controller::adapters::rng;
 use solar_core::component_version::availability::AvailabilityOptions;
 use solar_core::package_revision::{PACKAGE, PACKAGE_REVISION};
@@ -39,6 +38,7 @@ use crate::pages::Pages;
 use crate::person;
 use crate::registries::Registries;
 use crate::reports::Reporters;
+use crate::support::writes;
 use crate::trace::{Keep, Summary, Trace};
 
 /// The number of user actions while there are faults: for every fifth seed and those with packages, and for all others.
@@ -63,8 +63,8 @@ pub struct Report {
     pub text: Option<String>,
 }
 
-/// Runs one seed. The error is the message of the failed check.
-pub fn run(seed: u64, keep: Keep) -> Result<Report, String> {
+/// Runs one seed, and returns its report and its writes. The error is the message of the failed check.
+pub fn run(seed: u64, keep: Keep) -> Result<(Report, Vec<String>), String> {
     on_own_thread(seed, move || {
         let runtime = paused_runtime();
         let mut story = {
@@ -80,12 +80,13 @@ pub fn run(seed: u64, keep: Keep) -> Result<Report, String> {
 
 /// Runs a story on a new thread. The error is the message of its panic.
 #[allow(clippy::disallowed_methods, reason = "a run must not share its thread with another")]
+/// Also returns the [writes] of the controller.
 pub fn on_own_thread<T: Send + 'static>(
     seed: u64,
     story: impl FnOnce() -> T + Send + 'static,
-) -> Result<T, String> {
+) -> Result<(T, Vec<String>), String> {
     let run = std::thread::Builder::new().name(format!("seed {seed}"));
-    run.spawn(story).map_err(|error| error.to_string())?.join().map_err(|panic| {
+    run.spawn(|| writes::of(story)).map_err(|error| error.to_string())?.join().map_err(|panic| {
         let text = panic.downcast_ref::<String>().cloned();
         text.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).unwrap_or_default()
     })
@@ -443,10 +444,8 @@ impl Story {
         };
         let now = world.now();
         let ports = Ports {
-            api: Api::new(bounded(world.server.service_for(&kill.actor), "default")),
-            registry: world
-                .registries
-                .client(&kill.actor)
+            api: writes::api(&world.server, &kill.actor),
+            registry: writes::registry(world.registries.client(&kill.actor))
                 .with_retries(rng::seeded(options.seed, "registry")),
             clock: Clock::simulated(now),
             cpu: Cpu::Inline,

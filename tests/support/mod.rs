@@ -2,6 +2,8 @@
 
 #![allow(dead_code, reason = "each test binary uses a part of it")]
 
+pub mod writes;
+
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::sync::Arc;
@@ -17,7 +19,6 @@ use solar_controller::actors::app::{Options, Ports};
 use solar_controller::actors::root::{self, Running, State};
 use solar_controller::adapters::clock::Clock;
 use solar_controller::adapters::cpu::Cpu;
-use solar_controller::adapters::kubernetes::{Api, bounded};
 use solar_controller::adapters::rng;
 use solar_controller::cli::dev::{descriptor_examples, examples, push_descriptor};
 
@@ -165,8 +166,8 @@ pub fn ports(
     epoch: jiff::Timestamp,
 ) -> Ports {
     Ports {
-        api: Api::new(bounded(server.service_for(incarnation), "default")),
-        registry,
+        api: writes::api(server, incarnation),
+        registry: writes::registry(registry),
         clock: Clock::simulated(epoch),
         cpu: Cpu::Inline,
         git: None,

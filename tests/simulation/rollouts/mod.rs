@@ -23,8 +23,8 @@ use world::World;
 /// The number of things that happen in a story before its ending.
 const STEPS: u32 = 20;
 
-/// Runs the story of `seed`. Returns what has happened, or the message of the failed check.
-pub fn run(seed: u64, is_about_health: bool) -> Result<String, String> {
+/// Runs the story of `seed`. Returns what has happened and the writes, or the message of the failed check.
+pub fn run(seed: u64, is_about_health: bool) -> Result<(String, Vec<String>), String> {
     on_own_thread(seed, move || {
         let (runtime, mut steps_left) = (paused_runtime(), STEPS);
         let mut world = in_system(&runtime, async {

@@ -33,8 +33,8 @@ pub enum Plot {
     Limits,
 }
 
-/// Runs the story of `seed`. Returns what has happened, or the message of the failed check.
-pub fn run(seed: u64, keep: Keep, plot: Plot) -> Result<String, String> {
+/// Runs the story of `seed`. Returns what has happened and the writes, or the message of the failed check.
+pub fn run(seed: u64, keep: Keep, plot: Plot) -> Result<(String, Vec<String>), String> {
     on_own_thread(seed, move || {
         let (runtime, mut steps_left) =
             (paused_runtime(), if plot == Plot::Mistakes { STEPS } else { 2 * STEPS });
