@@ -6,7 +6,7 @@ use solar_api::conditions::{bootstrap_ready, installed, ready, releases_rendered
 
 use super::bootstrap_chart::{BootstrapState, Parts};
 use super::chart::{ChartProgress, ChartState};
-use super::held::Cause as Why;
+use super::held::Blame;
 use super::next_chart::Wait;
 use super::releases::Releases;
 use super::view::View;
@@ -25,7 +25,8 @@ pub(super) fn of(
     Parts { releases, release_charts: charts, next }: Parts<'_>,
     bootstrap: &BootstrapState,
 ) -> Option<Cause> {
-    let held = |causes: &[Why]| next.holds.iter().find(|it| causes.contains(&it.cause)).map(|it| &it.release);
+    let held =
+        |blame: Blame| next.holds.iter().find(|it| it.cause.meaning().blame == blame).map(|it| &it.release);
     let all = || charts.charts.iter().map(|chart| (chart, &chart.state.progress));
     match &*condition::find(conditions, ready::TYPE)?.reason {
         ready::READY if condition::find(conditions, installed::TYPE)?.reason == installed::FAILED => {
@@ -39,7 +40,7 @@ pub(super) fn of(
         }
         reason::HELD_BACK => match &next.wait {
             Some(Wait::Names(hold)) => Some(lies_in("Release", hold.release()?)),
-            _ => Some(lies_in("Release", held(&[Why::HeldBack, Why::Contradicts])?)),
+            _ => Some(lies_in("Release", held(Blame::Release)?)),
         },
         reason::MISSING_REGISTRY_BINDING => {
             let unmatched = charts.unmatched.first()?;
@@ -51,12 +52,12 @@ pub(super) fn of(
                 release: unmatched.release.clone(),
             })
         }
-        reason::RELEASE_FAILED if let Some(release) = held(&[Why::NoLongerAccepted]) => Some(lies_in(
+        reason::RELEASE_FAILED if let Some(release) = held(Blame::Binding) => Some(lies_in(
             "ReleaseBinding",
             &releases.unaccepted.iter().find(|it| it.release == *release)?.binding,
         )),
         reason::RELEASE_FAILED => {
-            let release = held(&[Why::Faulty, Why::NotPushed])?;
+            let release = held(Blame::Chart)?;
             let failed = all().find(|(chart, progress)| {
                 chart.bound.release.meta.name == *release
                     && matches!(progress, ChartProgress::Failed { .. } | ChartProgress::Refused { .. })

@@ -8,7 +8,7 @@ use solar_api::conditions::{bootstrap_ready, registry_resolved, releases_rendere
 
 use super::bootstrap_chart::BootstrapState;
 use super::chart::ChartProgress;
-use super::held::{Cause, Held};
+use super::held::{Effect, Held, Shown};
 use super::next_chart::{NextChart, Wait};
 use super::registry::RenderRegistry;
 use super::release_charts::{ReleaseChart, ReleaseCharts};
@@ -37,42 +37,25 @@ pub(super) fn releases_rendered(
     release_charts: &ReleaseCharts,
     next: &NextChart,
 ) -> ReleasesRendered {
-    let held = |causes: &'static [Cause]| next.holds.iter().filter(|held| causes.contains(&held.cause));
-    let messages = |causes| held(causes).map(|held| held.message.clone());
+    let held = |shown: Shown| next.holds.iter().filter(move |held| held.cause.meaning().shown == shown);
+    let messages = |shown| held(shown).map(|held| held.message.clone());
     let names = if let Some(Wait::Names(hold)) = &next.wait { Some(hold.to_string()) } else { None };
     let failure = |held: &Held| format!("Release {}: {}", held.release, held.message);
     let fault = unresolved(view, registry)
         .or_else(|| nothing_bound(releases))
         .or_else(|| conflict(releases))
-        .or_else(|| listed(reason::RELEASE_FAILED, messages(&[Cause::NoLongerAccepted])))
-        .or_else(|| {
-            missing(releases, messages(&[Cause::Missing, Cause::UnknownDependency, Cause::NoDependency]))
-        })
-        .or_else(|| {
-            listed(
-                reason::HELD_BACK,
-                names.into_iter().chain(messages(&[
-                    Cause::HeldBack,
-                    Cause::Contradicts,
-                    Cause::OutsideLimits,
-                    Cause::CheckFailed,
-                ])),
-            )
-        })
+        .or_else(|| listed(reason::RELEASE_FAILED, messages(Shown::Filtered)))
+        .or_else(|| missing(releases, messages(Shown::Missing)))
+        .or_else(|| listed(reason::HELD_BACK, names.into_iter().chain(messages(Shown::HeldBack))))
         .or_else(|| unmatched(release_charts))
-        .or_else(|| {
-            listed(
-                reason::RELEASE_FAILED,
-                held(&[Cause::Faulty, Cause::NoValue, Cause::NotPushed]).map(failure),
-            )
-        })
+        .or_else(|| listed(reason::RELEASE_FAILED, held(Shown::Failed).map(failure)))
         .or_else(|| pending(releases, release_charts))
-        .or_else(|| listed(reason::PENDING, messages(&[Cause::Waits, Cause::Unchecked])));
+        .or_else(|| listed(reason::PENDING, messages(Shown::Pending)));
     let condition = match fault {
         Some((reason, message)) => Wanted::no(reason::TYPE, reason, message),
         None => Wanted::yes(reason::TYPE, reason::ALL_RENDERED, "Every accepted release has its chart"),
     };
-    let is_final = held(&[Cause::NoLongerAccepted, Cause::Faulty, Cause::NoValue]).next().is_some();
+    let is_final = next.holds.iter().any(|held| held.cause.meaning().effect == Effect::Fails);
     ReleasesRendered { condition, is_final }
 }
 
@@ -169,11 +152,7 @@ pub(super) fn bootstrap_ready(
     if of_chart.status != Status::True {
         return of_chart;
     }
-    if let Some(held) = next
-        .holds
-        .iter()
-        .find(|held| matches!(held.cause, Cause::StillBound | Cause::Replaced | Cause::WrongLimit))
-    {
+    if let Some(held) = next.holds.iter().find(|held| held.cause.meaning().shown == Shown::CannotLeave) {
         return Wanted::no(TYPE, FAILED, held.message.clone());
     }
     let (kept, others): (Vec<_>, Vec<_>) = next.delayed.iter().partition(|(_, is_kept)| *is_kept);

@@ -143,29 +143,120 @@ impl HoldReason {
     }
 }
 
+/// All that follows from a [`Cause`] outside the rule that has found it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Meaning {
+    pub(super) reason: HoldReason,
+    pub(super) effect: Effect,
+    pub(super) shown: Shown,
+    pub(super) blame: Blame,
+}
+
+/// What a hold does to its workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Effect {
+    /// Nothing, because the Target has no such workload and will get none.
+    None,
+    /// The workload stays as it is, and nothing is tried again until a user edits something.
+    Fails,
+    /// It stays until an object or a permission appears. A rollout stops at this Target, even if it has not accepted the Release.
+    Lacks,
+    /// It stays until something else changes.
+    Holds,
+    /// It leaves when the removal delay is over.
+    Delays,
+    /// It leaves with the next chart.
+    LetsGo,
+}
+
+/// Which condition of the Target repeats the message of a hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Shown {
+    /// None does.
+    Nowhere,
+    /// `ReleasesRendered` with `ReleaseFailed`, before all other holds.
+    Filtered,
+    /// `ReleasesRendered` with `MissingDependencies`.
+    Missing,
+    /// `ReleasesRendered` with `HeldBack`.
+    HeldBack,
+    /// `ReleasesRendered` with `ReleaseFailed`.
+    Failed,
+    /// `ReleasesRendered` with `Pending`.
+    Pending,
+    /// `BootstrapReady` with `Failed`, although the charts go on.
+    CannotLeave,
+}
+
+/// Where `status.cause` sends a reader of that condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Blame {
+    /// To no other object.
+    Nobody,
+    /// To the ReleaseBinding.
+    Binding,
+    /// To the Release.
+    Release,
+    /// To the RenderTask of the release chart, or to the Release if there is none.
+    Chart,
+}
+
 impl Cause {
+    /// The one table of causes. It has no default, so a new cause does not compile without its row.
+    #[rustfmt::skip]
+    #[expect(clippy::match_same_arms, reason = "each cause has a row of its own")]
+    pub(super) fn meaning(self) -> Meaning {
+        use HoldReason as Reason;
+        let (reason, effect, shown, blame) = match self {
+            Self::NotAccepted       => (Reason::NotAccepted,       Effect::None,   Shown::Nowhere,     Blame::Nobody),
+            Self::NoLongerAccepted  => (Reason::Blocked,           Effect::Fails,  Shown::Filtered,    Blame::Binding),
+            Self::Missing           => (Reason::Blocked,           Effect::Lacks,  Shown::Missing,     Blame::Nobody),
+            Self::UnknownDependency => (Reason::Faulty,            Effect::Holds,  Shown::Missing,     Blame::Nobody),
+            Self::NoDependency      => (Reason::Waiting,           Effect::Holds,  Shown::Missing,     Blame::Nobody),
+            Self::NoValue           => (Reason::Blocked,           Effect::Fails,  Shown::Failed,      Blame::Nobody),
+            Self::HeldBack          => (Reason::Faulty,            Effect::Holds,  Shown::HeldBack,    Blame::Release),
+            Self::Contradicts       => (Reason::Blocked,           Effect::Holds,  Shown::HeldBack,    Blame::Release),
+            Self::OutsideLimits     => (Reason::Blocked,           Effect::Lacks,  Shown::HeldBack,    Blame::Nobody),
+            Self::Unchecked         => (Reason::AwaitingCheck,     Effect::Holds,  Shown::Pending,     Blame::Nobody),
+            Self::CheckFailed       => (Reason::CheckFailed,       Effect::Holds,  Shown::HeldBack,    Blame::Nobody),
+            Self::NoPullSettings    => (Reason::Blocked,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::Faulty            => (Reason::Faulty,            Effect::Fails,  Shown::Failed,      Blame::Chart),
+            Self::NotPushed         => (Reason::Blocked,           Effect::Holds,  Shown::Failed,      Blame::Chart),
+            Self::Waits             => (Reason::Waiting,           Effect::Holds,  Shown::Pending,     Blame::Nobody),
+            Self::Succeeds          => (Reason::Waiting,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::Needed            => (Reason::Waiting,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::MaybeBound        => (Reason::MaybeBound,        Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::StillBound        => (Reason::MaybeBound,        Effect::Holds,  Shown::CannotLeave, Blame::Nobody),
+            Self::Replaced          => (Reason::Waiting,           Effect::Holds,  Shown::CannotLeave, Blame::Nobody),
+            Self::UnbindingNotSeen  => (Reason::UnbindingNotSeen,  Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::Delay             => (Reason::RemovalDelay,      Effect::Delays, Shown::Nowhere,     Blame::Nobody),
+            Self::GivesWay          => (Reason::Leaving,           Effect::Delays, Shown::Nowhere,     Blame::Nobody),
+            Self::TooManyUninstalls => (Reason::TooManyUninstalls, Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::WrongLimit        => (Reason::Blocked,           Effect::Holds,  Shown::CannotLeave, Blame::Nobody),
+            Self::Leaving           => (Reason::Leaving,           Effect::LetsGo, Shown::Nowhere,     Blame::Nobody),
+        };
+        Meaning { reason, effect, shown, blame }
+    }
+
     pub(super) fn reason(self) -> HoldReason {
+        self.meaning().reason
+    }
+}
+
+impl Effect {
+    /// Returns whether the workload leaves as soon as time has passed.
+    pub(super) fn is_leaving(self) -> bool {
         match self {
-            Self::UnknownDependency | Self::HeldBack | Self::Faulty => HoldReason::Faulty,
-            Self::NoLongerAccepted
-            | Self::Missing
-            | Self::Contradicts
-            | Self::OutsideLimits
-            | Self::NoPullSettings
-            | Self::NotPushed
-            | Self::NoValue
-            | Self::WrongLimit => HoldReason::Blocked,
-            Self::Waits | Self::Succeeds | Self::Needed | Self::NoDependency | Self::Replaced => {
-                HoldReason::Waiting
-            }
-            Self::Unchecked => HoldReason::AwaitingCheck,
-            Self::CheckFailed => HoldReason::CheckFailed,
-            Self::NotAccepted => HoldReason::NotAccepted,
-            Self::MaybeBound | Self::StillBound => HoldReason::MaybeBound,
-            Self::UnbindingNotSeen => HoldReason::UnbindingNotSeen,
-            Self::Delay => HoldReason::RemovalDelay,
-            Self::TooManyUninstalls => HoldReason::TooManyUninstalls,
-            Self::GivesWay | Self::Leaving => HoldReason::Leaving,
+            Self::Delays | Self::LetsGo => true,
+            Self::None | Self::Fails | Self::Lacks | Self::Holds => false,
+        }
+    }
+
+    /// Returns whether the next chart differs from what is bound, so that the Target is not up to date.
+    pub(super) fn keeps_behind(self) -> bool {
+        match self {
+            Self::Fails | Self::Lacks | Self::Holds | Self::Delays => true,
+            Self::None | Self::LetsGo => false,
         }
     }
 }

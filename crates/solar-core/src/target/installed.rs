@@ -12,7 +12,7 @@ use solar_api::{self as api, ChartState};
 
 use super::bootstrap_chart::{BootstrapState, Parts};
 use super::chart::ChartProgress;
-use super::held::{self, Cause, HoldReason};
+use super::held::{self, Effect, HoldReason};
 use super::next_chart::{NextChart, Wait};
 use super::owned::Owned;
 use super::releases::{BoundRelease, Releases};
@@ -160,7 +160,7 @@ impl<'a> Comparison<'a> {
             let state = match &it.standing {
                 Standing::Awaited => State::Rendering,
                 Standing::NotReached(why) => State::Waiting(why.as_str().into()),
-                Standing::Held(Cause::Missing | Cause::OutsideLimits, why) => {
+                Standing::Held(cause, why) if cause.meaning().effect == Effect::Lacks => {
                     State::Stopped(why.as_str().into())
                 }
                 // A typo that makes Targets refuse the Release must not empty their stages.
@@ -274,7 +274,7 @@ impl<'a> Comparison<'a> {
                 );
             }
         }
-        let held = self.next.holds.iter().find(|it| !matches!(it.cause, Cause::NotAccepted | Cause::Leaving));
+        let held = self.next.holds.iter().find(|it| it.cause.meaning().effect.keeps_behind());
         let is_complete = evidence.runs_bootstrap()
             && held.is_none()
             && report.releases.len() == accepted.len()

@@ -202,7 +202,7 @@ fn holds(
 
 /// Returns the workloads that leave or are replaced as soon as time has passed, each with whether it is kept.
 fn delayed(bound: &[Bound<'_>], staying: &[&Departure<'_>]) -> Vec<(Arc<str>, bool)> {
-    let is_timed = |cause| matches!(cause, Cause::Delay | Cause::GivesWay | Cause::Leaving);
+    let is_timed = |cause: Cause| cause.meaning().effect.is_leaving();
     let leaving = staying.iter().filter(|it| it.hold.as_ref().is_some_and(|(cause, _)| is_timed(*cause)));
     let replaced = bound.iter().filter(|it| matches!(it.outcome, Outcome::Hold(Cause::Succeeds, _)));
     let replaced = replaced.filter_map(|it| Some((it.last?.name.clone(), false)));

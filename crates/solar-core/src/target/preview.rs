@@ -8,7 +8,7 @@ use solar_api::{BootstrapRelease, JsonObject};
 
 use super::cached::CachedTarget;
 use super::decide::Examined;
-use super::held::Cause;
+use super::held::Effect;
 use super::installation::{Installation, Known};
 use super::next_chart::Wait;
 use super::owned::Owned;
@@ -107,9 +107,8 @@ pub fn preview(
         Some(Wait::Names(hold)) => Some(hold.to_string()),
         _ => target.excess.map(crate::payload::Excess::message),
     };
-    let is_passing =
-        |cause| matches!(cause, Cause::Delay | Cause::GivesWay | Cause::Leaving | Cause::NotAccepted);
-    let held = next.holds.iter().filter(|it| !is_passing(it.cause));
+    let lasts = |effect: Effect| effect.keeps_behind() && !effect.is_leaving();
+    let held = next.holds.iter().filter(|it| lasts(it.cause.meaning().effect));
     let held: BTreeMap<_, _> = held.map(|it| (it.release.clone(), it.message.clone())).collect();
     let stays =
         |release: &ObjectName| next.kept.iter().any(|(of, by)| of == release && held.contains_key(by));
