@@ -23,6 +23,25 @@ fn no_module_uses_a_higher_layer() {
     }
 }
 
+/// The folders of the Target's decisions. Each may only use those before it, and none the files at the top.
+const TARGET_LAYERS: [&str; 6] = ["base", "past", "wanted", "charts", "next", "report"];
+
+#[test]
+fn no_folder_of_the_target_uses_a_higher_one() {
+    for (layer, folder) in TARGET_LAYERS.iter().enumerate() {
+        for (file, text) in sources(&format!("crates/solar-core/src/target/{folder}")) {
+            let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
+            for line in code.take_while(|line| *line != "#[cfg(test)]") {
+                // The exports at the top would hide where an item comes from.
+                let mut used = line.split("crate::target::").skip(1);
+                let is_lower =
+                    |path: &str| TARGET_LAYERS[..layer].iter().any(|it| path.starts_with(&format!("{it}::")));
+                assert!(used.all(is_lower) && !line.contains("super::super"), "{file}: {line}");
+            }
+        }
+    }
+}
+
 #[test]
 fn commands_read_the_fleet_through_solar_fleet() {
     for (file, text) in sources("src/cli").iter().filter(|(file, _)| !file.starts_with("src/cli/dev/")) {

@@ -6,11 +6,11 @@ use jiff::Timestamp;
 use solar_api as api;
 use solar_core::cache::Cache;
 use solar_core::component_version::CachedComponentVersion;
-use solar_core::delivery::Roster;
 use solar_core::hostname::Hostname;
 use solar_core::object::ObjectName;
 use solar_core::release::shorthand::{self, Chart};
 use solar_core::release::{self, CachedRelease, Lookup, versions};
+use solar_core::rollout::Roster;
 use solar_core::{discovery, host, profile, registry};
 
 /// A part of the sentence of [`unserved`].

@@ -10,10 +10,9 @@ use super::progress::{self, Answers, Question};
 use super::steps::{self, KeptCopies, Step};
 use super::{CachedRelease, Resolved, as_requested, resolve, shorthand, status, versions};
 use crate::cache::Cache;
-use crate::delivery::Roster;
 use crate::event::NewEvent;
 use crate::object::{Meta, ObjectName};
-use crate::rollout::{self, CachedRollout, Decision, Failures};
+use crate::rollout::{self, CachedRollout, Decision, Failures, Roster};
 use crate::rollout_check::{self, Cleanup};
 
 /// How often the charts are checked that may still need the copy of an unused version.

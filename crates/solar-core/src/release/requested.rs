@@ -9,8 +9,7 @@ use solar_api::RolloutStatus;
 
 use super::CachedRelease;
 use crate::cache::Cache;
-use crate::delivery::Roster;
-use crate::rollout::{self, Action, CachedRollout, blame};
+use crate::rollout::{self, Action, CachedRollout, Roster, blame};
 
 /// The seconds after which all bindings of a new Release have arrived, even in a rebuild.
 const ESTABLISHED_AFTER: i64 = 3_600;

@@ -16,10 +16,11 @@ use super::begin::{complete, was_stable, withdrawal};
 use super::members::{Members, Position};
 use super::pick::{is_up_to, position};
 use super::records::{self, Failures};
+use super::roster::Roster;
 use super::stages::{OTHERS, Stages};
 use super::tally::listed;
 use crate::condition::Wanted;
-use crate::delivery::{Roster, State};
+use crate::delivery::State;
 use crate::object::ObjectName;
 use crate::rollout_check::Open;
 

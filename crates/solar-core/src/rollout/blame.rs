@@ -7,8 +7,8 @@ use solar_api::{Blame, RolloutStatus, WithdrawnVersion};
 use super::begin::withdrawal;
 use super::revision::{self, CachedRevision};
 use crate::cache::Cache;
-use crate::delivery::Roster;
 use crate::object::ObjectName;
+use crate::rollout::Roster;
 use crate::table::IndexKey;
 
 /// The most versions that a Release or a bootstrap chart remembers for a workload.

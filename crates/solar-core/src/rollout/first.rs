@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use solar_api::{self as api, ReleaseRevisionSpec, RenderTaskSpec};
 
+use super::roster::members;
 use super::{installed, revision};
 use crate::cache::Cache;
-use crate::delivery::roster::members;
 use crate::discovery;
 use crate::hash::PayloadHash;
 use crate::layout;

@@ -9,6 +9,7 @@
 //! | `blame` | the versions that are withdrawn with their revisions |
 //! | `advance`, `stalls` | the gates, and the next status |
 //! | `checks` | how RolloutChecks gate the stages |
+//! | `roster` | the deliveries of a Release, for its counts and its gates |
 //! | `members`, `tally` | the Targets of a stage, and how they count |
 //! | `records` | the Targets and failures that a rollout remembers |
 //! | `stored` | the state in the status and the annotations of a Release |
@@ -25,6 +26,7 @@ pub(crate) mod members;
 mod pick;
 mod records;
 mod revision;
+mod roster;
 mod soak;
 mod stages;
 mod stalls;
@@ -47,6 +49,7 @@ pub use records::Failures;
 pub use revision::{
     CHANGE_CAUSE, CachedRevision, change_cause, find, id_in, id_of_spec, name, objects, unused,
 };
+pub use roster::Roster;
 pub(crate) use stages::Stage;
 pub use stages::{Stages, target_name};
 pub use stored::{durable, has_rollout};

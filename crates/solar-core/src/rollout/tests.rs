@@ -6,8 +6,9 @@ use solar_api::RolloutStatus;
 
 use super::members::{Members, Position};
 use super::*;
-use crate::delivery::{Checks, Roster, Seen, State};
+use crate::delivery::{Checks, Seen, State};
 use crate::object::ObjectName;
+use crate::rollout::Roster;
 
 /// The stages `canary` and `rest`, with these further fields.
 fn stages(mut canary: Value, mut rest: Value, mut rollout: Value) -> Stages {

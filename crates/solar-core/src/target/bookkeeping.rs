@@ -8,11 +8,11 @@ use std::ops::Range;
 use solar_api::RenderTaskType;
 use solar_api::conditions::render_task;
 
-use super::acceptance::{Acceptance, SentAcceptances};
-use super::cached::CachedTarget;
-use super::condition_events::bootstrap_ready_event;
-use super::installed::push_time;
-use super::plan::{TargetPlan, TargetStep};
+use super::base::acceptance::{Acceptance, SentAcceptances};
+use super::base::cached::CachedTarget;
+use super::base::plan::{TargetPlan, TargetStep};
+use super::report::condition_events::bootstrap_ready_event;
+use super::report::installed::push_time;
 use crate::cache::Cache;
 use crate::condition::{self, Status};
 use crate::event::NewEvent;

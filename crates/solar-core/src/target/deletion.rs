@@ -2,10 +2,10 @@
 
 use solar_api::names::TARGET_FINALIZER;
 
+use super::base::owned::{self, Owned};
+use super::base::plan::{TargetPlan, TargetStep};
+use super::base::view::View;
 use super::outdated;
-use super::owned::{self, Owned};
-use super::plan::{TargetPlan, TargetStep};
-use super::view::View;
 
 /// Deletes the tasks, then the bindings, and finally removes the finalizer. The Registry stays protected until then,
 /// because its credentials are needed to delete tags.

@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use solar_api::RenderTaskType;
 
-use super::bootstrap_chart::{BootstrapState, Parts};
-use super::chart::{self, ChartProgress};
-use super::grace;
-use super::installed::Needed;
-use super::owned::{self, Owned};
-use super::plan::TargetStep;
-use super::release_charts::ReleaseCharts;
-use super::releases::{BoundRelease, Releases, repository};
-use super::view::View;
+use super::base::grace;
+use super::base::owned::{self, Owned};
+use super::base::plan::TargetStep;
+use super::base::view::View;
+use super::charts::chart::{self, ChartProgress};
+use super::charts::release_charts::ReleaseCharts;
+use super::next::bootstrap_chart::{BootstrapState, Parts};
+use super::report::installed::Needed;
+use super::wanted::releases::{BoundRelease, Releases, repository};
 use crate::host;
 use crate::layout;
 use crate::object::ObjectName;

@@ -8,18 +8,20 @@ use jiff::Timestamp;
 use solar_api::names::REGISTRY_REF_FINALIZER;
 use solar_api::{JsonObject, TargetValues};
 
-use super::acceptance::SentAcceptances;
-use super::begun::Begun;
-use super::bookkeeping::{self, Room};
-use super::cached::CachedTarget;
-use super::decide::decide;
-use super::grace::GracePeriods;
-use super::history::HistoryLookUp;
-use super::installation::{Installation, Known};
-use super::plan::{
+use super::base::acceptance::SentAcceptances;
+use super::base::begun::Begun;
+use super::base::cached::CachedTarget;
+use super::base::grace::GracePeriods;
+use super::base::installation::{Installation, Known};
+use super::base::plan::{
     AssignedVersion, BindAnswer, Missing, RefusedTask, TargetMemory, TargetOptions, TargetPlan, TargetStep,
 };
-use super::{predecessors, status, target_values};
+use super::bookkeeping::{self, Room};
+use super::decide::decide;
+use super::past::history::HistoryLookUp;
+use super::past::predecessors;
+use super::report::status;
+use super::wanted::target_values;
 use crate::backoff::FailedCheck;
 use crate::cache::Cache;
 use crate::condition;

@@ -1,0 +1,406 @@
+//! The deliveries of one Release, for its counts and its gates.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use solar_api::{Gate, RevisionCount, RolloutPhase, TargetCounts, WithdrawnVersion};
+
+use crate::cache::Cache;
+use crate::delivery::{Checks, Contact, Count, Delivery, Seen, State};
+use crate::journal::Bookmark;
+use crate::object::ObjectName;
+use crate::reference_grant::{CachedGrant, limits};
+use crate::release::CachedRelease;
+use crate::release_binding::CachedReleaseBinding;
+use crate::rollout::members::{Members, Position};
+use crate::rollout::{self, Handed, Handout, Stage, Stages};
+use crate::rollout_check::Open;
+use crate::table::IndexKey;
+use crate::target::CachedTarget;
+use crate::target_report::Silence;
+
+/// The most revisions that the status counts.
+const MAX_REVISIONS: usize = 10;
+
+/// The Targets of a Release with their last deliveries. The Release's actor keeps it between reconciles.
+///
+/// A Target without a delivery is on its way, so a restart opens no gate.
+#[derive(Debug, Default)]
+pub struct Roster {
+    /// The deliveries that are not counted yet.
+    received: BTreeMap<ObjectName, Delivery>,
+    entries: BTreeMap<ObjectName, Entry>,
+    counts: TargetCounts,
+    /// The number of counted Targets with a report, and of those with a delivery, too.
+    reports: (i32, i32),
+    /// The number of Targets for each content, and how many of them are behind; `None` stands for Targets without a delivery.
+    contents: BTreeMap<Option<Box<str>>, (i32, i32)>,
+    /// The number of Targets that keep the workload of an earlier Release until the first revision passes the stages.
+    takeovers: i32,
+    /// The withdrawn versions that Targets know from earlier Releases.
+    inherited: Vec<WithdrawnVersion>,
+    /// The charts that Targets have run for earlier Releases, as `NAME:VERSION`.
+    replaced: BTreeSet<String>,
+    /// The number of Targets that run the current content, and do not report its health.
+    without_health: i32,
+    handed: Arc<Handed>,
+    /// Whether all Targets get the current content at once.
+    is_for_all: bool,
+    /// Whether the Release has no stable revision yet.
+    is_first: bool,
+    /// The Targets whose part in a batch has changed since the last update.
+    moved: BTreeSet<ObjectName>,
+    /// The Targets by stage, if the Release has valid stages.
+    pub(crate) stages: Vec<Members>,
+    /// By stage, the checks that the current content has not passed.
+    pub(crate) open_checks: Vec<Vec<Open>>,
+    basis: Basis,
+    bookmark: Bookmark,
+}
+
+/// What all entries depend on.
+#[derive(Debug, Default, PartialEq)]
+struct Basis {
+    /// The id of the Release's current content.
+    content: Option<String>,
+    /// The hash of the stages, and for each its gate and whether it has a window.
+    stages: Option<(String, Vec<(Gate, bool)>)>,
+    /// Whether the controller may not read some reports.
+    is_hidden: bool,
+    /// The ReferenceGrants for the Release's namespace, if one of them has limits.
+    grants: Vec<Arc<CachedGrant>>,
+}
+
+#[derive(Debug, Default)]
+struct Entry {
+    delivery: Option<Delivery>,
+    /// `None` if the Target refuses the Release, or has lost its binding.
+    count: Option<Count>,
+    has_report: bool,
+}
+
+impl Roster {
+    /// Keeps the delivery to `target` for the next update.
+    pub fn insert(&mut self, target: ObjectName, delivery: Delivery) {
+        rollout::blame::merge(&mut self.inherited, &delivery.baseline.withdrawn);
+        self.replaced.extend(delivery.baseline.replaces.clone());
+        self.received.insert(target, delivery);
+    }
+
+    /// Returns the charts that a takeover replaces, as `NAME:VERSION`.
+    pub fn replaced(&self) -> &BTreeSet<String> {
+        &self.replaced
+    }
+
+    /// Returns the withdrawn versions that Targets know from earlier Releases.
+    pub fn inherited(&self) -> &[WithdrawnVersion] {
+        &self.inherited
+    }
+
+    /// Returns whether the first revision would replace a running workload.
+    pub fn takes_over(&self) -> bool {
+        self.takeovers > 0
+    }
+
+    /// Returns whether it has nothing that the cache lacks.
+    pub fn is_empty(&self) -> bool {
+        let has_deliveries = self.entries.values().any(|entry| entry.delivery.is_some());
+        self.received.is_empty() && self.handed.targets.is_empty() && !has_deliveries
+    }
+
+    /// Returns the numbers for `status.targets`; `None` if no Target has a report.
+    pub fn counts(&self) -> Option<TargetCounts> {
+        (self.reports.0 > 0).then_some(self.counts)
+    }
+
+    /// Returns whether Targets have reports, and each of them has sent its delivery.
+    pub fn is_complete(&self) -> bool {
+        self.reports.0 > 0 && self.reports.0 == self.reports.1
+    }
+
+    /// Returns whether its stages show the progress of the content with the id `wanted`.
+    pub fn is_for(&self, wanted: &str) -> bool {
+        self.basis.content.as_deref() == Some(wanted) && self.basis.stages.is_some()
+    }
+
+    /// Returns the most common revisions and the number of Targets without health, once all Targets have sent a delivery.
+    pub(crate) fn summary(&self) -> Option<(Vec<RevisionCount>, Option<i32>)> {
+        let count = |(id, &(targets, behind)): (&Option<Box<str>>, &(i32, i32))| {
+            let pending = Some(behind).filter(|behind| *behind > 0);
+            Some(RevisionCount { revision: id.as_deref()?.to_owned(), targets, pending })
+        };
+        let mut revisions: Vec<_> = self.contents.iter().map(count).collect::<Option<_>>()?;
+        revisions.sort_by_key(|it| Reverse(it.targets));
+        revisions.truncate(MAX_REVISIONS);
+        Some((revisions, Some(self.without_health).filter(|count| *count > 0)))
+    }
+
+    /// Notes how the Targets get the current content, for the next update.
+    pub fn set_phase(&mut self, phase: RolloutPhase) {
+        let is_for_all = phase != RolloutPhase::Staged;
+        if std::mem::replace(&mut self.is_for_all, is_for_all) != is_for_all {
+            self.bookmark = Bookmark::default();
+        }
+    }
+
+    /// Returns the Targets that may take the new revision. It is the same allocation until they change.
+    pub fn handed(&self) -> &Arc<Handed> {
+        &self.handed
+    }
+
+    /// Changes the Targets that may take `revision`. Finished Targets have it in their charts, and are dropped.
+    pub fn hand_out(&mut self, cache: &Cache, revision: &str, handout: &Handout) {
+        let (Handout::Add(names) | Handout::Only(names)) = handout;
+        let old = &self.handed;
+        let keeps = matches!(handout, Handout::Add(_)) && old.revision == revision;
+        let added = names.iter().filter_map(|name| Some((name, &cache.targets.get(name)?.meta.uid)));
+        if keeps && added.clone().all(|(name, uid)| old.targets.get(name) == Some(uid)) {
+            return;
+        }
+        let is_done = |name: &ObjectName| self.stages.iter().any(|members| members.is_done(name));
+        let kept = old.targets.iter().filter(|(name, _)| keeps && !is_done(name));
+        let targets = kept.chain(added).map(|(name, uid)| (name.clone(), uid.clone())).collect();
+        let new = Handed { revision: revision.to_owned(), targets };
+        if new != **old {
+            self.moved.extend(old.targets.keys().chain(new.targets.keys()).cloned());
+            self.handed = Arc::new(new);
+        }
+    }
+
+    /// Brings the counts and the stages up to date. Visits only the changed Targets, unless the content or the stages have
+    /// changed.
+    pub fn update(&mut self, cache: &Cache, release: &CachedRelease) {
+        let (name, is_hidden) = (&release.meta.name, !cache.forbidden_reports.is_empty());
+        if release.rollout.is_none() && cache.reports.is_empty() && (self.is_empty() || !is_hidden) {
+            *self = Self::default();
+            return;
+        }
+        let stages = release.rollout.as_ref().and_then(|rollout| rollout.stages.as_ref().ok());
+        let open = release
+            .rollout
+            .as_ref()
+            .and_then(|it| it.state.as_ref())
+            .filter(|it| it.phase == RolloutPhase::Staged);
+        self.is_first = open.is_some_and(|state| state.stable.is_empty());
+        let mut grants: Vec<_> = cache.grants.by(&IndexKey::From(name.namespace.clone())).cloned().collect();
+        if grants.iter().all(|grant| grant.limits.is_none()) {
+            grants.clear();
+        }
+        let basis = Basis {
+            grants,
+            content: cache
+                .component_versions
+                .get(&release.content.component_version)
+                .map(|it| release.content.id(it))
+                // While the spec has no version, the failures of the open revision still count.
+                .or_else(|| Some(open?.revision.clone())),
+            stages: stages.map(|stages| {
+                (stages.hash.clone(), stages.list.iter().map(|it| (it.gate, it.window.is_some())).collect())
+            }),
+            is_hidden,
+        };
+        if self.basis != basis {
+            (self.basis, self.bookmark) = (basis, Bookmark::default());
+            self.stages = stages.iter().flat_map(|it| &it.list).map(|_| Members::default()).collect();
+        }
+        let key = IndexKey::Release(name.clone());
+        let bound = cache.release_bindings.by(&key).map(|binding| &binding.target);
+        let changed = cache.journal.read(&mut self.bookmark, cache.release_bindings.count(&key));
+        let mut changed = changed.unwrap_or_else(|| {
+            // After a restart, only their tasks show the Targets that have lost their bindings.
+            for revision in cache.revisions.by(&key) {
+                for task in cache.render_tasks.by(&IndexKey::Revision(revision.meta.name.clone())) {
+                    self.entries.entry(task.owner.clone()).or_default();
+                }
+            }
+            bound.chain(self.entries.keys()).cloned().collect()
+        });
+        changed.extend(self.received.keys().cloned().chain(std::mem::take(&mut self.moved)));
+        for target in changed {
+            self.update_target(cache, release, stages, target);
+        }
+        let both = stages.zip(self.basis.content.as_deref());
+        let open =
+            both.map(|(stages, revision)| rollout::open_checks(cache, name, revision, stages, &self.stages));
+        self.open_checks = open.unwrap_or_default();
+    }
+
+    fn update_target(
+        &mut self,
+        cache: &Cache,
+        release: &CachedRelease,
+        stages: Option<&Stages>,
+        name: ObjectName,
+    ) {
+        let (state, content, release) = (release.rollout_state(), &release.content, &release.meta.name);
+        let earlier = self.entries.remove(&name).inspect(|earlier| self.add(earlier, -1));
+        let was_known = earlier.is_some();
+        let delivery = self.received.remove(&name).or(earlier.and_then(|earlier| earlier.delivery));
+        let Some(target) = cache.targets.get(&name) else { return self.place(&name, None) };
+        if bindings(cache, release, &name).next().is_none() {
+            // It counts for its stage until the delay of the removal is over.
+            let has_it = || rollout::installed(cache, release, &name).is_some_and(|it| !it.is_unbound);
+            let stages = stages.filter(|_| was_known && !target.meta.terminating && has_it());
+            self.place(&name, stages.map(|stages| (stages.of(&target.labels), Position::Unbound)));
+            return self.entries.extend(stages.map(|_| (name, Entry::default())));
+        }
+        let report = cache.reports.get(&name);
+        let had_report = |delivery: &Delivery| delivery.contact != Contact::None;
+        let has_report =
+            report.is_some() || self.basis.is_hidden && delivery.as_ref().is_some_and(had_report);
+        let delivery = delivery.filter(|delivery| had_report(delivery) == has_report);
+        let is_member = match &delivery {
+            Some(delivery) => !matches!(delivery.state, State::Refused(_)) && !target.meta.terminating,
+            None => is_member(cache, release, target),
+        };
+        let place = stages.filter(|_| is_member).map(|stages| {
+            let at = stages.of(&target.labels);
+            let absence = absence(target, delivery.as_ref(), &stages.list[at]);
+            if absence.is_some() || !self.stages[at].contains(&name) {
+                self.take_back(&name);
+            }
+            let has = || rollout::installed(cache, release, &name)?.revision.as_deref();
+            let catches_up = self.is_for_all && stages.list[at].window_of_clusters().is_some();
+            if catches_up && state.zip(has()).is_some_and(|(state, has)| rollout::is_late(state, has)) {
+                return (at, Position::Absent("waits for a window"));
+            }
+            let position = delivery
+                .as_ref()
+                .and_then(|it| self.position(cache, target, it, stages.list[at].gate, absence));
+            (at, position.unwrap_or(Position::Unheard))
+        });
+        if place.is_none() && self.is_first && !target.meta.terminating {
+            // It only refuses a first revision while it may take that. Otherwise it would join its stage again, without end.
+            self.stages.iter_mut().for_each(|members| members.set(&name, None));
+        } else {
+            self.place(&name, place);
+        }
+        let wanted = self.basis.content.as_deref();
+        if let Some((stages, delivery)) = stages.zip(delivery.as_ref()).filter(|_| is_member) {
+            let of_other = Seen::default();
+            let seen = if delivery.content.as_deref() == wanted { &delivery.seen } else { &of_other };
+            self.stages[stages.of(&target.labels)].note(&name, seen);
+        }
+        if let Some(stages) = stages.filter(|_| !self.basis.grants.is_empty())
+            && let Ok(Some(grant)) = limits::permit(cache, release, content, &name.namespace)
+        {
+            self.stages[stages.of(&target.labels)].require(&name, grant.checks_for(&target.labels));
+        }
+        let unheard = if has_report { Count::Installing } else { Count::Unknown };
+        let count = is_member.then(|| delivery.as_ref().map_or(unheard, |it| it.count(wanted)));
+        let entry = Entry { delivery, count, has_report };
+        self.add(&entry, 1);
+        self.entries.insert(name, entry);
+    }
+
+    /// Returns where a Target is on its way through `gate`.
+    fn position(
+        &self,
+        cache: &Cache,
+        target: &CachedTarget,
+        delivery: &Delivery,
+        gate: Gate,
+        absence: Option<&'static str>,
+    ) -> Option<Position> {
+        let (wanted, name) = (self.basis.content.as_deref()?, &target.meta.name);
+        let in_chart = || {
+            Some(rollout::id_in(&rollout::installed(cache, &delivery.release, name)?.revision.as_ref()?.name))
+        };
+        let has_it = delivery.content.as_deref().or_else(in_chart) == Some(wanted);
+        if !(has_it || self.is_for_all || self.handed.allows(wanted, &target.meta)) {
+            return Some(absence.map_or(Position::Waiting(target.created), Position::Absent));
+        }
+        let report = cache.reports.get(name);
+        // The Target has not seen its newest report yet, which may show a failure.
+        let is_stale = delivery.report != report.map(|it| it.version);
+        Some(match delivery.before(gate, wanted) {
+            Some(state) => Position::Open(state, delivery.since),
+            None if is_stale => Position::Open(State::Installing, None),
+            None if matches!(
+                delivery.state,
+                State::Obstructed(_) | State::Unhealthy(_) | State::Degraded(_)
+            ) =>
+            {
+                Position::DoneAnyway
+            }
+            None => {
+                let evidence = report.filter(|_| delivery.state == State::Installed);
+                Position::Done(evidence.and_then(|it| Some(it.observation.as_ref()?.covers())))
+            }
+        })
+    }
+
+    /// Makes a Target that has not taken the revision yet wait for another batch.
+    fn take_back(&mut self, name: &ObjectName) {
+        if self.handed.targets.contains_key(name) {
+            Arc::make_mut(&mut self.handed).targets.remove(name);
+        }
+    }
+
+    /// Puts a Target into one stage, or into none. A batch of another stage no longer counts for it.
+    fn place(&mut self, name: &ObjectName, mut place: Option<(usize, Position)>) {
+        if place.as_ref().is_none_or(|(at, _)| !self.stages[*at].contains(name)) {
+            self.take_back(name);
+        }
+        for (at, members) in self.stages.iter_mut().enumerate() {
+            members.set(name, place.take_if(|(own, _)| *own == at).map(|(_, position)| position));
+        }
+    }
+
+    fn add(&mut self, entry: &Entry, sign: i32) {
+        *match entry.count {
+            None => return,
+            Some(Count::Installed) => &mut self.counts.installed,
+            Some(Count::Installing) => &mut self.counts.installing,
+            Some(Count::Failed) => &mut self.counts.failed,
+            Some(Count::Unknown) => &mut self.counts.unknown,
+        } += sign;
+        if let Some(content) = entry.delivery.as_ref().map_or(Some(None), |it| it.content.clone().map(Some)) {
+            let (count, behind) = self.contents.remove(&content).unwrap_or_default();
+            let behind = behind + sign * i32::from(entry.delivery.as_ref().is_some_and(Delivery::is_behind));
+            self.contents.extend((count + sign > 0).then_some((content, (count + sign, behind))));
+        }
+        self.takeovers +=
+            sign * i32::from(entry.delivery.as_ref().is_some_and(|it| it.baseline.awaits_stages));
+        let lacks_health = entry.count == Some(Count::Installed)
+            && entry.delivery.as_ref().is_some_and(|it| it.seen.checks == Checks::Unreported);
+        self.without_health += sign * i32::from(lacks_health);
+        self.reports.0 += sign * i32::from(entry.has_report);
+        self.reports.1 += sign * i32::from(entry.has_report && entry.delivery.is_some());
+    }
+}
+
+/// Returns why `target` cannot be given a revision now. A silent cluster would install it whenever it returns.
+fn absence(target: &CachedTarget, delivery: Option<&Delivery>, stage: &Stage) -> Option<&'static str> {
+    let is_silent = delivery.is_some_and(|it| matches!(it.contact, Contact::Lost(Silence::Since(_))));
+    let misses_window = is_silent && stage.window_of_clusters().is_some();
+    target.suspended.then_some("is suspended").or(misses_window.then_some("is silent"))
+}
+
+/// Returns the bindings between `release` and `target`.
+fn bindings<'a>(
+    cache: &'a Cache,
+    release: &'a ObjectName,
+    target: &ObjectName,
+) -> impl Iterator<Item = &'a CachedReleaseBinding> + use<'a> {
+    let bindings = cache.release_bindings.by(&IndexKey::Target(target.clone()));
+    bindings.map(AsRef::as_ref).filter(move |binding| binding.release == *release)
+}
+
+/// Returns whether `target` accepts `release` or still has it, according to the stored conditions and tasks. A typo that
+/// makes Targets refuse the Release must not empty their stages.
+fn is_member(cache: &Cache, release: &ObjectName, target: &CachedTarget) -> bool {
+    let name = &target.meta.name;
+    let has_it = || rollout::installed(cache, release, name).is_some();
+    !target.meta.terminating
+        && bindings(cache, release, name).any(|binding| !binding.is_refused() || has_it())
+}
+
+/// Returns all Targets that accept `release` or still have it, by name.
+pub(crate) fn members<'a>(cache: &'a Cache, release: &ObjectName) -> Vec<&'a Arc<CachedTarget>> {
+    let bindings = cache.release_bindings.by(&IndexKey::Release(release.clone()));
+    let names: BTreeSet<_> = bindings.map(|binding| &binding.target).collect();
+    let targets = names.into_iter().filter_map(|name| cache.targets.get(name));
+    targets.filter(|target| is_member(cache, release, target)).collect()
+}

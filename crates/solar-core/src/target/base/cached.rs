@@ -1,0 +1,171 @@
+//! The cached part of a Target.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api as api;
+
+use super::confirmation::Confirmation;
+use super::held::HoldReason;
+use crate::actor::ActorKind;
+use crate::hash::{PayloadHash, hash8};
+use crate::interner::Interner;
+use crate::layout;
+use crate::object::{Meta, ObjectName, annotation, creation_time};
+use crate::packed::Packed;
+use crate::payload::{Excess, Field};
+use crate::table::{CachedObject, IndexKey};
+use crate::{rollout, target_report};
+
+/// The actors of Targets.
+pub const TARGET: ActorKind = ActorKind("Target");
+
+/// A Target.
+#[derive(Clone, Debug, PartialEq)]
+pub struct CachedTarget {
+    /// Metadata.
+    pub meta: Meta,
+    /// Labels, for Profiles.
+    pub labels: BTreeMap<String, String>,
+    /// The Registry that charts are pushed to.
+    pub registry: ObjectName,
+    /// Hash of the userdata.
+    pub userdata: PayloadHash,
+    /// The limit that the userdata exceeds.
+    pub excess: Option<Excess>,
+    /// The memory that it takes to process the userdata.
+    pub memory: usize,
+    /// When it was created, in seconds since 1970.
+    pub created: i64,
+    /// The earlier Targets of this cluster, the oldest first.
+    pub former_names: Box<[ObjectName]>,
+    /// How often its cluster reports.
+    pub report_interval: Duration,
+    /// The identities that annotations state, by unique name.
+    pub stated_identities: Box<[(Box<str>, Box<str>)]>,
+    /// The bootstrap version that a person has seen on the cluster.
+    pub confirmed_version: Option<i64>,
+    /// Whether the annotation that confirms a bootstrap version has a value that confirms none.
+    pub has_wrong_confirmation: bool,
+    /// The keys of the annotations of `confirm-removal`, with their content if it can be read.
+    pub confirmations: Box<[(Box<str>, Option<Confirmation>)]>,
+    /// The Releases in `status.held`, by name.
+    pub holds: Box<[(ObjectName, HoldReason)]>,
+    /// Whether the suspend annotation is `"true"`.
+    pub suspended: bool,
+    /// Value of the reconcile annotation.
+    pub reconcile_request: Option<Box<str>>,
+    /// Value of the render request annotation.
+    pub render_request: Option<Box<str>>,
+    /// Status as stored.
+    pub status: Packed<api::TargetStatus>,
+}
+
+impl CachedTarget {
+    /// Returns whether the Target has userdata. The cache only has their hash.
+    pub fn has_userdata(&self) -> bool {
+        self.userdata != PayloadHash::of_object(None)
+    }
+
+    /// Returns why the stored status holds `release`, if it does.
+    pub fn hold_of(&self, release: &ObjectName) -> Option<HoldReason> {
+        let at = self.holds.partition_point(|(name, _)| name < release);
+        self.holds.get(at).filter(|(name, _)| name == release).map(|(_, reason)| *reason)
+    }
+
+    /// Returns the confirmations that are meant for this Target object.
+    pub(crate) fn confirmed(&self) -> impl Iterator<Item = &Confirmation> {
+        self.confirmations.iter().filter_map(|(_, it)| it.as_ref()).filter(|it| it.is_for(self))
+    }
+
+    /// Returns the name in Chart.yaml of the bootstrap charts. It is that of the cluster's first Target.
+    pub fn bootstrap_name(&self) -> String {
+        let first = self.former_names.first().unwrap_or(&self.meta.name);
+        layout::chart_name(&layout::bootstrap_repository(first)).to_owned()
+    }
+}
+
+/// Returns the annotation's value that confirms a bootstrap version of the Target with this uid. Its suffix keeps a typo, or
+/// a command for another Target, from confirming a later removal.
+pub(crate) fn confirmation(uid: &str, version: i64) -> String {
+    format!("{version}-{}", hash8(&format!("{uid} {version}")))
+}
+
+fn confirmed_version(uid: &str, value: &str) -> Option<i64> {
+    value.split('-').next()?.parse().ok().filter(|version| confirmation(uid, *version) == value)
+}
+
+impl From<&api::Target> for CachedTarget {
+    fn from(target: &api::Target) -> Self {
+        let meta = Meta::of(&target.metadata);
+        let confirmed = annotation(&target.metadata, api::names::CONFIRM_REMOVAL_ANNOTATION)
+            .map(|value| confirmed_version(&meta.uid, value.trim()));
+        let stated = target.metadata.annotations.iter().flatten().filter_map(|(key, value)| {
+            Some((key.strip_prefix(api::names::IDENTITY_ANNOTATION_PREFIX)?.into(), value.trim().into()))
+        });
+        let annotations = target.metadata.annotations.iter().flatten();
+        let confirmations =
+            annotations.filter(|(key, _)| key.starts_with(api::names::REMOVAL_ANNOTATION_PREFIX));
+        let held = target.status.iter().flat_map(|status| &status.held);
+        let mut holds: Box<[_]> =
+            held.map(|it| (rollout::target_name(&it.release, ""), HoldReason::of(it))).collect();
+        holds.sort();
+        Self {
+            confirmations: confirmations
+                .map(|(key, value)| ((**key).into(), Confirmation::parse(value)))
+                .collect(),
+            holds,
+            created: creation_time(&target.metadata),
+            former_names: target
+                .spec
+                .former_names
+                .iter()
+                .map(|name| meta.name.sibling(name.as_str()))
+                .collect(),
+            report_interval: target_report::interval(target.spec.report_interval.as_deref()),
+            stated_identities: stated.collect(),
+            confirmed_version: confirmed.flatten(),
+            has_wrong_confirmation: confirmed.is_some_and(|version| version.is_none()),
+            labels: target.metadata.labels.clone().unwrap_or_default(),
+            registry: ObjectName::referred(&target.spec.render_registry_ref, &meta.name.namespace),
+            userdata: PayloadHash::of_object(target.spec.userdata.as_ref()),
+            excess: Excess::of(Field::Userdata, target.spec.userdata.as_ref()),
+            memory: crate::footprint::to_process(&target.spec.userdata),
+            suspended: annotation(&target.metadata, api::names::SUSPEND_ANNOTATION).as_deref()
+                == Some("true"),
+            reconcile_request: annotation(&target.metadata, api::names::RECONCILE_ANNOTATION),
+            render_request: annotation(&target.metadata, api::names::RENDER_REQUEST_ANNOTATION),
+            status: target.status.as_ref().map(Packed::of).unwrap_or_default(),
+            meta,
+        }
+    }
+}
+
+impl CachedObject for CachedTarget {
+    fn conditions(&self) -> Vec<Condition> {
+        self.status.get().conditions
+    }
+    fn cause(&self) -> Option<api::StatusCause> {
+        self.status.get().cause
+    }
+    fn payload(&self) -> Option<PayloadHash> {
+        Some(self.userdata)
+    }
+    fn share(&mut self, with: &mut Interner) {
+        with.name(&mut self.meta.name);
+        with.name(&mut self.registry);
+    }
+    fn index(&self) -> Vec<IndexKey> {
+        let here = IndexKey::Namespace(self.meta.name.namespace.clone());
+        let mut keys = vec![IndexKey::Registry(self.registry.clone()), here];
+        keys.extend(IndexKey::into_another(&self.meta.name, Some(&self.registry)));
+        keys.extend(self.former_names.iter().cloned().map(IndexKey::Target));
+        let holds = self.holds.iter().filter(|_| !self.meta.terminating);
+        keys.extend(holds.clone().map(|(release, reason)| IndexKey::holds(*reason, release)));
+        keys.extend(
+            holds.clone().any(|(_, it)| it.awaits_confirmation()).then_some(IndexKey::AwaitsConfirmation),
+        );
+        keys
+    }
+}

@@ -1,0 +1,301 @@
+//! Why a Target leaves a workload as it is, and how its status says so.
+
+use std::sync::Arc;
+
+use solar_api as api;
+
+use crate::condition::{MAX_NOTE, fit_text};
+use crate::delivery::State;
+use crate::object::ObjectName;
+
+/// The number of held Releases whose messages the status has room for.
+const MAX_MESSAGES: usize = 20;
+
+/// Why a workload is held.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// It is filtered, and has never run here.
+    NotAccepted,
+    /// It runs, and is filtered without a rival of a higher priority.
+    NoLongerAccepted,
+    /// An object or a grant that it needs is missing.
+    Missing,
+    /// No Release has the name of a dependency that it has just got.
+    UnknownDependency,
+    /// Another dependency is not bound.
+    NoDependency,
+    /// The Target lacks a value, although the Release asks for nothing new.
+    NoValue,
+    /// Flux cannot make its change in place.
+    HeldBack,
+    /// It contradicts other Releases, or the Target.
+    Contradicts,
+    /// No ReferenceGrant has limits that allow it.
+    OutsideLimits,
+    /// A check of its ReferenceGrant has no result.
+    Unchecked,
+    /// Such a check has failed.
+    CheckFailed,
+    /// Its registry has no RegistryBinding, or contradicting ones.
+    NoPullSettings,
+    /// Its values or settings yield no chart.
+    Faulty,
+    /// Its chart cannot be pushed.
+    NotPushed,
+    /// It waits for a dependency, a rival or a cleanup.
+    Waits,
+    /// It takes over the workload of an unbound Release, and the removal delay is not over.
+    Succeeds,
+    /// It is unbound, and a workload that stays depends on it.
+    Needed,
+    /// It is unbound, and a binding with an unknown unique name may be meant for it.
+    MaybeBound,
+    /// It is unbound, and its binding has moved out of sight.
+    StillBound,
+    /// It is unbound, because another Target replaces this one.
+    Replaced,
+    /// It is unbound or gives way, and a restore may be the cause.
+    UnbindingNotSeen,
+    /// It is unbound, and the removal delay is not over.
+    Delay,
+    /// It gives way to another Release, and the removal delay is not over.
+    GivesWay,
+    /// Too many Targets would uninstall it.
+    TooManyUninstalls,
+    /// Its `maxUninstalls` is wrong.
+    WrongLimit,
+    /// Its removal goes ahead, and counts against `maxUninstalls`.
+    Leaving,
+}
+
+/// `status.held[].reason`: what other actors and commands need to know of a cause.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum HoldReason {
+    /// The content of the Release is at fault.
+    Faulty,
+    /// Something else is wrong.
+    Blocked,
+    /// A check of its ReferenceGrant has failed.
+    CheckFailed,
+    /// More Targets would uninstall it than `maxUninstalls` allows.
+    TooManyUninstalls,
+    /// A restore may have unbound or displaced it.
+    UnbindingNotSeen,
+    /// A binding that cannot be followed may be meant for it.
+    MaybeBound,
+    /// A check of its ReferenceGrant has no result.
+    AwaitingCheck,
+    /// It waits for another Release.
+    Waiting,
+    /// It is unbound, and the removal delay is not over.
+    RemovalDelay,
+    /// It is filtered, and has never run there.
+    NotAccepted,
+    /// Its removal goes ahead, or it gives way.
+    Leaving,
+}
+
+impl HoldReason {
+    /// All reasons, the most urgent first.
+    pub const ALL: [Self; 11] = [
+        Self::Faulty,
+        Self::Blocked,
+        Self::CheckFailed,
+        Self::TooManyUninstalls,
+        Self::UnbindingNotSeen,
+        Self::MaybeBound,
+        Self::AwaitingCheck,
+        Self::Waiting,
+        Self::RemovalDelay,
+        Self::NotAccepted,
+        Self::Leaving,
+    ];
+
+    /// The reasons that a RolloutCheck ends.
+    pub const OF_CHECKS: [Self; 2] = [Self::CheckFailed, Self::AwaitingCheck];
+
+    /// Returns the word in the status.
+    pub fn as_str(self) -> &'static str {
+        use api::conditions::{deliverable, removing};
+        match self {
+            Self::Faulty => "Faulty",
+            Self::Blocked => "Blocked",
+            Self::TooManyUninstalls => removing::TOO_MANY_UNINSTALLS,
+            Self::UnbindingNotSeen => removing::UNBINDING_NOT_SEEN,
+            Self::MaybeBound => removing::MAYBE_BOUND,
+            Self::CheckFailed => deliverable::CHECK_FAILED,
+            Self::AwaitingCheck => deliverable::AWAITING_CHECK,
+            Self::Waiting => "Waiting",
+            Self::RemovalDelay => "RemovalDelay",
+            Self::NotAccepted => "NotAccepted",
+            Self::Leaving => "Leaving",
+        }
+    }
+
+    /// Returns the reason of an item in the status. An unknown reason counts as `Blocked`.
+    pub fn of(held: &api::HeldRelease) -> Self {
+        Self::ALL.into_iter().find(|reason| reason.as_str() == held.reason).unwrap_or(Self::Blocked)
+    }
+
+    /// Returns whether `confirm-removal` ends the wait.
+    pub fn awaits_confirmation(self) -> bool {
+        matches!(self, Self::TooManyUninstalls | Self::UnbindingNotSeen | Self::MaybeBound)
+    }
+}
+
+/// All that follows from a [`Cause`] outside the rule that has found it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Meaning {
+    pub(crate) reason: HoldReason,
+    pub(crate) effect: Effect,
+    pub(crate) shown: Shown,
+    pub(crate) blame: Blame,
+}
+
+/// What a hold does to its workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Effect {
+    /// Nothing, because the Target has no such workload and will get none.
+    None,
+    /// The workload stays as it is, and nothing is tried again until a user edits something.
+    Fails,
+    /// It stays until an object or a permission appears. A rollout stops at this Target, even if it has not accepted the Release.
+    Lacks,
+    /// It stays until something else changes.
+    Holds,
+    /// It leaves when the removal delay is over.
+    Delays,
+    /// It leaves with the next chart.
+    LetsGo,
+}
+
+/// Which condition of the Target repeats the message of a hold.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Shown {
+    /// None does.
+    Nowhere,
+    /// `ReleasesRendered` with `ReleaseFailed`, before all other holds.
+    Filtered,
+    /// `ReleasesRendered` with `MissingDependencies`.
+    Missing,
+    /// `ReleasesRendered` with `HeldBack`.
+    HeldBack,
+    /// `ReleasesRendered` with `ReleaseFailed`.
+    Failed,
+    /// `ReleasesRendered` with `Pending`.
+    Pending,
+    /// `BootstrapReady` with `Failed`, although the charts go on.
+    CannotLeave,
+}
+
+/// Where `status.cause` sends a reader of that condition.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Blame {
+    /// To no other object.
+    Nobody,
+    /// To the ReleaseBinding.
+    Binding,
+    /// To the Release.
+    Release,
+    /// To the RenderTask of the release chart, or to the Release if there is none.
+    Chart,
+}
+
+impl Cause {
+    /// The one table of causes. It has no default, so a new cause does not compile without its row.
+    #[rustfmt::skip]
+    #[expect(clippy::match_same_arms, reason = "each cause has a row of its own")]
+    pub(crate) fn meaning(self) -> Meaning {
+        use HoldReason as Reason;
+        let (reason, effect, shown, blame) = match self {
+            Self::NotAccepted       => (Reason::NotAccepted,       Effect::None,   Shown::Nowhere,     Blame::Nobody),
+            Self::NoLongerAccepted  => (Reason::Blocked,           Effect::Fails,  Shown::Filtered,    Blame::Binding),
+            Self::Missing           => (Reason::Blocked,           Effect::Lacks,  Shown::Missing,     Blame::Nobody),
+            Self::UnknownDependency => (Reason::Faulty,            Effect::Holds,  Shown::Missing,     Blame::Nobody),
+            Self::NoDependency      => (Reason::Waiting,           Effect::Holds,  Shown::Missing,     Blame::Nobody),
+            Self::NoValue           => (Reason::Blocked,           Effect::Fails,  Shown::Failed,      Blame::Nobody),
+            Self::HeldBack          => (Reason::Faulty,            Effect::Holds,  Shown::HeldBack,    Blame::Release),
+            Self::Contradicts       => (Reason::Blocked,           Effect::Holds,  Shown::HeldBack,    Blame::Release),
+            Self::OutsideLimits     => (Reason::Blocked,           Effect::Lacks,  Shown::HeldBack,    Blame::Nobody),
+            Self::Unchecked         => (Reason::AwaitingCheck,     Effect::Holds,  Shown::Pending,     Blame::Nobody),
+            Self::CheckFailed       => (Reason::CheckFailed,       Effect::Holds,  Shown::HeldBack,    Blame::Nobody),
+            Self::NoPullSettings    => (Reason::Blocked,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::Faulty            => (Reason::Faulty,            Effect::Fails,  Shown::Failed,      Blame::Chart),
+            Self::NotPushed         => (Reason::Blocked,           Effect::Holds,  Shown::Failed,      Blame::Chart),
+            Self::Waits             => (Reason::Waiting,           Effect::Holds,  Shown::Pending,     Blame::Nobody),
+            Self::Succeeds          => (Reason::Waiting,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::Needed            => (Reason::Waiting,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::MaybeBound        => (Reason::MaybeBound,        Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::StillBound        => (Reason::MaybeBound,        Effect::Holds,  Shown::CannotLeave, Blame::Nobody),
+            Self::Replaced          => (Reason::Waiting,           Effect::Holds,  Shown::CannotLeave, Blame::Nobody),
+            Self::UnbindingNotSeen  => (Reason::UnbindingNotSeen,  Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::Delay             => (Reason::RemovalDelay,      Effect::Delays, Shown::Nowhere,     Blame::Nobody),
+            Self::GivesWay          => (Reason::Leaving,           Effect::Delays, Shown::Nowhere,     Blame::Nobody),
+            Self::TooManyUninstalls => (Reason::TooManyUninstalls, Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
+            Self::WrongLimit        => (Reason::Blocked,           Effect::Holds,  Shown::CannotLeave, Blame::Nobody),
+            Self::Leaving           => (Reason::Leaving,           Effect::LetsGo, Shown::Nowhere,     Blame::Nobody),
+        };
+        Meaning { reason, effect, shown, blame }
+    }
+
+    pub(crate) fn reason(self) -> HoldReason {
+        self.meaning().reason
+    }
+}
+
+impl Effect {
+    /// Returns whether the workload leaves as soon as time has passed.
+    pub(crate) fn is_leaving(self) -> bool {
+        match self {
+            Self::Delays | Self::LetsGo => true,
+            Self::None | Self::Fails | Self::Lacks | Self::Holds => false,
+        }
+    }
+
+    /// Returns whether the next chart differs from what is bound, so that the Target is not up to date.
+    pub(crate) fn keeps_behind(self) -> bool {
+        match self {
+            Self::Fails | Self::Lacks | Self::Holds | Self::Delays => true,
+            Self::None | Self::LetsGo => false,
+        }
+    }
+}
+
+/// A Release whose workload keeps its last entry, or stays without one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Held {
+    pub(crate) release: ObjectName,
+    pub(crate) cause: Cause,
+    /// The cause and the remedy.
+    pub(crate) message: String,
+    /// The identity of a workload that waits to be removed.
+    pub(crate) identity: Option<Arc<str>>,
+}
+
+/// Returns `status.held`, the most urgent first.
+pub(crate) fn to_status(holds: &[Held]) -> Vec<api::HeldRelease> {
+    let mut holds: Vec<&Held> = holds.iter().collect();
+    holds.sort_by_key(|held| (held.cause.reason(), &held.release));
+    let item = |(at, held): (usize, &Held)| api::HeldRelease {
+        release: held.release.to_string(),
+        reason: held.cause.reason().as_str().to_owned(),
+        message: (at < MAX_MESSAGES).then(|| fit_text(&held.message, MAX_NOTE)),
+        identity: held.identity.as_deref().map(str::to_owned),
+    };
+    holds.into_iter().enumerate().map(item).collect()
+}
+
+/// Returns the state of the delivery that an item in the status stands for.
+pub(crate) fn state_of(held: &api::HeldRelease) -> State {
+    let message = message_of(held).into();
+    match HoldReason::of(held) {
+        HoldReason::Faulty => State::Blocked(message),
+        HoldReason::Blocked | HoldReason::CheckFailed => State::Stopped(message),
+        _ => State::Waiting(message),
+    }
+}
+
+/// Returns the message of an item in the status, or else its reason.
+pub fn message_of(held: &api::HeldRelease) -> String {
+    held.message.clone().unwrap_or_else(|| format!("{}; see the conditions of the Target", held.reason))
+}

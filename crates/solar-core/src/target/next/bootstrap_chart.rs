@@ -1,0 +1,318 @@
+//! The bootstrap chart.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use solar_api as api;
+
+use super::next_chart::{NextChart, Wait};
+use crate::content;
+use crate::hash::PayloadHash;
+use crate::layout;
+use crate::names;
+use crate::object::ObjectName;
+use crate::payload::Excess;
+use crate::registry::CachedRegistry;
+use crate::render_task::{InstalledRelease, RemovedRelease};
+use crate::retry;
+use crate::target::base::begun::Begun;
+use crate::target::base::events;
+use crate::target::base::installation::Installation;
+use crate::target::base::owned::Owned;
+use crate::target::base::plan::{AssignedVersion, NewBootstrapTask, TargetStep};
+use crate::target::base::view::View;
+use crate::target::charts::chart::{self, Chart, ChartProgress, ChartState};
+use crate::target::charts::release_charts::{self, ReleaseCharts};
+use crate::target::charts::version::{self, Version};
+use crate::target::past::record::Record;
+use crate::target::wanted::releases::Releases;
+
+/// The state of the bootstrap chart.
+pub(crate) enum BootstrapState {
+    /// Earlier stages are not complete.
+    Unknown,
+    /// The whole Target waits, for more than its charts.
+    Waits(Wait),
+    /// The version of the chart is unknown, or the content of the chart before it.
+    VersionUnknown {
+        /// The render registry.
+        registry: ObjectName,
+        /// The repository of the Target's bootstrap charts.
+        repository: Box<str>,
+        /// The version before the next chart; 0 if it is unknown.
+        up_to: i64,
+        /// Why the earlier versions could not be found.
+        cause: Option<String>,
+    },
+    /// No version is left.
+    NoVersionLeft {
+        /// The repository of the Target's bootstrap charts.
+        repository: Box<str>,
+    },
+    /// The userdata exceeds a limit.
+    Oversized(Excess),
+    /// The chart and its version are known.
+    Wanted(Box<Bootstrap>),
+}
+
+/// A bootstrap chart that the Target needs.
+pub(crate) struct Bootstrap {
+    pub(crate) version: i64,
+    pub(crate) state: ChartState,
+    /// The content, if the task is to be created now.
+    content: Option<Content>,
+    name: String,
+    description: String,
+    /// Why earlier versions were skipped, one sentence each.
+    skipped: Vec<String>,
+    userdata: PayloadHash,
+    /// Whether the chart is finished although newer input exists.
+    pub(crate) is_superseded: bool,
+}
+
+/// What the task of a bootstrap chart needs.
+struct Content {
+    releases: BTreeMap<String, api::BootstrapRelease>,
+    removed: Vec<api::RemovalRecord>,
+    held: Vec<String>,
+    dropped: Vec<ObjectName>,
+    /// What the cluster runs so far.
+    earlier: Option<Installation>,
+}
+
+impl BootstrapState {
+    pub(crate) fn wanted(&self) -> Option<&Bootstrap> {
+        match self {
+            Self::Wanted(bootstrap) => Some(bootstrap),
+            Self::Unknown
+            | Self::Waits(_)
+            | Self::VersionUnknown { .. }
+            | Self::NoVersionLeft { .. }
+            | Self::Oversized(_) => None,
+        }
+    }
+
+    /// Returns whether the chart has failed, and is not tried again until a user changes something.
+    pub(crate) fn has_failed_finally(&self) -> bool {
+        match self {
+            Self::NoVersionLeft { .. } | Self::Oversized(_) => true,
+            Self::Wanted(bootstrap) => {
+                matches!(
+                    bootstrap.state.progress,
+                    ChartProgress::Failed { is_final: true, .. } | ChartProgress::Collision { .. }
+                )
+            }
+            Self::Unknown | Self::Waits(_) | Self::VersionUnknown { .. } => false,
+        }
+    }
+
+    /// Returns whether the chart makes progress, and has no task yet.
+    pub(crate) fn is_preparing(&self) -> bool {
+        let is_unbound =
+            self.wanted().is_some_and(|bootstrap| bootstrap.state.progress == ChartProgress::Preparing);
+        is_unbound || matches!(self, Self::VersionUnknown { cause: None, .. })
+    }
+
+    /// Adds the chart to `begun`. Returns `None` if it is finished or stuck.
+    pub(crate) fn begun(&self, begun: Begun) -> Option<Begun> {
+        match self {
+            Self::Unknown | Self::VersionUnknown { cause: None, .. } => Some(begun),
+            Self::Wanted(bootstrap) if bootstrap.state.progress.is_in_progress() => {
+                Some(Begun { userdata: Some(bootstrap.userdata), ..begun })
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns the steps that precede the status.
+    pub(crate) fn binding_step(&self) -> Vec<TargetStep> {
+        self.wanted().map_or_else(Vec::new, Bootstrap::prepare)
+    }
+
+    /// Returns the steps that follow the status.
+    pub(crate) fn steps(&self) -> Vec<TargetStep> {
+        match self {
+            Self::VersionUnknown { registry, repository, up_to, .. } => {
+                let (registry, repository) = (registry.clone(), repository.clone());
+                vec![TargetStep::LookUpBootstrapHistory { registry, repository, up_to: *up_to }]
+            }
+            Self::Wanted(bootstrap) => bootstrap.create().into_iter().collect(),
+            Self::Unknown | Self::Waits(_) | Self::NoVersionLeft { .. } | Self::Oversized(_) => Vec::new(),
+        }
+    }
+
+    pub(crate) fn ask_again(&self) -> Option<Duration> {
+        match self {
+            Self::NoVersionLeft { .. } => Some(retry::AFTER_REFUSAL),
+            _ => self.wanted().and_then(|bootstrap| bootstrap.state.ask_again()),
+        }
+    }
+}
+
+impl Bootstrap {
+    /// Returns whether the version is now in use: its task exists, or is created in this reconcile.
+    pub(crate) fn is_given(&self) -> bool {
+        match self.state.progress {
+            ChartProgress::WithoutTask
+            | ChartProgress::Rendering
+            | ChartProgress::Rendered { .. }
+            | ChartProgress::Failed { .. } => true,
+            ChartProgress::Refused { .. } => self.state.create,
+            ChartProgress::Preparing
+            | ChartProgress::TagBeingDeleted { .. }
+            | ChartProgress::Collision { .. } => false,
+        }
+    }
+
+    /// Returns the request to bind, with events about skipped versions. Once the chart is bound, its version does not
+    /// change.
+    fn prepare(&self) -> Vec<TargetStep> {
+        // Repeated requests cause no further events.
+        let is_first = !matches!(
+            self.state.progress,
+            ChartProgress::TagBeingDeleted { .. } | ChartProgress::Refused { .. }
+        );
+        let skipped = self.skipped.iter().filter(|_| is_first && self.state.bind.is_some());
+        let skipped = skipped.map(|sentence| events::collision(sentence));
+        let bind = self.state.bind.clone().map(TargetStep::Bind);
+        bind.into_iter().chain(skipped).chain(self.state.make_room()).collect()
+    }
+
+    fn create(&self) -> Option<TargetStep> {
+        let Chart { coordinates, registry, task, content } = &self.state.chart;
+        let Content { releases, removed, held, dropped, earlier } = self.content.as_ref()?;
+        let own = Installation {
+            version: self.version,
+            chart: self.name.as_str().into(),
+            releases: releases.iter().map(|(name, release)| InstalledRelease::of(name, release)).collect(),
+            removed: removed.iter().map(RemovedRelease::from).collect(),
+        };
+        let order = NewBootstrapTask {
+            name: task.clone(),
+            coordinates: coordinates.clone(),
+            registry: registry.clone(),
+            given: AssignedVersion { version: self.version, input: *content },
+            releases: releases.clone(),
+            removed: removed.clone(),
+            held: held.clone(),
+            installation: earlier.iter().cloned().fold(own, Installation::after),
+            dropped: dropped.clone(),
+            chart: release_charts::chart_config(&self.name, coordinates, self.description.clone()),
+        };
+        Some(TargetStep::CreateBootstrapTask(order))
+    }
+}
+
+/// The results of the earlier stages, from which the chart is made.
+#[derive(Clone, Copy)]
+pub(crate) struct Parts<'a> {
+    pub(crate) releases: &'a Releases,
+    pub(crate) release_charts: &'a ReleaseCharts,
+    pub(crate) next: &'a NextChart,
+}
+
+/// Determines the state of the bootstrap chart.
+pub(crate) fn plan(
+    view: &View<'_>,
+    owned: &Owned,
+    registry: Option<&CachedRegistry>,
+    record: &Record,
+    parts: Parts<'_>,
+) -> BootstrapState {
+    let wait = parts.next.wait.as_ref();
+    let Some(registry) = registry.filter(|_| parts.next.is_needed && wait != Some(&Wait::Charts)) else {
+        return BootstrapState::Unknown;
+    };
+    if let Some(excess) = view.target.excess {
+        return BootstrapState::Oversized(excess);
+    }
+    let with = |userdata| with_userdata(view, owned, registry, record, parts, userdata);
+    let begun = view.memory.begun.userdata.filter(|begun| *begun != view.target.userdata).map(with);
+    let begun =
+        begun.filter(|begun| begun.wanted().is_some_and(|bootstrap| bootstrap.state.progress.is_begun()));
+    match (begun.unwrap_or_else(|| with(view.target.userdata)), wait) {
+        // The earlier charts may end the wait.
+        (state @ BootstrapState::VersionUnknown { .. }, Some(Wait::Bindings | Wait::LastChart(_)))
+        | (state, None) => state,
+        (_, Some(wait)) => BootstrapState::Waits(wait.clone()),
+    }
+}
+
+/// Determines the state of the chart with this userdata.
+fn with_userdata(
+    view: &View<'_>,
+    owned: &Owned,
+    registry: &CachedRegistry,
+    record: &Record,
+    parts: Parts<'_>,
+    userdata: PayloadHash,
+) -> BootstrapState {
+    let NextChart { entries, removed, absent, dropped, .. } = parts.next;
+    let name = view.target.bootstrap_name();
+    let input = content::bootstrap_input(&name, entries, removed, userdata);
+    let repository = layout::bootstrap_repository(view.name());
+    let unknown = |up_to| BootstrapState::VersionUnknown {
+        registry: registry.meta.name.clone(),
+        repository: registry.repository(&repository).into(),
+        up_to,
+        cause: view.memory.history_failure.as_ref().map(|failed| failed.cause.clone()),
+    };
+    let version = match version::of_input(view, owned, registry, &repository, input) {
+        Version::Is(version) => version,
+        Version::Unknown => return unknown(0),
+        Version::NoneLeft => {
+            return BootstrapState::NoVersionLeft { repository: registry.repository(&repository).into() };
+        }
+    };
+    let mut skipped = Vec::new();
+    let (version, state) = free_version(view, owned, registry, &repository, input, version, &mut skipped);
+    // The registry may have later charts than the backup from which the tasks were restored.
+    let may_be_outdated = state.create && record.is_restored && view.memory.history.is_none();
+    let is_given = view.memory.given == Some(AssignedVersion { version, input });
+    if (may_be_outdated || !record.precedes(version)) && !is_given {
+        return unknown(version - 1);
+    }
+    BootstrapState::Wanted(Box::new(Bootstrap {
+        version,
+        content: state.create.then(|| Content {
+            releases: entries.clone(),
+            removed: removed.clone(),
+            held: absent.clone(),
+            dropped: dropped.clone(),
+            earlier: record.installation.clone(),
+        }),
+        name,
+        // The guard in the chart takes the name of the Target from the end of this text.
+        description: format!("Releases of Target {}", view.name()),
+        state,
+        skipped,
+        userdata,
+        is_superseded: userdata != view.target.userdata || parts.release_charts.is_superseded(),
+    }))
+}
+
+/// Returns the chart of `version`, or of the next version whose names are not taken.
+fn free_version(
+    view: &View<'_>,
+    owned: &Owned,
+    registry: &CachedRegistry,
+    repository: &str,
+    input: PayloadHash,
+    mut version: i64,
+    skipped: &mut Vec<String>,
+) -> (i64, ChartState) {
+    loop {
+        let coordinates = registry.coordinates(repository, &layout::bootstrap_tag(version));
+        let task: Arc<str> = names::bootstrap_task(&view.name().name, version).into();
+        let chart = Chart { coordinates, registry: registry.meta.name.clone(), task, content: input };
+        let state = chart::examine(view, owned, chart);
+        match &state.progress {
+            ChartProgress::Collision { message, .. } if version < layout::MAX_BOOTSTRAP_VERSION => {
+                skipped.push(message.clone());
+            }
+            _ => return (version, state),
+        }
+        version += 1;
+    }
+}

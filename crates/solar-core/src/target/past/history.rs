@@ -1,0 +1,80 @@
+//! Combines what the registry and the cache say about the earlier bootstrap charts of a cluster.
+
+use std::sync::Arc;
+
+use super::predecessors;
+use crate::cache::Cache;
+use crate::layout;
+use crate::object::ObjectName;
+use crate::registry::CachedRegistry;
+use crate::table::IndexKey;
+use crate::target::base::cached::CachedTarget;
+use crate::target::base::installation::{Installation, Known};
+
+/// The bootstrap charts of one Target name in a registry.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EarlierCharts {
+    /// The highest version among artifacts and tags; 0 if there is none.
+    pub highest: i64,
+    /// The record in the newest chart that can be read.
+    pub installation: Option<Installation>,
+}
+
+/// The result of a look-up of earlier bootstrap charts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HistoryLookUp {
+    /// The repository that was read, as [`Self::address`] returns it. The version does not count for another one.
+    pub address: Box<str>,
+    /// The former names of the Target. The result does not count for other ones.
+    pub former_names: Box<[ObjectName]>,
+    /// The highest version, as in [`TargetMemory::history`](crate::target::TargetMemory::history).
+    pub highest: i64,
+    /// What the cluster runs.
+    pub known: Known,
+}
+
+impl HistoryLookUp {
+    /// Returns host and repository of the bootstrap charts of `target` in `registry`.
+    pub fn address(registry: &CachedRegistry, target: &ObjectName) -> Box<str> {
+        format!("{}/{}", registry.hostname.host, registry.repository(&layout::bootstrap_repository(target)))
+            .into()
+    }
+
+    /// Returns the result for `target`. `own` are its charts at `address`, and `former` is the record there for each of its
+    /// former names. `up_to` is that of the step.
+    pub fn new(
+        cache: &Cache,
+        target: &CachedTarget,
+        address: Box<str>,
+        up_to: i64,
+        own: EarlierCharts,
+        former: Vec<Option<Installation>>,
+    ) -> Self {
+        let name = &target.meta.name;
+        let highest = own.highest.max(cache.predecessors().last(name));
+        // A Target that was created with wrong former names is created again with the right ones. No cluster has its first charts.
+        let is_correction = !target.former_names.is_empty() && target.status.get().chart_url.is_none();
+        let own = newest(cache, name, own.installation)
+            .filter(|own| !is_correction || *own.chart == *target.bootstrap_name());
+        let installation = own.or_else(|| {
+            let mut former =
+                target.former_names.iter().zip(former).rev().filter(|(former, _)| *former != name);
+            former.find_map(|(name, found)| newest(cache, name, found)).map(Installation::inherited)
+        });
+        let up_to = if up_to == 0 { highest } else { up_to };
+        let up_to = up_to.max(installation.as_ref().map_or(0, |installation| installation.version));
+        let known = Known { up_to, installation: installation.map(Arc::new), is_own: false };
+        Self { address, former_names: target.former_names.clone(), highest, known }
+    }
+}
+
+/// Returns the newest record for the Targets with this name: in the registry, in tasks, or in tasks that were deleted.
+fn newest(cache: &Cache, name: &ObjectName, in_registry: Option<Installation>) -> Option<Installation> {
+    let tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone())).map(AsRef::as_ref);
+    let tasks: Vec<_> = tasks.filter(|task| predecessors::is_of_its_owner(task)).collect();
+    let mut records =
+        [in_registry, Installation::of_tasks(&tasks), cache.predecessors().installation(name).cloned()];
+    // Of two records of the same chart, the complete one counts.
+    records.sort_by_key(|record| record.as_ref().is_none_or(|record| !record.is_complete()));
+    records.into_iter().flatten().reduce(Installation::or_newer)
+}

@@ -1,0 +1,452 @@
+//! The deliveries of a Target, and its condition `Installed`.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use solar_api::conditions::installed::{FAILED, INSTALLING, SILENT, TYPE, UNHEALTHY, UP_TO_DATE};
+use solar_api::conditions::render_task::JOB_SUCCEEDED;
+use solar_api::conditions::{bootstrap_ready, ready, registry_resolved, token_expiring};
+use solar_api::{self as api, ChartState};
+
+use super::status::is_about_one;
+use crate::condition::{self, Status, Wanted};
+use crate::delivery::{Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
+use crate::hash::PayloadHash;
+use crate::object::ObjectName;
+use crate::retry;
+use crate::table::IndexKey;
+use crate::target::base::held::{self, Effect, HoldReason};
+use crate::target::base::owned::Owned;
+use crate::target::base::view::View;
+use crate::target::charts::chart::ChartProgress;
+use crate::target::next::bootstrap_chart::{BootstrapState, Parts};
+use crate::target::next::next_chart::{NextChart, Wait};
+use crate::target::wanted::releases::{BoundRelease, Releases};
+use crate::target::wanted::unaccepted::Standing;
+use crate::target_report::{Chart, Silence, Trouble, TroubleKind, last_observation, standing};
+
+/// The report of a Target, beside its charts.
+pub(crate) struct Comparison<'a> {
+    view: View<'a>,
+    releases: &'a Releases,
+    next: &'a NextChart,
+    contact: Contact,
+    evidence: Option<Evidence<'a>>,
+    /// The entries of the report, by unique name.
+    reported: BTreeMap<&'a str, &'a Chart>,
+    /// The accepted releases whose current content is in the last pushed bootstrap chart.
+    pushed: BTreeMap<&'a ObjectName, Pushed>,
+    /// The chart paths in the newest bootstrap chart.
+    planned: BTreeSet<&'a str>,
+    /// The version of the last pushed bootstrap chart, if it has the current input.
+    current: Option<i64>,
+}
+
+impl<'a> Comparison<'a> {
+    pub(crate) fn of(
+        view: &View<'a>,
+        owned: &'a Owned,
+        parts: Parts<'a>,
+        bootstrap: &BootstrapState,
+    ) -> Self {
+        let report = view.cache.reports.get(view.name());
+        let contact = match report.map(|report| standing(report, view.target, view.now)) {
+            Some(Ok(_)) => Contact::Live,
+            Some(Err(silence)) => Contact::Lost(silence),
+            None if view.has_hidden_report() => Contact::Lost(Silence::Forbidden),
+            None => Contact::None,
+        };
+        let last = owned.pushed_and_pending().0.map(|task| task.status.get());
+        let pushed_at = last.as_ref().and_then(push_time);
+        let digest = last.and_then(|status| status.digest);
+        let evidence = report.and_then(|it| last_observation(it, view.target).ok()).map(|report| Evidence {
+            report,
+            bootstrap: digest.as_deref().and_then(PayloadHash::of_digest),
+            pushed_at,
+            has_chart: digest.is_some() || view.target.status.get().chart_url.is_some(),
+            now: view.now,
+        });
+        let current = bootstrap.wanted().filter(
+            |it| matches!(&it.state.progress, ChartProgress::Rendered { digest: own } if Some(own) == digest.as_ref()),
+        );
+        Self {
+            view: *view,
+            releases: parts.releases,
+            next: parts.next,
+            contact,
+            evidence,
+            reported: evidence.iter().flat_map(|it| &it.report.releases).map(|it| (&*it.name, it)).collect(),
+            pushed: pushed(view, owned, parts),
+            planned: owned.planned().unwrap_or_default().iter().map(|it| &*it.repository).collect(),
+            current: current.filter(|it| !it.is_superseded).map(|it| it.version),
+        }
+    }
+
+    fn facts<'f>(&'f self, bound: &BoundRelease, standstill: Option<&'f State>) -> Facts<'f> {
+        Facts {
+            pushed: self.pushed.get(&bound.release.meta.name).copied(),
+            standstill,
+            contact: self.contact,
+            evidence: self.evidence,
+            chart: self.reported.get(bound.unique_name()).copied(),
+        }
+    }
+
+    /// Returns why the whole Target makes no chart. `status` is that of the Target.
+    fn standstill(&self, status: &api::TargetStatus) -> Option<State> {
+        if self.view.target.suspended {
+            return Some(State::Suspended);
+        }
+        if let Some(Wait::Names(hold)) = &self.next.wait {
+            return Some(State::Stopped(hold.to_string().into()));
+        }
+        let failed = status.conditions.iter().find(|it| match &*it.type_ {
+            registry_resolved::TYPE => it.status != Status::True.as_str(),
+            bootstrap_ready::TYPE => it.reason == bootstrap_ready::FAILED && !is_about_one(status, it),
+            _ => false,
+        });
+        failed.map(|it| State::Stopped(it.message.as_str().into()))
+    }
+
+    /// Returns a delivery for each bound Release. `status` is that of the Target. It also knows the causes that only the
+    /// actor can find.
+    pub(crate) fn deliveries(&self, status: &api::TargetStatus) -> Vec<Delivery> {
+        let (view, conditions) = (&self.view, &status.conditions);
+        let standstill = self.standstill(status);
+        // The most urgent item counts. A past removal does not hold a Release that is accepted again.
+        let is_past = |held: &&api::HeldRelease| {
+            HoldReason::of(held) == HoldReason::Leaving
+                && self.releases.accepted.iter().any(|it| it.release.meta.name.to_string() == held.release)
+        };
+        let held: BTreeMap<&str, _> =
+            status.held.iter().rev().filter(|it| !is_past(it)).map(|it| (&*it.release, it)).collect();
+        let standstill_of = |release: &ObjectName| {
+            let own = (!held.is_empty() && !view.target.suspended).then(|| held.get(&*release.to_string()));
+            own.flatten().map(|it| held::state_of(it)).or_else(|| standstill.clone())
+        };
+        let mut open = [TYPE, ready::TYPE].into_iter().filter_map(|it| condition::find(conditions, it));
+        let since = open.find(|it| it.status != Status::True.as_str()).map(|it| it.last_transition_time.0);
+        let delivery = |release: &ObjectName, content, state| Delivery {
+            release: release.clone(),
+            content,
+            state,
+            is_pushed: self.pushed.contains_key(release),
+            since,
+            contact: self.contact,
+            seen: Seen::default(),
+            report: view.cache.reports.get(view.name()).map(|report| report.version),
+            baseline: self.releases.baselines.get(release).cloned().unwrap_or_default(),
+        };
+        let mut deliveries = BTreeMap::new();
+        for bound in &self.releases.accepted {
+            let (name, content) = (&bound.release.meta.name, bound.release.content.id(&bound.version));
+            let standstill = standstill_of(name);
+            let facts = self.facts(bound, standstill.as_ref());
+            let state = match (State::of(facts), facts.chart.and_then(|it| self.withheld(bound, it))) {
+                (State::Failed(why), Some(withheld)) => State::Failed(format!("{withheld}{why}").into()),
+                (State::Obstructed(why), Some(withheld)) => {
+                    State::Obstructed(format!("{withheld}{why}").into())
+                }
+                (state, _) => state,
+            };
+            let delivery = delivery(name, Some(content.into()), state);
+            deliveries.insert(name, Delivery { seen: Seen::of(facts), ..delivery });
+        }
+        let answers: BTreeMap<_, _> =
+            self.releases.acceptances.iter().map(|it| (&it.binding, &it.accepted.message)).collect();
+        for it in &self.releases.unaccepted {
+            let state = match &it.standing {
+                Standing::Awaited => State::Rendering,
+                Standing::NotReached(why) => State::Waiting(why.as_str().into()),
+                Standing::Held(cause, why) if cause.meaning().effect == Effect::Lacks => {
+                    State::Stopped(why.as_str().into())
+                }
+                // A typo that makes Targets refuse the Release must not empty their stages.
+                _ if self.planned.contains(&*it.repository) => {
+                    standstill_of(&it.release).unwrap_or(State::Rendering)
+                }
+                _ => State::Refused(answers.get(&it.binding).map_or("", |it| it.as_str()).into()),
+            };
+            deliveries.insert(&it.release, delivery(&it.release, None, state));
+        }
+        for binding in view.cache.release_bindings.by(&IndexKey::Target(view.name().clone())) {
+            let refused = || State::Refused("No ReferenceGrant allows the ReleaseBinding".into());
+            deliveries.entry(&binding.release).or_insert_with(|| delivery(&binding.release, None, refused()));
+        }
+        deliveries.into_values().collect()
+    }
+
+    /// Returns a sentence to precede the problem of `chart`, if the cause may be a pull Secret that `bound` does not get.
+    fn withheld(&self, bound: &BoundRelease, chart: &Chart) -> Option<String> {
+        let mut addresses =
+            bound.version.repositories.keys().filter(|_| chart.state == ChartState::FetchFailed);
+        addresses
+            .find_map(|it| self.releases.secrets_for(bound).withheld_for(it))
+            .map(|why| format!("{why}. "))
+    }
+
+    /// Returns when to look again without an event: whether reports can be read, or an unhealthy release has failed.
+    pub(crate) fn ask_again(&self) -> Option<Duration> {
+        let Some(evidence) = self.evidence else {
+            return (self.contact == Contact::Lost(Silence::Forbidden)).then_some(retry::LONGEST);
+        };
+        let unhealthy = evidence.report.releases.iter().filter(|chart| chart.is_unhealthy());
+        unhealthy.filter_map(|chart| chart.trouble().filter(counts_in_time)?.patience(evidence.now)).min()
+    }
+
+    /// Returns which of the Target's old charts the cluster may still need.
+    pub(crate) fn needed(&self) -> Needed {
+        if let Contact::Lost(Silence::Forbidden | Silence::Outdated | Silence::SeveralClusters) = self.contact
+        {
+            return Needed::All;
+        }
+        let Some(evidence) = self.evidence else { return Needed::default() };
+        let mut digests: BTreeSet<_> = evidence.report.digests().collect();
+        // The cluster pulls the current charts from the current registry, so their copies in an earlier one can go.
+        if self.current.is_some() && evidence.has_bootstrap() {
+            for pushed in self.pushed.values() {
+                digests.remove(&pushed.digest);
+            }
+        }
+        Needed::Digests(digests)
+    }
+
+    /// Returns the problems in the report: those of the current charts, and those of earlier ones.
+    fn problems(&self, evidence: Evidence<'_>) -> (Vec<String>, Vec<String>) {
+        let accepted: BTreeMap<_, _> =
+            self.releases.accepted.iter().map(|it| (it.unique_name(), it)).collect();
+        let (mut current, mut earlier) = (Vec::from_iter(evidence.obstacle()), Vec::new());
+        if evidence.has_missed_push() && evidence.report.version > 0 {
+            earlier.push(evidence.report.bootstrap.describe_problem("An earlier bootstrap chart"));
+        }
+        for chart in evidence.report.releases.iter().filter(|chart| chart.state.is_problem()) {
+            match accepted.get(&*chart.name).map(|bound| &bound.release.meta.name) {
+                Some(name) if evidence.of_chart(chart, self.pushed.get(name).copied()).is_problem() => {
+                    let withheld = accepted.get(&*chart.name).and_then(|bound| self.withheld(bound, chart));
+                    current.push(format!(
+                        "{}{}",
+                        withheld.unwrap_or_default(),
+                        chart.describe_problem(&format!("Release {name}"))
+                    ));
+                }
+                Some(name) => {
+                    earlier.push(chart.describe_problem(&format!("An earlier chart of Release {name}")));
+                }
+                None if self.current.is_some() && evidence.runs_bootstrap() => {
+                    current.push(chart.describe_problem(&format!("The unbound release {}", chart.name)));
+                }
+                None => {}
+            }
+        }
+        (current, earlier)
+    }
+
+    /// Returns a sentence for each release whose current chart has been unhealthy or degraded for too long.
+    fn unhealthy(&self, evidence: Evidence<'_>) -> Vec<String> {
+        let describe = |bound: &BoundRelease| {
+            let Facts { chart, pushed, .. } = self.facts(bound, None);
+            let has_lasted = |it: Trouble| counts_in_time(&it) && it.has_lasted(evidence.now);
+            let chart = chart.filter(|chart| chart.trouble().is_some_and(has_lasted))?;
+            (evidence.of_chart(chart, pushed) == ChartState::Installed)
+                .then(|| chart.describe_problem(&format!("Release {}", bound.release.meta.name)))
+        };
+        self.releases.accepted.iter().filter_map(describe).collect()
+    }
+
+    /// Returns the condition `Installed` for a report that counts. The cluster has been behind `since` then, if it is.
+    ///
+    /// The message does not follow the progress of single Releases, because each step would cost a write.
+    fn condition(&self, evidence: Evidence<'_>, since: Timestamp) -> Wanted {
+        let (accepted, report) = (&self.releases.accepted, evidence.report);
+        let (mut problems, earlier) = self.problems(evidence);
+        let reason = if problems.is_empty() { UNHEALTHY } else { FAILED };
+        problems.extend(self.unhealthy(evidence));
+        match &problems[..] {
+            [] => {}
+            [only] => return Wanted::no(TYPE, reason, only),
+            [first, ..] => {
+                return Wanted::no(
+                    TYPE,
+                    reason,
+                    format!("{} charts have a problem. {first}", problems.len()),
+                );
+            }
+        }
+        let held = self.next.holds.iter().find(|it| it.cause.meaning().effect.keeps_behind());
+        let is_complete = evidence.runs_bootstrap()
+            && held.is_none()
+            && report.releases.len() == accepted.len()
+            && accepted.iter().all(|bound| State::of(self.facts(bound, None)) == State::Installed);
+        let runs = match report.version {
+            ..=0 => "no bootstrap chart".to_owned(),
+            version => format!("bootstrap version {version}"),
+        };
+        let message = match self.current {
+            Some(version) if is_complete => {
+                return Wanted::yes(
+                    TYPE,
+                    UP_TO_DATE,
+                    format!("The cluster runs bootstrap version {version}"),
+                );
+            }
+            _ if let Some(held) = held => {
+                format!("The cluster has {runs}, and the Target holds Release {}", held.release)
+            }
+            Some(version) if evidence.has_bootstrap() => {
+                format!("The cluster has bootstrap version {version}, and {}", self.activity())
+            }
+            Some(version) => format!("The cluster has {runs}, but version {version} is the current one"),
+            None if !evidence.has_chart && accepted.is_empty() => {
+                "The Target has no Release to install".to_owned()
+            }
+            None => format!("The cluster has {runs}, and no chart has the current Releases yet"),
+        };
+        let earlier = earlier.first().map(|problem| format!(". {problem}")).unwrap_or_default();
+        Wanted::no(TYPE, INSTALLING, format!("{message}; behind since {since}{earlier}"))
+    }
+
+    fn activity(&self) -> String {
+        let waiting = self.releases.accepted.iter().find_map(|bound| {
+            let chart =
+                self.reported.get(bound.unique_name()).filter(|it| it.state == ChartState::Installing)?;
+            Some(format!(
+                "Release {} waits for its dependency {}",
+                bound.release.meta.name,
+                chart.waits_for.as_ref()?
+            ))
+        });
+        let unhealthy = || {
+            self.releases.accepted.iter().find_map(|bound| {
+                let facts = self.facts(bound, None);
+                let chart =
+                    facts.chart.filter(|chart| chart.trouble().is_some() && Seen::of(facts).is_tried)?;
+                let why = chart.message.as_ref().map(|message| format!(" ({message})")).unwrap_or_default();
+                Some(format!("Release {} waits for its Pods{why}", bound.release.meta.name))
+            })
+        };
+        waiting.or_else(unhealthy).unwrap_or_else(|| "installs or removes Releases".to_owned())
+    }
+}
+
+/// Returns whether a trouble makes its Target unhealthy once it has lasted.
+fn counts_in_time(trouble: &Trouble) -> bool {
+    matches!(trouble.kind, TroubleKind::Failing | TroubleKind::Degraded)
+}
+
+/// Returns when a task has pushed its chart.
+pub(crate) fn push_time(status: &api::RenderTaskStatus) -> Option<Timestamp> {
+    condition::find(&status.conditions, JOB_SUCCEEDED).map(|it| it.last_transition_time.0)
+}
+
+/// Returns the accepted releases whose current content is in the last pushed bootstrap chart.
+fn pushed<'a>(view: &View<'_>, owned: &Owned, parts: Parts<'a>) -> BTreeMap<&'a ObjectName, Pushed> {
+    let Some(task) = owned.pushed_and_pending().0 else { return BTreeMap::new() };
+    let entries: BTreeMap<&str, _> = task.installs.iter().map(|it| (&*it.name, it)).collect();
+    let rendered =
+        parts.release_charts.charts.iter().filter(|chart| !chart.is_superseded).filter_map(|chart| {
+            let ChartProgress::Rendered { digest } = &chart.state.progress else { return None };
+            Some(((chart.bound.unique_name(), digest), owned.task_at(&chart.state.chart.coordinates)?))
+        });
+    let rendered: BTreeMap<_, _> = rendered.collect();
+    let find = |bound: &'a BoundRelease| {
+        let (name, installed) = (&bound.release.meta.name, entries.get(bound.unique_name())?);
+        let entry = installed.entry();
+        let values =
+            bound.release.content.per_cluster.as_ref().and_then(|it| it.wanted_from(name, view.target));
+        let revision = bound.revision.as_ref().map(|it| it.meta.name.to_string());
+        let is_current = (&entry.revision, entry.removal) == (&revision, None)
+            && (values.is_none() && entry.target_values.is_none()
+                || installed.has_values(values.as_ref(), view.target.userdata));
+        // A revision names its content, even if the Target cannot render it again, as with a newer template.
+        let own_task = rendered.get(&(bound.unique_name(), &entry.digest)).copied();
+        let status = own_task.or(revision.map(|_| task)).filter(|_| is_current)?.status.get();
+        let since = push_time(&status);
+        Some((
+            name,
+            Pushed { digest: PayloadHash::of_digest(&entry.digest)?, since, takes_values: values.is_some() },
+        ))
+    };
+    parts.releases.accepted.iter().filter_map(find).collect()
+}
+
+/// Returns whether a Release has a use for the Target's deliveries: for its counts, or for its gates.
+pub(crate) fn is_followed(view: &View<'_>) -> bool {
+    let mut bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
+    view.cache.reports.get(view.name()).is_some()
+        || view.has_hidden_report()
+        || bindings.any(|it| view.cache.releases.get(&it.release).is_some_and(|it| it.rollout.is_some()))
+}
+
+/// Sets the condition `TokenExpiring` while the renewal of the agent's token is overdue, and removes it otherwise.
+pub(crate) fn warn_of_token(status: &mut api::TargetStatus, view: &View<'_>) {
+    match view.cache.reports.get(view.name()).and_then(|report| report.expiring_token(view.now)) {
+        Some(token) => {
+            let wanted = Wanted::yes(token_expiring::TYPE, token_expiring::NOT_RENEWED, token.warning());
+            condition::set(&mut status.conditions, &wanted, view.target.meta.generation, view.now);
+        }
+        None => status.conditions.retain(|condition| condition.type_ != token_expiring::TYPE),
+    }
+}
+
+/// Sets the condition `Installed`, or removes it if there is no report.
+pub(crate) fn set(status: &mut api::TargetStatus, installed: Option<&Comparison<'_>>) {
+    let stored = condition::find(&status.conditions, TYPE).cloned();
+    let (view, wanted) = match installed.map(|it| (it, it.contact, it.evidence)) {
+        Some((installed, Contact::Live, Some(evidence))) => {
+            let behind = stored.as_ref().filter(|stored| stored.reason == INSTALLING);
+            let wanted = installed
+                .condition(evidence, behind.map_or(installed.view.now, |it| it.last_transition_time.0));
+            if stored.as_ref().is_none_or(|stored| stored.message != wanted.message) {
+                status.report_time = Some(Time(evidence.report.time()));
+            }
+            (installed.view, wanted)
+        }
+        Some((installed, Contact::Lost(silence), evidence)) => {
+            let problem = evidence
+                .and_then(|it| installed.problems(it).0.into_iter().chain(installed.unhealthy(it)).next());
+            let problem =
+                problem.map(|problem| format!(". By its last report: {problem}")).unwrap_or_default();
+            (installed.view, Wanted::unknown(TYPE, SILENT, format!("{silence}{problem}")))
+        }
+        _ => {
+            status.conditions.retain(|condition| condition.type_ != TYPE);
+            status.report_time = None;
+            return;
+        }
+    };
+    condition::set(&mut status.conditions, &wanted, view.target.meta.generation, view.now);
+    // The time of a failure must not count as time for installing its correction.
+    if stored.is_some_and(|stored| stored.reason != wanted.reason) {
+        let own = status.conditions.iter_mut().filter(|condition| condition.type_ == TYPE);
+        own.for_each(|condition| condition.last_transition_time = Time(view.now));
+    }
+}
+
+/// The old charts of a Target that its cluster may still need.
+pub(crate) enum Needed {
+    /// The newest report cannot be read, or was lost.
+    All,
+    /// The charts that the report names.
+    Digests(BTreeSet<PayloadHash>),
+}
+
+impl Default for Needed {
+    fn default() -> Self {
+        Self::Digests(BTreeSet::new())
+    }
+}
+
+impl Needed {
+    /// Returns whether the chart with the digest that `digest` returns is needed.
+    pub(crate) fn contains(&self, digest: impl FnOnce() -> Option<String>) -> bool {
+        match self {
+            Self::All => true,
+            Self::Digests(digests) if digests.is_empty() => false,
+            Self::Digests(digests) => digest()
+                .and_then(|digest| PayloadHash::of_digest(&digest))
+                .is_some_and(|it| digests.contains(&it)),
+        }
+    }
+}

@@ -1,0 +1,17 @@
+//! What the Target says about itself: its status, its conditions and its events.
+//!
+//! | file | contains |
+//! | --- | --- |
+//! | `conditions`, `cause`, `status`, `readiness` | the status, and the number of Targets by readiness |
+//! | `installed`, `partial` | the deliveries of the Target, also for a reader who sees less, and its condition `Installed` |
+//! | `condition_events` | events about a changed status |
+//! | `signing` | the certificates in the status, and the charts that a signature does not cover |
+
+pub(super) mod cause;
+pub(super) mod condition_events;
+pub(super) mod conditions;
+pub(super) mod installed;
+pub(super) mod partial;
+pub(super) mod readiness;
+pub(super) mod signing;
+pub(super) mod status;

@@ -1,0 +1,143 @@
+//! The deliveries of a Target for a reader who does not see all that the controller sees.
+//!
+//! Such a reader cannot repeat the controller's decision, because a hidden object would count as missing. The statuses say
+//! what the controller has decided, and the bootstrap task what it has pushed. Whether that is installed is decided as always.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use solar_api::conditions::{accepted, bootstrap_ready, ready, target_resolved};
+
+use super::installed::push_time;
+use crate::cache::Cache;
+use crate::condition::{self, Status};
+use crate::delivery::{Baseline, Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
+use crate::hash::PayloadHash;
+use crate::layout;
+use crate::release::CachedRelease;
+use crate::release_binding::CachedReleaseBinding;
+use crate::render_task::CachedRenderTask;
+use crate::rollout::id_in;
+use crate::table::{CachedObject as _, IndexKey};
+use crate::target::base::cached::CachedTarget;
+use crate::target::base::held::{self, HoldReason};
+use crate::target_report::{last_observation, standing};
+
+/// Returns a delivery for each visible binding of `target`. If the reader may not see which content the Target has, the
+/// delivery has none, and is `Rendered`.
+pub fn partial_deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) -> Vec<Delivery> {
+    let (name, status) = (&target.meta.name, target.status.get());
+    let report = cache.reports.get(name);
+    let contact = report
+        .map_or(Contact::None, |it| standing(it, target, now).map_or_else(Contact::Lost, |_| Contact::Live));
+    let is_ready = status.observed_generation >= target.meta.generation
+        && condition::is_true(&status.conditions, bootstrap_ready::TYPE);
+    let mut tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone()));
+    let bootstrap = tasks.find(|it| Some(it.coordinates.chart_url()) == status.chart_url);
+    let problem = condition::find(&status.conditions, ready::TYPE).filter(|it| {
+        it.status == Status::False.as_str()
+            && !ready::HARMLESS.contains(&&*it.reason)
+            && status.held.is_empty()
+    });
+
+    let mut found = BTreeMap::new();
+    for binding in cache.release_bindings.by(&IndexKey::Target(name.clone())) {
+        let release = &binding.release;
+        let held = status.held.iter().find(|it| it.release == release.to_string());
+        let held =
+            held.filter(|it| !matches!(HoldReason::of(it), HoldReason::NotAccepted | HoldReason::Leaving));
+        let delivery = Delivery {
+            release: release.clone(),
+            content: None,
+            state: State::Rendering,
+            is_pushed: false,
+            since: None,
+            contact,
+            seen: Seen::default(),
+            report: report.map(|it| it.version),
+            baseline: Baseline::default(),
+        };
+        let delivery = if let Some(state) =
+            held.map(held::state_of).or_else(|| Some(State::Refused(refusal(binding)?.into())))
+        {
+            Delivery { state, ..delivery }
+        } else if let Some(pushed) = bootstrap.and_then(|it| as_pushed(cache, target, it, &delivery, now)) {
+            pushed
+        } else {
+            let state = match problem {
+                _ if target.suspended => State::Suspended,
+                Some(problem) if !is_ready => State::Stopped(problem.message.as_str().into()),
+                _ if is_ready && bootstrap.is_none() => State::Rendered,
+                _ => State::Rendering,
+            };
+            Delivery { state, ..delivery }
+        };
+        // Of two bindings for one Release, the Target refuses one.
+        if found.get(release).is_none_or(|it: &Delivery| matches!(it.state, State::Refused(_))) {
+            found.insert(release, delivery);
+        }
+    }
+    found.into_values().collect()
+}
+
+/// Returns why the Target does not accept `binding`, as its status says.
+pub fn refusal(binding: &CachedReleaseBinding) -> Option<String> {
+    let conditions = binding.conditions();
+    let mut verdicts =
+        [target_resolved::TYPE, accepted::TYPE].into_iter().filter_map(|it| condition::find(&conditions, it));
+    verdicts.find(|it| it.status == Status::False.as_str()).map(|it| it.message.clone())
+}
+
+/// Returns the delivery of the content that `bootstrap` has, if that content is known.
+fn as_pushed(
+    cache: &Cache,
+    target: &CachedTarget,
+    bootstrap: &CachedRenderTask,
+    delivery: &Delivery,
+    now: Timestamp,
+) -> Option<Delivery> {
+    let name = &target.meta.name;
+    let path = layout::release_repository(&name.namespace, &delivery.release);
+    let installed = bootstrap.installs.iter().find(|it| *it.repository == *path && !it.is_unbound)?;
+    let (entry, status) = (installed.entry(), bootstrap.status.get());
+    let content = if let Some(revision) = &installed.revision {
+        Some(id_in(&revision.name).into())
+    } else {
+        let release =
+            cache.releases.get(&delivery.release).filter(|it| has_current_content(it, &entry.tag))?;
+        let version = cache.component_versions.get(&release.content.component_version);
+        version.map(|version| release.content.id(version).into())
+    };
+    let pushed = Pushed {
+        digest: PayloadHash::of_digest(&entry.digest)?,
+        since: push_time(&status),
+        takes_values: entry.target_values.is_some(),
+    };
+    let report = cache.reports.get(name).and_then(|report| last_observation(report, target).ok());
+    let digest = status.digest.as_deref().and_then(PayloadHash::of_digest);
+    let evidence = report.map(|report| Evidence {
+        report,
+        bootstrap: digest,
+        pushed_at: pushed.since,
+        has_chart: true,
+        now,
+    });
+    let chart = report.and_then(|report| report.releases.iter().find(|chart| chart.name == installed.name));
+    let facts = Facts { pushed: Some(pushed), standstill: None, contact: delivery.contact, evidence, chart };
+    Some(Delivery {
+        content,
+        state: State::of(facts),
+        is_pushed: true,
+        seen: Seen::of(facts),
+        ..delivery.clone()
+    })
+}
+
+/// Returns whether the chart with `tag` has the content of a Release without stages. A Target stays ready until it takes up
+/// an edit, and an edit of other fields keeps the tag. So a tag of an earlier generation only counts if no Target is behind.
+fn has_current_content(release: &CachedRelease, tag: &str) -> bool {
+    let (generation, status) = (release.meta.generation, release.status.get());
+    layout::parse_release_tag(tag).is_some_and(|(of_tag, _)| of_tag == generation)
+        || status.observed_generation == Some(generation)
+            && status.targets.is_none_or(|it| it.installing == 0)
+}

@@ -1,0 +1,172 @@
+//! The status of a Target.
+
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use solar_api as api;
+use solar_api::conditions::{bootstrap_ready, installed, ready};
+
+use super::conditions::{self, ReleasesRendered};
+use crate::condition::{self, Status, Wanted};
+use crate::summary::Summary;
+use crate::target::base::cached::CachedTarget;
+use crate::target::base::held;
+use crate::target::base::held::HoldReason;
+use crate::target::base::owned::Owned;
+use crate::target::base::plan::TargetStep;
+use crate::target::base::view::View;
+use crate::target::charts::chart::ChartProgress;
+use crate::target::charts::version;
+use crate::target::next::bootstrap_chart::{BootstrapState, Parts};
+use crate::target::next::next_chart::NextChart;
+use crate::target::wanted::registry::RenderRegistry;
+
+/// Returns the new status.
+pub(crate) fn of(
+    view: &View<'_>,
+    owned: &Owned,
+    registry: &RenderRegistry,
+    Parts { releases, next, .. }: Parts<'_>,
+    rendered: &ReleasesRendered,
+    bootstrap_chart: &BootstrapState,
+) -> api::TargetStatus {
+    let mut status = view.target.status.get();
+    let stages = [
+        registry.condition.clone(),
+        releases.condition(),
+        rendered.condition.clone(),
+        conditions::bootstrap_ready(bootstrap_chart, releases, next),
+    ];
+    for wanted in &stages {
+        condition::set(&mut status.conditions, wanted, view.target.meta.generation, view.now);
+    }
+    let is_final = rendered.is_final || bootstrap_chart.has_failed_finally();
+    set_ready(view, &mut status, &summary(&stages), is_final);
+    status.held = held::to_status(&next.holds);
+    let wanted = bootstrap_chart.wanted();
+    let given = wanted.filter(|bootstrap| bootstrap.is_given()).map(|bootstrap| bootstrap.version);
+    // Clusters may already run the chart of a task that is not needed any more. So its version must be in the status before
+    // the task is deleted.
+    if let Some(newest) = given.max(version::newest_task(owned)) {
+        status.bootstrap_version = version::stored(view).max(newest);
+    }
+    if let Some(bootstrap) = wanted.filter(|it| matches!(it.state.progress, ChartProgress::Rendered { .. })) {
+        status.chart_url = Some(bootstrap.state.chart.coordinates.chart_url());
+    }
+    status
+}
+
+/// Returns the condition `Ready` if the Target has failed. Returns `None` while it is ready or makes progress.
+pub fn failure(conditions: &[Condition]) -> Option<&Condition> {
+    let is_failure = |ready: &&Condition| {
+        ready.status != Status::True.as_str() && !ready::HARMLESS.contains(&ready.reason.as_str())
+    };
+    condition::find(conditions, ready::TYPE).filter(is_failure)
+}
+
+/// Returns whether `chartURL` has all that the Target can deliver: it is ready, apart from the Releases that it holds.
+pub fn has_current_chart(status: &api::TargetStatus) -> bool {
+    let Some(ready) = condition::find(&status.conditions, ready::TYPE) else { return false };
+    let is_pushed = condition::find(&status.conditions, bootstrap_ready::TYPE)
+        .is_some_and(|it| it.status == Status::True.as_str() || is_about_one(status, it));
+    ready.status == Status::True.as_str()
+        || is_pushed && !status.held.is_empty() && ready.reason != ready::SUSPENDED
+}
+
+/// Returns whether `condition` only repeats why one workload cannot leave. The charts go on then.
+pub(crate) fn is_about_one(status: &api::TargetStatus, condition: &Condition) -> bool {
+    status.held.iter().any(|it| it.message.as_ref() == Some(&condition.message))
+}
+
+/// Sets `Ready`, and what follows from it. `is_final`: a failed chart is not tried again by itself.
+fn set_ready(view: &View<'_>, status: &mut api::TargetStatus, ready: &Wanted, is_final: bool) {
+    let generation = view.target.meta.generation;
+    condition::set(&mut status.conditions, ready, generation, view.now);
+    Summary { has_own_ready: true, is_final }.apply(&mut status.conditions, generation, view.now);
+    status.observed_generation = generation;
+}
+
+/// Returns `Ready`, which repeats the first condition that is not True.
+fn summary(stages: &[Wanted]) -> Wanted {
+    match stages.iter().find(|stage| stage.status != Status::True) {
+        None => Wanted::yes(ready::TYPE, ready::READY, "The bootstrap chart can be pulled"),
+        Some(first) => Wanted::no(ready::TYPE, first.reason, first.message.clone()),
+    }
+}
+
+/// Returns the step that writes `status`, if it differs from the stored one.
+pub(crate) fn write(view: &View<'_>, status: &api::TargetStatus) -> Option<TargetStep> {
+    let stored = view.target.status.get();
+    // An outdated CRD drops the cause, so its absence is no difference.
+    let cause = stored.cause.clone().or_else(|| status.cause.clone());
+    let same = condition::same(&stored.conditions, &status.conditions)
+        && api::TargetStatus { conditions: status.conditions.clone(), cause, ..stored } == *status;
+    (!same).then(|| TargetStep::WriteStatus(status.clone()))
+}
+
+/// Returns the position of the step that writes the status, if the write can wait: the status only shows progress, and no
+/// later step needs the write.
+pub fn postponable(target: &CachedTarget, steps: &[TargetStep]) -> Option<usize> {
+    let (at, status) = steps.iter().enumerate().find_map(|(at, step)| match step {
+        TargetStep::WriteStatus(status) => Some((at, status)),
+        _ => None,
+    })?;
+    let stored = target.status.get();
+    let is_ready = |status: &api::TargetStatus| condition::is_true(&status.conditions, ready::TYPE);
+    let is_progress = !is_ready(&stored)
+        && !condition::is_true(&stored.conditions, installed::TYPE)
+        && !is_ready(status)
+        && failure(&status.conditions).is_none()
+        && stored.chart_url == status.chart_url
+        && stored.held == status.held
+        && stored.certificates == status.certificates;
+    let mut later = steps.iter().skip(at + 1);
+    let is_needed = later.any(|step| {
+        !matches!(step, TargetStep::LookUpBootstrapHistory { .. } | TargetStep::CreateBootstrapTask(_))
+    });
+    (is_progress && !is_needed).then_some(at)
+}
+
+/// Returns the status of a suspended Target. Of its conditions, only `Ready` changes.
+pub(crate) fn suspended(view: &View<'_>, next: &NextChart) -> api::TargetStatus {
+    let mut status = view.target.status.get();
+    // The workloads that it will lose count against their limits on other Targets, and a fault stays a fault.
+    status.held = held::to_status(&next.holds);
+    status.held.retain(|held| {
+        held.identity.is_some() || matches!(HoldReason::of(held), HoldReason::Faulty | HoldReason::Blocked)
+    });
+    let message = format!(
+        "The Target is suspended: remove the annotation {} to continue",
+        api::names::SUSPEND_ANNOTATION
+    );
+    set_ready(view, &mut status, &Wanted::no(ready::TYPE, ready::SUSPENDED, message), false);
+    status
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_chart_is_current_if_only_held_releases_keep_its_target_from_being_ready() {
+        let (pushed, waits) = (Wanted::yes(bootstrap_ready::TYPE, "Ready", ""), |why| {
+            Wanted::no(bootstrap_ready::TYPE, "Waiting", why)
+        });
+        for (reason, bootstrap, holds, expected) in [
+            (ready::READY, pushed.clone(), false, true),
+            ("MissingDependencies", pushed.clone(), true, true),
+            ("MissingDependencies", pushed.clone(), false, false),
+            (ready::SUSPENDED, pushed, true, false),
+            ("MissingDependencies", waits("for charts"), true, false),
+            ("Failed", waits("held"), true, true),
+        ] {
+            let mut status = api::TargetStatus::default();
+            let own = if reason == ready::READY { Wanted::yes } else { Wanted::no };
+            for wanted in [own(ready::TYPE, reason, ""), bootstrap] {
+                condition::set(&mut status.conditions, &wanted, 1, jiff::Timestamp::UNIX_EPOCH);
+            }
+            status.held.extend(
+                holds.then(|| api::HeldRelease { message: Some("held".into()), ..Default::default() }),
+            );
+            assert_eq!(has_current_chart(&status), expected, "{status:?}");
+        }
+    }
+}

@@ -1,0 +1,331 @@
+//! Collects the bound releases, and selects the releases to install.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use solar_api::WorkloadSettings;
+use solar_api::conditions::{accepted, releases_resolved as reason};
+use solar_api::names::COMPONENT_VERSION_REF_FINALIZER;
+
+use super::identities::Assigned;
+use super::unaccepted::{self, Lack, Standing, Unaccepted};
+use super::{baseline, rivals};
+use crate::component_version::CachedComponentVersion;
+use crate::condition::Wanted;
+use crate::delivery::Baseline;
+use crate::grant;
+use crate::layout;
+use crate::object::ObjectName;
+use crate::pull_secret::{self, PullSecrets};
+use crate::reference_grant::{CachedGrant, limits};
+use crate::release::CachedRelease;
+use crate::release_binding::CachedReleaseBinding;
+use crate::resolver::{self, Candidate, FilterReason, Filtered};
+use crate::rollout::{self, CachedRevision, CachedRollout};
+use crate::table::IndexKey;
+use crate::target::base::acceptance::Acceptance;
+use crate::target::base::owned::Owned;
+use crate::target::base::view::View;
+use crate::target::past::record::Record;
+
+/// A binding with its Release and ComponentVersion.
+#[derive(Clone)]
+pub(crate) struct BoundRelease {
+    pub(crate) binding: Arc<CachedReleaseBinding>,
+    pub(crate) release: Arc<CachedRelease>,
+    pub(crate) version: Arc<CachedComponentVersion>,
+    /// The ReleaseRevision from which both come, if the Release has a rollout.
+    pub(crate) revision: Option<Arc<CachedRevision>>,
+    /// The ReferenceGrant whose limits it keeps, if it has any.
+    pub(crate) grant: Option<Arc<CachedGrant>>,
+}
+
+impl BoundRelease {
+    /// Returns the settings for its chart, or `None` if they are those of the Release.
+    pub(crate) fn amended_settings(&self, assigned: &Assigned) -> Option<WorkloadSettings> {
+        let stated = self.release.content.settings();
+        let named = assigned.complete(stated);
+        let Some(account) = self.grant.as_ref().and_then(|grant| grant.account()) else { return named };
+        let mut settings = named.unwrap_or_else(|| stated.clone());
+        settings.helm.service_account_name = Some(account.to_owned());
+        Some(settings)
+    }
+
+    /// Returns the unique name, which no two installed releases may share.
+    pub(crate) fn unique_name(&self) -> &str {
+        let given = self.release.unique_name.as_deref().filter(|name| !name.is_empty());
+        given.unwrap_or_else(|| self.release.content.default_name(&self.version))
+    }
+}
+
+type Baselines = BTreeMap<ObjectName, Baseline>;
+
+/// The releases that are bound to a Target.
+pub(crate) struct Releases {
+    /// The number of bindings that a ReferenceGrant allows.
+    pub(crate) bindings: usize,
+    /// The releases to install, in the order of the resolver.
+    pub(crate) accepted: Vec<BoundRelease>,
+    /// The bindings whose releases are not installed.
+    pub(crate) filtered: Vec<Filtered>,
+    /// The other bound Releases. One without a ReferenceGrant only counts if it is installed.
+    pub(crate) unaccepted: Vec<Unaccepted>,
+    /// Pull secrets by host.
+    pub(crate) secrets: PullSecrets,
+    /// The same for each namespace with limits.
+    secrets_of_teams: BTreeMap<Arc<str>, PullSecrets>,
+    /// The `Accepted` condition for each visible binding.
+    pub(crate) acceptances: Vec<Acceptance>,
+    /// What Releases with stages have to learn from the workloads that they continue.
+    pub(crate) baselines: Baselines,
+}
+
+impl Releases {
+    /// Returns the pull secrets for the chart of `bound`.
+    pub(crate) fn secrets_for(&self, bound: &BoundRelease) -> &PullSecrets {
+        self.secrets_of_teams.get(&bound.release.meta.name.namespace).unwrap_or(&self.secrets)
+    }
+
+    pub(crate) fn all_filtered(&self) -> bool {
+        self.bindings > 0 && self.filtered.len() == self.bindings
+    }
+
+    /// Returns whether no Release is bound, or all are filtered.
+    pub(crate) fn wants_nothing(&self) -> bool {
+        self.bindings == 0 && self.unaccepted.is_empty() || self.all_filtered()
+    }
+
+    /// Returns the message for a Target without bindings. It explains why a workload may stay.
+    pub(crate) fn none_bound(&self) -> &'static str {
+        if self.unaccepted.is_empty() {
+            "No ReleaseBinding names this Target: bind a Release to it"
+        } else {
+            "No ReleaseBinding names this Target with a ReferenceGrant. One has lost its grant, so its workload \
+             stays: grant ReleaseBinding to Target again, or delete the ReleaseBinding"
+        }
+    }
+
+    /// Returns the repositories of the releases that are bound and do not give way to one with a higher priority, even
+    /// if they cannot be installed now.
+    pub(crate) fn still_bound(&self, view: &View<'_>) -> BTreeSet<String> {
+        let others = self.unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_)));
+        let accepted = self.accepted.iter().map(|bound| repository(view, &bound.release.meta.name));
+        accepted.chain(others.map(|it| it.repository.clone())).collect()
+    }
+
+    /// `ReleasesResolved`.
+    pub(crate) fn condition(&self) -> Wanted {
+        if self.bindings == 0 {
+            return Wanted::no(reason::TYPE, reason::NO_RELEASE_BINDINGS, self.none_bound());
+        }
+        if self.filtered.is_empty() && self.unaccepted.iter().any(|it| it.standing.is_missing()) {
+            let message =
+                "Every bound release that was found is accepted; ReleasesRendered names what is missing";
+            return Wanted::yes(reason::TYPE, reason::NO_CONFLICTS, message);
+        }
+        if self.filtered.is_empty() {
+            return Wanted::yes(reason::TYPE, reason::NO_CONFLICTS, "Every bound release is accepted");
+        }
+        let filtered: Vec<String> = self.filtered.iter().map(ToString::to_string).collect();
+        Wanted::yes(reason::TYPE, reason::RESOLVED, format!("Filtered: {}", filtered.join("; ")))
+    }
+}
+
+pub(crate) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releases {
+    let key = IndexKey::Target(view.name().clone());
+    let (visible, ungranted): (Vec<_>, Vec<_>) =
+        view.cache.release_bindings.by(&key).cloned().partition(|binding| is_visible(view, binding));
+    let (mut bound, mut lacking, mut baselines) = (Vec::new(), Vec::new(), Baselines::new());
+    for binding in &visible {
+        match look_up(view, record, binding, &mut baselines) {
+            Ok(release) => bound.push(release),
+            Err(lack) => lacking.push((&**binding, lack)),
+        }
+    }
+    let (accepted, mut filtered) = resolve(view, owned, record, &bound, &lacking);
+    let rest = unaccepted::Rest { lacking: &lacking, filtered: &filtered, ungranted: &ungranted };
+    let unaccepted = unaccepted::collect(view, owned, record, &accepted, rest);
+    filtered.retain(|filtered| !lacking.iter().any(|(binding, _)| binding.meta.name == filtered.binding));
+    let unknown = lacking.iter().filter(|(binding, lack)| !lack.is_awaited(view, &binding.release));
+    let unknown = unknown.map(|(binding, lack)| Acceptance::new(binding, lack.acceptance()));
+    let limited = accepted.iter().filter(|it| it.grant.is_some());
+    let teams: BTreeSet<_> = limited.map(|it| it.release.meta.name.namespace.clone()).collect();
+    let secrets_of =
+        |team: Arc<str>| (team.clone(), pull_secret::resolve_for(view.cache, view.name(), Some(&team)));
+    Releases {
+        bindings: visible.len(),
+        acceptances: unknown.chain(acceptances_of(view, &bound, &filtered)).collect(),
+        accepted,
+        filtered,
+        unaccepted,
+        baselines,
+        secrets: pull_secret::resolve(view.cache, view.name()),
+        secrets_of_teams: teams.into_iter().map(secrets_of).collect(),
+    }
+}
+
+/// Returns the `Accepted` conditions of `bound`.
+fn acceptances_of(view: &View<'_>, bound: &[BoundRelease], filtered: &[Filtered]) -> Vec<Acceptance> {
+    let filtered: BTreeMap<&ObjectName, &FilterReason> =
+        filtered.iter().map(|filtered| (&filtered.binding, &filtered.reason)).collect();
+    let acceptance = |bound: &BoundRelease| {
+        let accepted = if let Some(reason) = filtered.get(&bound.binding.meta.name) {
+            Wanted::no(accepted::TYPE, reason.word(), reason.to_string())
+        } else {
+            let message =
+                format!("Release {} is accepted by Target {}", bound.release.meta.name, view.name());
+            Wanted::yes(accepted::TYPE, accepted::ACCEPTED, message)
+        };
+        Acceptance::new(&bound.binding, accepted)
+    };
+    bound.iter().map(acceptance).collect()
+}
+
+fn is_visible(view: &View<'_>, binding: &CachedReleaseBinding) -> bool {
+    let target = &view.name().namespace;
+    grant::allowed(view.cache, "ReleaseBinding", &binding.meta.name.namespace, "Target", target)
+}
+
+/// Returns the Release and ComponentVersion behind `binding`, or what is missing. A terminating Release counts until it
+/// is gone.
+fn look_up(
+    view: &View<'_>,
+    record: &Record,
+    binding: &Arc<CachedReleaseBinding>,
+    baselines: &mut Baselines,
+) -> Result<BoundRelease, Lack> {
+    let name = &binding.meta.name;
+    let readable =
+        |kind, name| view.cache.unreadable.sentence(kind, name).map(Lack::Object).map_or(Ok(()), Err);
+    readable("Release", &binding.release)?;
+    let Some(release) = view.cache.releases.get(&binding.release) else {
+        return Err(Lack::Object(format!(
+            "Release {} of ReleaseBinding {name} does not exist",
+            binding.release
+        )));
+    };
+    if release.version().is_none() && release.rollout.as_ref().is_none_or(|it| it.state.is_none()) {
+        let sentence =
+            format!("Release {} has no version of its chart: its status says why", binding.release);
+        return Err(Lack::Decision(sentence));
+    }
+    let revision =
+        release.rollout.as_ref().map(|it| pick(view, record, release, it, baselines)).transpose()?;
+    let release = match &revision {
+        Some(it) => Arc::new(CachedRelease { content: it.content.clone(), ..CachedRelease::clone(release) }),
+        None => release.clone(),
+    };
+    let wanted = &release.content.component_version;
+    let missing = |fault: &str| {
+        Lack::Object(format!("ComponentVersion {wanted} of Release {} {fault}", release.meta.name))
+    };
+    if !view.watches(&wanted.namespace) {
+        return Err(missing("is in a namespace that is not watched"));
+    }
+    if !grant::allowed(view.cache, "Release", &name.namespace, "ComponentVersion", &wanted.namespace) {
+        return Err(missing("is not granted by a ReferenceGrant in its namespace"));
+    }
+    let version = if let Some(revision) = &revision {
+        revision.version.clone()
+    } else {
+        readable("ComponentVersion", wanted)?;
+        let version = view.cache.component_versions.get(wanted).ok_or_else(|| missing("does not exist"))?;
+        if !version.meta.can_be_depended_on(COMPONENT_VERSION_REF_FINALIZER) {
+            return Err(missing("is being deleted"));
+        }
+        version.clone()
+    };
+    let permit = limits::permit(view.cache, &binding.release, &release.content, &view.name().namespace);
+    let grant = permit.clone().unwrap_or_default().cloned();
+    let bound = BoundRelease { binding: binding.clone(), version, release, revision, grant };
+    // Only a Target without room leaves the stages, which changes its revision. So that must not depend on the revision.
+    let is_limited = !matches!(permit, Ok(None));
+    match is_limited.then(|| rivals::trespass(view, record, &bound)).flatten() {
+        Some((rivals::HELM_RELEASE, why)) => Err(Lack::Permission(why)),
+        Some((_, why)) => Err(Lack::Room(why)),
+        None => permit.map(|_| bound).map_err(Lack::Permission),
+    }
+}
+
+/// Returns the revision of `release` for this Target, or what is missing.
+fn pick(
+    view: &View<'_>,
+    record: &Record,
+    bound: &CachedRelease,
+    of: &CachedRollout,
+    baselines: &mut Baselines,
+) -> Result<Arc<CachedRevision>, Lack> {
+    let release = &bound.meta.name;
+    let path = repository(view, release);
+    let has = record.entries().iter().find(|it| *it.repository == path).and_then(|it| it.revision.as_deref());
+    let name = of.pick(view.cache, release, view.target, has, view.now);
+    let baseline = baseline::of(view, record, bound, name.as_ref());
+    let awaits_stages = baseline.awaits_stages;
+    if baseline != Baseline::default() {
+        baselines.insert(release.clone(), baseline);
+    }
+    // In a first installation, the revision of an earlier Release of this name may be all that the Target has.
+    let is_first = of.state.as_ref().is_some_and(|state| state.stable.is_empty());
+    match name.as_ref().map(|name| (name, rollout::find(view.cache, name))) {
+        Some((_, Some(found))) if !awaits_stages => Ok(found.clone()),
+        _ if is_first || awaits_stages => {
+            Err(Lack::Stage(format!("The rollout of Release {release} has not reached this Target yet")))
+        }
+        _ if of.state.is_none() => Err(Lack::Decision(format!("Release {release} has no revision yet"))),
+        Some((name, _)) => {
+            Err(Lack::Object(format!("ReleaseRevision {name} of Release {release} does not exist")))
+        }
+        None => Err(Lack::Object(format!("Release {release} has no revision for this Target"))),
+    }
+}
+
+/// Returns the accepted releases and the filtered bindings. A running Release takes part even if it is `lacking` something,
+/// so that no rival profits from that.
+fn resolve(
+    view: &View<'_>,
+    owned: &Owned,
+    record: &Record,
+    bound: &[BoundRelease],
+    lacking: &[(&CachedReleaseBinding, Lack)],
+) -> (Vec<BoundRelease>, Vec<Filtered>) {
+    let installed = record.or(owned.installed()).map(|installed| {
+        installed.iter().map(|release| (&*release.repository, &*release.name)).collect::<BTreeSet<_>>()
+    });
+    let in_use = if installed.is_none() { owned.repositories_in_use(view) } else { BTreeSet::new() };
+    let candidates = bound.iter().map(|bound| {
+        let repository = &*repository(view, &bound.release.meta.name);
+        let is_running = match &installed {
+            Some(installed) => installed.contains(&(repository, bound.unique_name())),
+            None => in_use.contains(repository),
+        };
+        Candidate {
+            binding: &bound.binding.meta.name,
+            release: &bound.release,
+            unique_name: bound.unique_name(),
+            is_running,
+            created: bound.binding.created,
+            is_limited: bound.grant.is_some(),
+        }
+    });
+    let running = lacking.iter().filter_map(|(binding, _)| {
+        let path = repository(view, &binding.release);
+        Some(Candidate {
+            binding: &binding.meta.name,
+            release: view.cache.releases.get(&binding.release)?,
+            unique_name: &record.entries().iter().find(|it| *it.repository == path && !it.is_dropped)?.name,
+            is_running: true,
+            created: binding.created,
+            is_limited: limits::is_limited(view.cache, &binding.release.namespace, &view.name().namespace),
+        })
+    });
+    let resolution = resolver::resolve(candidates.chain(running));
+    let by_binding: BTreeMap<&ObjectName, &BoundRelease> =
+        bound.iter().map(|bound| (&bound.binding.meta.name, bound)).collect();
+    let find = |candidate: &Candidate<'_>| by_binding.get(candidate.binding).map(|bound| (*bound).clone());
+    (resolution.accepted.iter().filter_map(find).collect(), resolution.filtered)
+}
+
+/// Returns the [chart path](layout) of `release`.
+pub(crate) fn repository(view: &View<'_>, release: &ObjectName) -> String {
+    layout::release_repository(&view.name().namespace, release)
+}

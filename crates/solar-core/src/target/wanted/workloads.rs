@@ -1,0 +1,99 @@
+//! Pairs the accepted releases of a Target with the workloads that they continue, and finds what Flux could not apply.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::identities::{self, Assigned, Claim, Hold, Running};
+use super::releases::{BoundRelease, Releases, repository};
+use super::unaccepted::Standing;
+use super::{dependencies, namespace_labels};
+use crate::identity::Workload;
+use crate::object::ObjectName;
+use crate::resolver::FilterReason;
+use crate::target::base::view::View;
+use crate::target::past::record::Record;
+
+/// The workloads of a Target.
+pub(crate) struct Workloads {
+    /// The accepted releases that Flux can install or upgrade in place, in the order of the resolver.
+    pub(crate) assigned: Vec<(BoundRelease, Assigned)>,
+    /// The accepted releases that are held back.
+    pub(crate) held_back: BTreeMap<ObjectName, Hold>,
+    /// For each accepted release, the position of the entry in the record that it continues.
+    pub(crate) continued: Vec<Option<usize>>,
+}
+
+pub(crate) fn plan(view: &View<'_>, record: &Record, releases: &Releases) -> Workloads {
+    let accepted = &releases.accepted;
+    let repositories: Vec<String> =
+        accepted.iter().map(|bound| repository(view, &bound.release.meta.name)).collect();
+    let claims = accepted.iter().zip(&repositories).map(|(bound, repository)| Claim {
+        release: &bound.release.meta.name,
+        unique_name: bound.unique_name(),
+        repository,
+        has_chart: bound.release.content.has_chart,
+        workload: Workload::new(
+            if bound.release.content.has_chart { bound.unique_name() } else { &bound.version.component.name },
+            &bound.release.content.target_namespace,
+            &bound.version.chart,
+            &bound.release.content.settings().helm,
+        ),
+    });
+    let reserved = releases.unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_)));
+    let reserved: Vec<&str> = reserved.map(|it| &*it.repository).collect();
+    let running = Running {
+        releases: record.entries(),
+        reserved: &reserved,
+        removed: record.removed(),
+        stated: &view.target.stated_identities,
+    };
+    let identities::Identities { assigned, continued } =
+        identities::assign(running, &claims.collect::<Vec<_>>());
+
+    let mut held_back = displaced(record, releases, &continued);
+    for cycle in dependencies::cycles(accepted) {
+        held_back.extend(cycle.iter().map(|release| (release.clone(), Hold::Cycle(cycle.clone()))));
+    }
+    let held = releases.unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_)));
+    let held = held.filter_map(|it| {
+        Some((&it.release, record.entries().iter().find(|entry| *entry.repository == it.repository)?))
+    });
+    held_back.extend(namespace_labels::contradictions(accepted, &held.collect::<Vec<_>>(), record.entries()));
+    let mut workloads = Workloads { assigned: Vec::new(), held_back, continued };
+    for (bound, result) in accepted.iter().zip(assigned) {
+        let release = &bound.release.meta.name;
+        match result {
+            Ok(_) if workloads.held_back.contains_key(release) => {}
+            Ok(assigned) => workloads.assigned.push((bound.clone(), assigned)),
+            Err(hold) => drop(workloads.held_back.insert(release.clone(), hold)),
+        }
+    }
+    workloads
+}
+
+/// Returns the hold for a bootstrap chart that would get another name.
+pub(crate) fn renamed(view: &View<'_>, record: &Record) -> Option<Hold> {
+    let (running, wanted) = (&record.installation.as_ref()?.chart, view.target.bootstrap_name());
+    (**running != *wanted).then(|| Hold::BootstrapName { running: running.to_string(), wanted })
+}
+
+/// Returns a hold for each Release that has won the unique name of a running one, but continues another workload.
+fn displaced(
+    record: &Record,
+    releases: &Releases,
+    continued: &[Option<usize>],
+) -> BTreeMap<ObjectName, Hold> {
+    if releases.filtered.is_empty() {
+        return BTreeMap::new();
+    }
+    let continued: BTreeSet<usize> = continued.iter().flatten().copied().collect();
+    let left = record.entries().iter().zip(0..).filter(|(it, at)| !it.is_dropped && !continued.contains(at));
+    let left: BTreeSet<&str> = left.map(|(entry, _)| &*entry.repository).collect();
+    let losers = releases.unaccepted.iter().filter(|it| matches!(it.standing, Standing::GivesWay(_)));
+    let holds = losers.filter(|loser| left.contains(&*loser.repository)).filter_map(|loser| {
+        let filtered = releases.filtered.iter().find(|filtered| filtered.binding == loser.binding)?;
+        let FilterReason::Duplicate { unique_name, winner, .. } = &filtered.reason else { return None };
+        let release = loser.release.clone();
+        Some((winner.clone(), Hold::Displaced { release, unique_name: unique_name.clone() }))
+    });
+    holds.collect()
+}
