@@ -3,7 +3,8 @@
 //! Nothing in this crate reads a clock, a socket or a file, and nothing waits. Observations come in as values, and the next
 //! steps go out as values. The actors of the controller package observe, ask this crate, and take the steps.
 //!
-//! This crate is an internal part of the program, and may change in any release.
+//! This crate is an internal part of the program, and may change in any release. The exception is each type that a library crate
+//! exposes, such as `Delivery` through `solar_fleet::deliveries`: it keeps its public items.
 //!
 //! # Kinds
 //!

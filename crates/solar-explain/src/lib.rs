@@ -5,6 +5,7 @@
 //! `ui` all print these results, so they cannot disagree. Nothing here reads a clock, a socket or a file.
 //!
 //! Like `solar-core`, whose types it takes, this crate is an internal part of the program, and may change in any release.
+//! The exception is each type that `solar-fleet` exposes, such as `Snapshot`: it keeps its public items.
 
 pub mod advice;
 mod branches;

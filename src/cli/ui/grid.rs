@@ -213,6 +213,7 @@ mod tests {
                 since: None,
                 contact: Contact::Live,
                 baseline: Default::default(),
+                has_health: true,
                 seen: Seen { checks: Checks::Workloads, ..Seen::default() },
                 report: None,
             };

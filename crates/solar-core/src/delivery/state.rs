@@ -24,6 +24,8 @@ pub struct Delivery {
     pub since: Option<Timestamp>,
     /// Whether the cluster reports.
     pub contact: Contact,
+    /// Whether the last report has its health. [`Seen::checks`] says more.
+    pub has_health: bool,
     /// What the last report shows besides the state.
     pub seen: Seen,
     /// The [version](crate::target_report::CachedReport::version) of the report that the state is based on.
@@ -145,6 +147,12 @@ pub enum Count {
 }
 
 impl Delivery {
+    /// Returns it with what the report in `facts` shows.
+    pub(crate) fn with_seen(self, facts: Facts<'_>) -> Self {
+        let seen = Seen::of(facts);
+        Self { has_health: seen.checks != Checks::Unreported, seen, ..self }
+    }
+
     /// Returns how far the content with the id `wanted` has come. A success or failure of other content does not count.
     pub fn towards(&self, wanted: Option<&str>) -> State {
         match &self.state {
@@ -405,6 +413,28 @@ mod tests {
     }
 
     #[test]
+    fn a_delivery_has_health_if_its_report_has() {
+        for (health, expected) in [(json!(null), false), (json!({ "state": "Healthy" }), true)] {
+            let mut release = chart(Installed, 2, 0);
+            release["health"] = health;
+            let delivery = Delivery {
+                release: ObjectName::new("fleet", "web"),
+                content: None,
+                state: State::Installed,
+                is_pushed: true,
+                since: None,
+                contact: Contact::Live,
+                has_health: !expected,
+                seen: Seen::default(),
+                report: None,
+                baseline: Baseline::default(),
+            };
+            let report = observed(chart(Installed, 4, 0), release);
+            assert_eq!(delivery.with_seen(facts(&report)).has_health, expected);
+        }
+    }
+
+    #[test]
     fn a_missing_variant_is_no_fault_of_the_content() {
         for (message, expected) in
             [("error at (a.yaml:1): NoSuchVariant: The chart", "Obstructed"), ("a variant", "Failed")]
@@ -548,6 +578,7 @@ mod tests {
                 is_pushed,
                 since: None,
                 contact: Contact::Live,
+                has_health: false,
                 seen: Seen::default(),
                 report: Some(1),
                 baseline: Baseline::default(),

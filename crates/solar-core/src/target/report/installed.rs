@@ -135,6 +135,7 @@ impl<'a> Comparison<'a> {
             is_pushed: self.pushed.contains_key(release),
             since,
             contact: self.contact,
+            has_health: false,
             seen: Seen::default(),
             report: view.cache.reports.get(view.name()).map(|report| report.version),
             baseline: self.releases.baselines.get(release).cloned().unwrap_or_default(),
@@ -152,7 +153,7 @@ impl<'a> Comparison<'a> {
                 (state, _) => state,
             };
             let delivery = delivery(name, Some(content.into()), state);
-            deliveries.insert(name, Delivery { seen: Seen::of(facts), ..delivery });
+            deliveries.insert(name, delivery.with_seen(facts));
         }
         let answers: BTreeMap<_, _> =
             self.releases.acceptances.iter().map(|it| (&it.binding, &it.accepted.message)).collect();

@@ -53,6 +53,7 @@ pub fn partial_deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) 
             is_pushed: false,
             since: None,
             contact,
+            has_health: false,
             seen: Seen::default(),
             report: report.map(|it| it.version),
             baseline: Baseline::default(),
@@ -124,13 +125,7 @@ fn as_pushed(
     });
     let chart = report.and_then(|report| report.releases.iter().find(|chart| chart.name == installed.name));
     let facts = Facts { pushed: Some(pushed), standstill: None, contact: delivery.contact, evidence, chart };
-    Some(Delivery {
-        content,
-        state: State::of(facts),
-        is_pushed: true,
-        seen: Seen::of(facts),
-        ..delivery.clone()
-    })
+    Some(Delivery { content, state: State::of(facts), is_pushed: true, ..delivery.clone() }.with_seen(facts))
 }
 
 /// Returns whether the chart with `tag` has the content of a Release without stages. A Target stays ready until it takes up
