@@ -35,7 +35,10 @@ pub fn constants(file: &str) -> Vec<Constant> {
     let source = read(&path(file));
     let (mut module, mut constants) = (String::new(), Vec::new());
     for line in source.lines().map(str::trim) {
-        let line = ["pub(super) ", "pub "].iter().find_map(|it| line.strip_prefix(it)).unwrap_or(line);
+        let line = ["pub(super) ", "pub(crate) ", "pub "]
+            .iter()
+            .find_map(|it| line.strip_prefix(it))
+            .unwrap_or(line);
         if let Some(name) = line.strip_prefix("mod ").and_then(|rest| rest.strip_suffix(" {")) {
             name.clone_into(&mut module);
         }
