@@ -152,13 +152,14 @@ fn a_chart_manifests_and_overlays_pass_a_canary_and_return_with_a_revert() {
 fn objects_without_a_helm_release_move_in_as_the_manual_says() {
     let Some(team) = Team::new("argo") else { return };
     let (story, repository, apps) = (&team.story, &team.repository, team.story.apps());
-    repository.write("plain/map.yaml", config_map("plain", "text: a"));
+    repository.write("plain/map.yaml", config_map("plain", "text: a, old: x"));
     repository.chart("chart", "shop", "");
-    repository.write("chart/templates/map.yaml", config_map("{{ .Release.Name }}", "text: a"));
+    repository.write("chart/templates/map.yaml", config_map("{{ .Release.Name }}", "text: a, old: x"));
     team.run(&format!("kubectl create namespace {apps} && kubectl apply -n {apps} --server-side --field-manager=kustomize-controller -f plain"));
     team.run(&format!(
         "helm template of-argo chart | kubectl apply -n {apps} --field-manager=argocd-controller -f -"
     ));
+    team.run(&format!("kubectl label -n {apps} configmap plain of-argo foreign=stays"));
     let uids = team.maps("/metadata/uid");
     let name = |takes: bool| {
         team.name("plain", &json!({ "helm": { "takeOwnership": takes }, "deletionPolicy": "Keep" }));
@@ -178,9 +179,12 @@ fn objects_without_a_helm_release_move_in_as_the_manual_says() {
     }
     name(false);
     for file in ["plain/map.yaml", "chart/templates/map.yaml"] {
-        repository.replace(file, "text: a", "text: b");
+        repository.replace(file, "text: a, old: x", "text: b");
     }
     team.merge("Change them");
     team.until_texts_are(&json!({ "of-argo": "b", "plain": "b" }));
+    // The earlier field managers have also set it.
+    assert_eq!(team.maps("/data/old"), json!({ "of-argo": null, "plain": null }));
+    assert_eq!(team.maps("/metadata/labels/foreign"), json!({ "of-argo": "stays", "plain": "stays" }));
     assert_eq!(team.maps("/metadata/uid"), uids);
 }

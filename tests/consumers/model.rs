@@ -287,6 +287,11 @@ fn upgrading_from_template_4_keeps_every_object_and_makes_no_helm_revision_of_a_
     upgrade_from("template-4");
 }
 
+#[test]
+fn upgrading_from_template_5_keeps_every_object_and_makes_no_helm_revision_of_a_workload() {
+    upgrade_from("template-5");
+}
+
 /// Each wait has a deadline below Flux's timeout of five minutes. With `--nocapture`, it prints the figures for
 /// docs/performance.md.
 #[test]
