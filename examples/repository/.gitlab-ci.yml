@@ -8,7 +8,7 @@ plan:
   script:
     - |
       solar-controller plan --from-git "$CI_MERGE_REQUEST_DIFF_BASE_SHA" -R -f fleet/ --targets targets.yaml \
-        --server-side --render -o markdown --fail-on uninstall,hold > plan.md
+        --server-side --render -o markdown --fail-on uninstall,hold,danger,doubt > plan.md
   after_script:
     - glab mr note "$CI_MERGE_REQUEST_IID" --unique --message "$(cat plan.md)"
 apply:

@@ -287,7 +287,7 @@ fn the_writes_of_each_story_only_depend_on_the_seed() {
 
 /// Runs for `make digests`: prints a digest of the writes for each known seed, and for `SEEDS` others beginning with `FROM`.
 #[test]
-#[ignore = "runs as many seeds as it is told to: make digests"]
+#[ignore = "run by `make digests`"]
 fn digests() {
     let from = number("FROM").unwrap_or(1_000_000);
     let others = from..from + number("SEEDS").unwrap_or(300);

@@ -81,9 +81,22 @@ pub struct Job {
     pub old: Option<Side>,
     /// What runs afterwards, unless it is uninstalled.
     pub new: Option<Side>,
+    /// All workloads of the Target, including this one. Empty if they are not known.
+    pub residents: Arc<[Resident]>,
+}
+
+/// A workload that a Target has after the change.
+#[derive(Clone, Debug)]
+pub struct Resident {
+    /// The namespace and name of its Release.
+    pub release: Arc<str>,
+    /// The folder or the address of its chart, without a version.
+    pub source: Arc<str>,
+    /// What Helm gets.
+    pub side: Side,
 }
 
 /// Returns the charts that `jobs` need.
-pub fn addresses(jobs: &[Job]) -> BTreeSet<&Address> {
+pub(crate) fn addresses(jobs: &[Job]) -> BTreeSet<&Address> {
     jobs.iter().flat_map(|job| [&job.old, &job.new]).flatten().map(|side| &side.setup.chart).collect()
 }

@@ -1,10 +1,11 @@
 //! Renders workloads with the user's Helm, and shows how their objects differ.
 //!
-//! The caller describes each workload that changes on a Target as a [`Job`], and fetches the charts at their
-//! [`addresses`]. [`review`] renders a few of them, and groups the Targets by their differences. This crate contacts no
-//! registry and no cluster. It is internal, so its items can change with any release.
+//! The caller describes each workload that changes on a Target as a [`Job`]. [`review`] asks the caller for their charts,
+//! renders a few of them, and groups the Targets by their differences. This crate contacts no registry and no cluster. It is
+//! internal, so its items can change with any release.
 
 mod chart;
+mod claims;
 mod danger;
 mod difference;
 pub mod helm;
@@ -17,11 +18,12 @@ mod program;
 mod render;
 mod review;
 mod sample;
+mod shared;
 mod summary;
 pub mod text;
 
 pub use self::chart::{Chart, Charts, NoChart};
 pub use self::difference::{Effect, Hunk, ObjectChange};
-pub use self::job::{Address, Job, Setup, Side, Stage, addresses};
+pub use self::job::{Address, Job, Resident, Setup, Side, Stage};
 pub use self::review::{Options, review};
 pub use self::summary::{Group, Review};

@@ -1,4 +1,4 @@
-//! A comment for a pull request. Foreign text only appears inside code blocks, where `@name` notifies nobody.
+//! A comment for a pull request. Foreign text only appears inside code blocks, so that `@name` in it sends no notification.
 
 use solar_explain::escape;
 use solar_explain::fleet::{counted, grouped};

@@ -1,7 +1,7 @@
 //! Decides which Targets are rendered, and compares their objects.
 
-use std::cell::Cell;
-use std::collections::BTreeMap;
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, future, stream};
@@ -9,11 +9,13 @@ use serde_json::{Value, json};
 use solar_api::{CrdPolicy, ValuesReference};
 use tokio::sync::Semaphore;
 
+use crate::claims::Claims;
 use crate::helm::Helm;
 use crate::objects::{Key, Objects, random_paths};
 use crate::program::Failure;
-use crate::summary::{Comparison, Finding, Part};
-use crate::{Chart, Charts, Job, NoChart, Review, Setup, Side, difference, render, sample};
+use crate::shared::{self, Content};
+use crate::summary::{self, Comparison, Finding, Part};
+use crate::{Address, Chart, Charts, Job, NoChart, Review, Setup, Side, difference, job, render, sample};
 
 /// How to render.
 pub struct Options<'a> {
@@ -137,6 +139,8 @@ struct Reviewer<'a> {
     slots: Semaphore,
     done: Cell<usize>,
     all: usize,
+    /// The objects of all that has been rendered.
+    claims: RefCell<BTreeMap<Content, Claims>>,
 }
 
 impl Reviewer<'_> {
@@ -154,7 +158,7 @@ impl Reviewer<'_> {
     async fn render(&self, side: &Side, is_upgrade: bool) -> Result<Result<Objects, Gap>, String> {
         let _slot = self.slots.acquire().await;
         self.done.set(self.done.get() + 1);
-        (self.options.progress)(self.done.get(), self.all);
+        (self.options.progress)(self.done.get().min(self.all), self.all);
         let chart = match self.chart(side) {
             Ok(chart) => chart,
             Err(gap) => return Ok(Err(gap)),
@@ -163,7 +167,11 @@ impl Reviewer<'_> {
             match render::objects(&self.options.helm, self.options.api_versions, chart, (side, is_upgrade))
                 .await
             {
-                Ok(objects) => Ok(objects),
+                Ok(objects) => {
+                    let claims = Claims::of(&objects, &side.setup.namespace);
+                    self.claims.borrow_mut().insert(shared::content(side), claims);
+                    Ok(objects)
+                }
                 Err(Failure::Missing(why)) => return Err(format!("--render cannot work: {why}")),
                 Err(Failure::Broken(why)) => Err(Gap::Broken(why)),
                 Err(Failure::Refused(why)) if may_lack_values(&why, &side.setup.settings.values_from) => {
@@ -199,7 +207,7 @@ impl Reviewer<'_> {
             parts.extend(known);
             parts.extend((!others.is_empty()).then(|| Part { jobs: others.clone(), rendered: 0, finding }));
         }
-        Ok(parts)
+        Ok(summary::join(parts))
     }
 
     fn compare(
@@ -232,20 +240,38 @@ impl Reviewer<'_> {
     }
 }
 
-/// Renders and compares the workloads of `jobs`. Only fails if a program is missing.
-pub async fn review(jobs: &[Job], charts: &Charts, options: &Options<'_>) -> Result<Review, String> {
+/// Renders and compares the workloads of `jobs`, with the charts that `fetch` returns. Only fails if a program is missing.
+pub async fn review(
+    jobs: &[Job],
+    fetch: impl AsyncFn(BTreeSet<&Address>) -> Charts,
+    options: &Options<'_>,
+) -> Result<Review, String> {
+    let mut charts = fetch(job::addresses(jobs)).await;
     let mut workloads: BTreeMap<_, Vec<&Job>> = BTreeMap::new();
     for job in jobs {
         // Uninstalls come first.
         workloads.entry((job.new.is_some(), &job.release, &job.workload)).or_default().push(job);
     }
-    let workloads: Vec<_> = workloads.values().map(|jobs| classes(jobs, charts, options.sample)).collect();
+    let workloads: Vec<_> = workloads.values().map(|jobs| classes(jobs, &charts, options.sample)).collect();
     let width = std::thread::available_parallelism().map_or(2, |cores| (cores.get() + 1).min(16));
-    let all = workloads.iter().map(|it| inputs(it, charts).len()).sum();
-    let reviewer = Reviewer { charts, options, slots: Semaphore::new(width), done: Cell::new(0), all };
-    let parts: Vec<_> =
-        stream::iter(&workloads).map(|it| reviewer.workload(it)).buffered(width).try_collect().await?;
-    Ok(Review::of(parts))
+    let all = workloads.iter().map(|it| inputs(it, &charts).len()).sum();
+    let (slots, done, claims) = (Semaphore::new(width), Cell::new(0), RefCell::default());
+    let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims };
+    let mut parts =
+        stream::iter(&workloads).map(|it| reviewer.workload(it)).buffered(width).try_concat().await?;
+
+    let Reviewer { slots, done, claims, .. } = reviewer;
+    let pairs = shared::pairs(&parts);
+    let sides = pairs.iter().flat_map(|it| [it.new, &it.neighbour.side]);
+    let mut unknown: BTreeMap<_, _> = sides.map(|it| (shared::content(it), it)).collect();
+    unknown.retain(|content, _| !claims.borrow().contains_key(content));
+    let lacking = unknown.values().map(|it| &it.setup.chart).filter(|it| !charts.contains_key(it)).collect();
+    charts.extend(fetch(lacking).await);
+    let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims };
+    future::try_join_all(unknown.values().map(async |side| reviewer.render(side, false).await.map(drop)))
+        .await?;
+    let shared = shared::compare(&mut parts, &pairs, &reviewer.claims.borrow());
+    Ok(Review::of(parts, shared))
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 use solar_explain::fleet::counted;
 
+use crate::shared::Shared;
 use crate::{Job, ObjectChange, Stage};
 
 /// How the objects of a workload differ.
@@ -155,31 +156,31 @@ impl Group {
 pub struct Review {
     /// The groups of all workloads.
     pub groups: Vec<Group>,
+    shared: Shared,
+}
+
+/// Joins the `parts` of one workload that are alike.
+pub(crate) fn join(parts: Vec<Part<'_>>) -> Vec<Part<'_>> {
+    let mut joined: Vec<Part<'_>> = Vec::new();
+    for part in parts {
+        let Some(alike) = joined.iter_mut().find(|it| it.finding.is_like(&part.finding)) else {
+            joined.push(part);
+            continue;
+        };
+        alike.jobs.extend(part.jobs);
+        alike.rendered += part.rendered;
+        if let (Finding::Compared(own), Finding::Compared(other)) = (&mut alike.finding, part.finding) {
+            own.random.extend(other.random);
+            own.unseen.extend(other.unseen);
+            own.has_secret |= other.has_secret;
+        }
+    }
+    joined
 }
 
 impl Review {
-    /// Joins the parts of each workload that are alike.
-    pub(crate) fn of(workloads: Vec<Vec<Part<'_>>>) -> Self {
-        let mut groups = Vec::new();
-        for parts in workloads {
-            let mut joined: Vec<Part<'_>> = Vec::new();
-            for part in parts {
-                let Some(alike) = joined.iter_mut().find(|it| it.finding.is_like(&part.finding)) else {
-                    joined.push(part);
-                    continue;
-                };
-                alike.jobs.extend(part.jobs);
-                alike.rendered += part.rendered;
-                if let (Finding::Compared(own), Finding::Compared(other)) = (&mut alike.finding, part.finding)
-                {
-                    own.random.extend(other.random);
-                    own.unseen.extend(other.unseen);
-                    own.has_secret |= other.has_secret;
-                }
-            }
-            groups.extend(joined.into_iter().map(Group::of));
-        }
-        Self { groups }
+    pub(crate) fn of(parts: Vec<Part<'_>>, shared: Shared) -> Self {
+        Self { groups: parts.into_iter().map(Group::of).collect(), shared }
     }
 
     /// Returns whether the values of `release` may end up in a Secret.
@@ -189,10 +190,24 @@ impl Review {
 
     /// Returns a sentence for each group that would fail, or for which this run has failed.
     pub fn errors(&self) -> Vec<String> {
-        self.groups
-            .iter()
-            .filter_map(|it| Some(format!("{}: {}", it.subject(), it.error.as_ref()?)))
-            .collect()
+        let error = |it: &Group| Some(format!("{}: {}", it.subject(), it.error.as_ref()?));
+        self.groups.iter().filter_map(error).chain(self.shared.errors.iter().cloned()).collect()
+    }
+
+    /// Returns a sentence for each workload beside a changed one that could not be rendered.
+    pub fn warnings(&self) -> impl Iterator<Item = &String> {
+        self.shared.warnings.iter()
+    }
+
+    /// Returns whether a change is dangerous, or whether objects are not known, so that it may be.
+    pub fn may_be_dangerous(&self) -> bool {
+        !self.dangers().is_empty() || self.groups.iter().any(|it| it.objects.is_none())
+    }
+
+    /// Returns whether a first stage proves nothing, or whether its objects are not known, so that it may prove nothing.
+    pub fn may_have_idle_canary(&self) -> bool {
+        let is_first = |group: &Group| group.stages.first().is_some_and(|it| it.stage.number == 1);
+        !self.idle_canaries().is_empty() || self.groups.iter().any(|it| it.objects.is_none() && is_first(it))
     }
 
     /// Returns a sentence for each other group whose objects are not known.

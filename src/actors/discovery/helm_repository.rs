@@ -175,7 +175,7 @@ impl HelmChart<'_> {
         if !["http", "https", "oci"].contains(&url.scheme()) {
             return Err(invalid(format!(
                 "the index points at {}, which is neither HTTP nor OCI",
-                shown(&url)
+                host::shown(&url)
             )));
         }
         // An index need not have digests. The copy is pinned by its own in any case.
@@ -187,7 +187,7 @@ impl HelmChart<'_> {
 
         // Each host needs a Registry, and only gets the credentials of that one.
         let is_oci = url.scheme() == "oci";
-        let address = shown(&url);
+        let address = host::shown(&url);
         let tagged = address.rsplit_once(':').filter(|(_, tag)| is_oci && !tag.contains('/'));
         let (address, tag) = tagged.unwrap_or((&address, version));
         let (host, path) = host::split_repository(address);
@@ -206,14 +206,14 @@ impl HelmChart<'_> {
         } else if let File::Content(archive, _) = download(&holder, &url, None, MAX_CHART).await? {
             (archive, None)
         } else {
-            return Err(unavailable(format!("{} has no content", shown(&url))));
+            return Err(unavailable(format!("{} has no content", host::shown(&url))));
         };
         if let Some(expected) = expected.filter(|it| !it.is_of(&archive) && Some(it) != manifest.as_ref()) {
             let found = Digest::of(&archive);
             // An upload may still be in progress, so this is tried again.
             return Err(unavailable(format!(
                 "{} has the digest {found}, but the index says {expected}",
-                shown(&url)
+                host::shown(&url)
             )));
         }
         let PackagedChart { metadata, config, tgz } = source
@@ -249,11 +249,6 @@ async fn pull(source: &Repository<'_>, tag: &str) -> Result<(Bytes, Digest), Ski
     Ok((source.blob(&layer.0, MAX_CHART, InvalidChart).await?, manifest.digest))
 }
 
-/// Returns `url` without a login or a query, which may contain a token.
-fn shown(url: &Url) -> String {
-    format!("{}://{}", url.scheme(), &url[url::Position::BeforeHost..url::Position::AfterPath])
-}
-
 /// Downloads a file from the host of `source`, within its memory.
 async fn download(
     source: &Repository<'_>,
@@ -261,7 +256,7 @@ async fn download(
     etag: Option<&str>,
     limit: usize,
 ) -> Result<File, Skip> {
-    let (shown, allowance, registry) = (shown(url), source.allowance(), &source.registry.meta.name);
+    let (shown, allowance, registry) = (host::shown(url), source.allowance(), &source.registry.meta.name);
     if url.scheme() != source.endpoint.scheme() {
         let is_plain = url.scheme() == "http";
         return Err(unavailable(format!("{shown} needs plainHTTP: {is_plain} in Registry {registry}")));

@@ -103,9 +103,9 @@ pub enum Finding {
     Bypass,
     /// Something may change that the plan cannot show
     Doubt,
-    /// An object with data is deleted, or an immutable field changes. Needs --render
+    /// An object with data is deleted, an immutable field changes, or objects are not known. Needs --render
     Danger,
-    /// Objects change in later stages, but not in the first. Needs --render
+    /// Objects change in later stages, but not in the first, or those of the first are not known. Needs --render
     Canary,
     /// Nothing but errors
     Error,

@@ -12,7 +12,7 @@ use solar_core::object::ObjectName;
 use solar_explain::escape;
 use solar_fleet::{Raw, Source};
 
-use super::PlanArgs;
+use super::{PlanArgs, as_one_error};
 use crate::cli::build::{Place, interruptible};
 
 /// The objects for a plan.
@@ -68,12 +68,10 @@ pub(super) async fn build(
     client: &Client,
     namespace: &str,
 ) -> Result<Prepared, String> {
-    let lines =
-        |errors: Vec<String>| errors.iter().map(|it| escape::line(it)).collect::<Vec<_>>().join("\nerror: ");
     let place = Place { namespace: args.namespace.as_deref(), ..Place::default() };
     let outcome = interruptible(|cancel| Ok(args.folders.build(sources, place, cancel)));
-    let outcome = outcome.map_err(lines)?;
-    let (mut objects, root) = (outcome.objects.map_err(lines)?, outcome.root.unwrap_or_default());
+    let outcome = outcome.map_err(as_one_error)?;
+    let (mut objects, root) = (outcome.objects.map_err(as_one_error)?, outcome.root.unwrap_or_default());
     let mut warnings: Vec<_> = outcome.warnings.iter().map(|it| escape::line(it)).collect();
 
     let with_chart = objects.iter().filter(|it| it.chart.is_some());
@@ -142,7 +140,7 @@ pub(super) async fn build(
             "the registry for the charts of folders is not known, so {NO_PREFIX} stands for it: add --push"
         ));
     }
-    if errors.is_empty() { Ok(Prepared { objects, warnings, doubts }) } else { Err(lines(errors)) }
+    if errors.is_empty() { Ok(Prepared { objects, warnings, doubts }) } else { Err(as_one_error(errors)) }
 }
 
 /// Returns a warning for each of the `new` Releases that seems to be one of the `old` ones with another name.

@@ -24,7 +24,7 @@ pub use self::args::{Finding, Format, PlanArgs, RenderArgs};
 use self::folders::Prepared;
 use self::manifests::Manifest;
 use self::report::Report;
-use self::world::World;
+use self::world::{Mistake, World};
 use super::warn;
 use crate::adapters::clock::Clock;
 use crate::terminal::Terminal;
@@ -72,6 +72,11 @@ pub fn run(args: &PlanArgs) -> ExitCode {
     }
     let has_failed = if args.fail_on.is_empty() { plan.has_changes } else { !plan.failed_on.is_empty() };
     ExitCode::from(if plan.errors.is_empty() { u8::from(has_failed) } else { FAILED })
+}
+
+/// Joins `errors`, so that [`run`] prints each in a line of its own.
+fn as_one_error(errors: Vec<String>) -> String {
+    errors.into_iter().map(|it| escape::line(&it)).collect::<Vec<_>>().join("\nerror: ")
 }
 
 fn make(args: &PlanArgs) -> Result<Plan, String> {
@@ -128,7 +133,9 @@ async fn compare(
     let (before, weak_before, trusted) = (world.outcome(now), world.weak_grants(), world.plain_hosts());
     report.warnings.extend(world.apply_all(manifests, args.server_side, now)?);
     let after = world.outcome(now);
-    report.warnings.extend(manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)));
+    report.warnings.extend(
+        manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)).map(Mistake::into_sentence),
+    );
     report.warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
     report.warnings.extend(after.open_rollouts(&before, manifests));
     report.groups = changes::between(&before, &after);

@@ -89,12 +89,12 @@ pub(super) async fn show(
         "this plan only compares your own objects. It does not see the Targets, their other Releases or the limits of your \
          ReferenceGrant, because it {unlisted}"
     );
-    let text = match args.output {
-        Format::Text | Format::Markdown if changes.is_empty() => {
-            "None of these objects would change.".to_owned()
-        }
-        Format::Text | Format::Markdown => changes.iter().flat_map(lines).collect::<Vec<_>>().join("\n"),
-        Format::Json => escape::lines(&format!("{:#}", json!({ "objects": changes, "doubts": [&doubt] }))),
+    let text = if args.output == Format::Json {
+        escape::lines(&format!("{:#}", json!({ "objects": changes, "doubts": [&doubt] })))
+    } else if changes.is_empty() {
+        "None of these objects would change.".to_owned()
+    } else {
+        changes.iter().flat_map(lines).collect::<Vec<_>>().join("\n")
     };
     warnings.push(doubt);
     Ok(Plan { text, has_changes: !changes.is_empty(), warnings, ..Plan::default() })

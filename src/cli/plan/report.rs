@@ -51,11 +51,12 @@ fn finding_of(change: &Change) -> Option<Finding> {
 
 impl Report {
     pub fn finish(mut self, args: &PlanArgs) -> Plan {
-        let (mut errors, mut dangers, mut canaries) = Default::default();
+        let (mut errors, mut dangers, mut canaries) = (Vec::new(), Vec::new(), Vec::new());
         if let Some(review) = &self.review {
             (errors, dangers, canaries) = (review.errors(), review.dangers(), review.idle_canaries());
             self.doubts.extend(review.doubts().iter().map(|it| escape::line(it)));
-            self.groups = without_secrets(std::mem::take(&mut self.groups), review);
+            self.warnings.extend(review.warnings().map(|it| escape::line(it)));
+            self.groups = beside_objects(std::mem::take(&mut self.groups), review);
         }
         let has_changes = !(self.groups.is_empty() && self.doubts.is_empty());
         let is_found = |finding: &&Finding| match finding {
@@ -65,8 +66,8 @@ impl Report {
                     || self.groups.keys().any(|it| finding_of(it) == Some(**finding))
             }
             Finding::Doubt => !self.doubts.is_empty(),
-            Finding::Danger => !Vec::is_empty(&dangers),
-            Finding::Canary => !Vec::is_empty(&canaries),
+            Finding::Danger => self.review.as_ref().is_some_and(Review::may_be_dangerous),
+            Finding::Canary => self.review.as_ref().is_some_and(Review::may_have_idle_canary),
             Finding::Error => false,
         };
         let failed_on: Vec<_> = args.fail_on.iter().filter(is_found).copied().collect();
@@ -134,8 +135,9 @@ impl Report {
     }
 }
 
-/// Hides the values and patches of each Release that has a Secret or may have one, because they may be its data.
-fn without_secrets(groups: Groups, review: &Review) -> Groups {
+/// Returns the `groups` as they are shown beside the objects of a `review`. The values and patches of a Release that may have a
+/// Secret are hidden, because they may be its data.
+fn beside_objects(groups: Groups, review: &Review) -> Groups {
     let mut joined = Groups::new();
     for (mut change, targets) in groups {
         // The objects show what this hash stands for.

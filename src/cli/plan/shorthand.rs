@@ -13,9 +13,6 @@ use solar_core::release::{self, CachedRelease, Lookup, versions};
 use solar_core::rollout::Roster;
 use solar_core::{discovery, host, profile, registry};
 
-/// A part of the sentence of [`unserved`].
-pub(super) const UNSERVED: &str = "serves spec.chart.url";
-
 /// Refuses a spec that the API server or the controller would refuse.
 pub(super) fn check(name: &ObjectName, spec: &api::ReleaseSpec) -> Result<(), String> {
     if spec.chart.is_some() != spec.component_version_ref.is_empty() {
@@ -135,7 +132,7 @@ pub(super) fn unserved(cache: &Cache, name: &ObjectName, source: &api::ChartSour
     };
     registry::serving(cache, namespace, &address, &repository).is_none().then(|| {
         format!(
-            "Release {name}: no Registry in namespace {namespace} {UNSERVED}: create one with the hostname \
+            "Release {name}: no Registry in namespace {namespace} serves spec.chart.url: create one with the hostname \
              {address}"
         )
     })

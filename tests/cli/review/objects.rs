@@ -115,6 +115,13 @@ fn what_would_fail_on_a_cluster_is_an_error_and_its_correction_is_not() {
 
     name(&repository, "web", json!({ "valuesFrom": [{ "kind": "Secret", "name": "all" }] }));
     plan(&repository, "--render").is(1, &["is not rendered: without the values of valuesFrom"]);
+    plan(&repository, "--render --fail-on danger,canary").is(1, &["because of --fail-on danger."]);
+    repository.replace(
+        "fleet/web.yaml",
+        r#""valuesFrom""#,
+        &format!(r#""rollout":{},"valuesFrom""#, stages()),
+    );
+    plan(&repository, "--render --fail-on canary").is(1, &["because of --fail-on canary."]);
     name(
         &repository,
         "web",
@@ -171,6 +178,45 @@ fn dangers_are_marked_and_what_helm_leaves_alone_is_not() {
     );
     plan(&repository, "--render --fail-on danger")
         .is(1, &["Deployment web is changed: spec.selector is immutable"]);
+}
+
+#[test]
+fn a_new_object_that_another_workload_on_the_target_has_is_an_error() {
+    let Some(repository) = fleet() else { return };
+    let role = "---\napiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: reader}\n";
+    chart(
+        &repository,
+        &format!("{}\n{{{{ if .Values.role }}}}\n{role}{{{{ end }}}}", config_map("map", "text: a")),
+    );
+    let on = |ring: &str| json!({ "matchLabels": { "ring": ring } });
+    name(&repository, "web", json!({ "targetSelector": on("prod"), "values": { "role": true } }));
+    repository.commit("Begin");
+    let refused =
+        |object: &str| format!("error: Release fleet/copy on fleet/a: Release fleet/web also has {object},");
+
+    repository.write("plain/map.yaml", config_map("map", "text: b"));
+    let plain = json!({ "url": "file://../plain" });
+    for (more, code, part) in [
+        (json!({ "targetNamespace": "web" }), 2, refused("ConfigMap map")),
+        (json!({ "targetNamespace": "web", "chart": plain }), 2, refused("ConfigMap map")),
+        (json!({ "values": { "role": true } }), 2, refused("ClusterRole reader")),
+        (
+            json!({ "targetNamespace": "web", "helm": { "takeOwnership": true } }),
+            1,
+            "overwrite each other".into(),
+        ),
+        (json!({ "targetNamespace": "web", "targetSelector": on("canary") }), 0, "1 created".into()),
+        (json!({}), 0, "1 created".into()),
+    ] {
+        name(&repository, "copy", more);
+        plan(&repository, "--render --fail-on danger").is(code, &[&part]);
+    }
+
+    repository.commit("Copy it");
+    name(&repository, "copy", json!({ "values": { "role": true } }));
+    plan(&repository, "--render --fail-on error").is(2, &[&refused("ClusterRole reader")]);
+    name(&repository, "web", json!({ "targetSelector": on("prod") }));
+    plan(&repository, "--render --fail-on error").is(0, &["ClusterRole reader is deleted"]);
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 use std::net::Ipv6Addr;
 
+use url::{Position, Url};
+
 /// Docker Hub. All of its hostnames are normalised to this one.
 pub const DOCKER_HUB: &str = "docker.io";
 const DOCKER_HUB_ALIASES: [&str; 5] =
@@ -97,6 +99,11 @@ pub fn for_flux(host: &str, plain_http: bool) -> String {
         (true, true) => ":80",
     };
     format!("{host}{port}")
+}
+
+/// Returns `url` without a login or a query, which may contain a token.
+pub fn shown(url: &Url) -> String {
+    format!("{}://{}", url.scheme(), &url[Position::BeforeHost..Position::AfterPath])
 }
 
 /// Splits an OCI repository into its normalised host and the path.

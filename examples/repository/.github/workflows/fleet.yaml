@@ -15,7 +15,7 @@ jobs:
       - run: |
           git config --global --add safe.directory "$PWD"
           solar-controller plan --from-git "origin/$GITHUB_BASE_REF" -R -f fleet/ --targets targets.yaml \
-            --server-side --render -o markdown --fail-on uninstall,hold > plan.md
+            --server-side --render -o markdown --fail-on uninstall,hold,danger,doubt > plan.md
       - if: ${{ !cancelled() }}
         env:
           GH_TOKEN: ${{ github.token }}

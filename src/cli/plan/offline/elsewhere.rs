@@ -9,6 +9,7 @@ use solar_core::object::ObjectName;
 use super::edits::{Key, key};
 use crate::cli::plan::manifests::{self, Manifest};
 use crate::cli::plan::workloads::UNKNOWN_HOST;
+use crate::cli::plan::world::Mistake;
 
 /// The objects of `--targets` for each state.
 pub(super) struct Live {
@@ -133,9 +134,8 @@ impl Assumed {
         })
     }
 
-    /// Returns whether a `warning` may only be due to Registries that the files lack.
-    pub fn may_explain(&self, warning: &str) -> bool {
-        warning.contains(crate::cli::plan::shorthand::UNSERVED)
-            && self.manifests.iter().any(|it| it.kind == "Registry")
+    /// Returns whether a `mistake` may only be due to Registries that the files lack.
+    pub fn may_explain(&self, mistake: &Mistake) -> bool {
+        matches!(mistake, Mistake::Unserved(_)) && self.manifests.iter().any(|it| it.kind == "Registry")
     }
 }

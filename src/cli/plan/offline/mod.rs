@@ -16,8 +16,8 @@ use self::edits::Edits;
 use self::states::States;
 use super::manifests::{self, Manifest};
 use super::report::Report;
-use super::world::{Outcome, World};
-use super::{Finding, Plan, PlanArgs, changes, folders, render, shorthand};
+use super::world::{Mistake, Outcome, World};
+use super::{Finding, Plan, PlanArgs, as_one_error, changes, folders, render};
 use crate::cli::build::interruptible;
 
 /// The namespace of objects that name none, as for kubectl without a context.
@@ -25,14 +25,12 @@ const DEFAULT_NAMESPACE: &str = "default";
 
 /// Compares the files with their earlier state.
 pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
-    let lines =
-        |errors: Vec<String>| errors.iter().map(|it| escape::line(it)).collect::<Vec<_>>().join("\nerror: ");
     let namespace = args.namespace.as_deref().unwrap_or(DEFAULT_NAMESPACE);
     let States { old, new, live, warnings, doubts } =
-        interruptible(|cancel| States::read(args, cancel)).map_err(lines)?;
+        interruptible(|cancel| States::read(args, cancel)).map_err(as_one_error)?;
     let [warnings, doubts] = [warnings, doubts].map(|all| all.iter().map(|it| escape::line(it)).collect());
     let mut report = Report { warnings, doubts, ..Report::default() };
-    report.doubts.extend(admission::check(&old, &new, namespace).map_err(lines)?);
+    report.doubts.extend(admission::check(&old, &new, namespace).map_err(as_one_error)?);
     report.warnings.extend(folders::renames(&old, &new, namespace));
     unknown::other_kinds(&old, &new, namespace, &mut report);
     let built = render::Built::of(old.iter().chain(&new));
@@ -65,8 +63,10 @@ pub(super) fn show(args: &PlanArgs, now: Timestamp) -> Result<Plan, String> {
 
     let mistakes = new.iter().flat_map(|it| world.mistakes(it, &after));
     let mistakes: Vec<_> = mistakes.filter(|it| !known.contains(it) && !assumed.may_explain(it)).collect();
-    report.likely.extend(mistakes.iter().any(|it| it.contains(shorthand::UNSERVED)).then_some(Finding::Hold));
-    report.warnings.extend(mistakes);
+    report
+        .likely
+        .extend(mistakes.iter().any(|it| matches!(it, Mistake::Unserved(_))).then_some(Finding::Hold));
+    report.warnings.extend(mistakes.into_iter().map(Mistake::into_sentence));
     report.warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
     report.groups = changes::between(&before, &after);
     report.doubts.extend(edits.with_other_chart.iter().filter_map(|it| world.doubt(it)));

@@ -10,7 +10,7 @@ use futures::{StreamExt as _, stream};
 use oci_registry::{Digest, Endpoint, File, OciError, OciErrorKind, Reference};
 use solar_build::{Object, Package};
 use solar_core::discovery::Range;
-use solar_core::host;
+use solar_core::host::{self, shown};
 use solar_review::{Address, Chart, Charts, NoChart};
 use url::Url;
 
@@ -79,11 +79,6 @@ pub(super) async fn fetch(
         .flat_map(stream::iter)
         .collect()
         .await
-}
-
-/// Returns `url` without a login or a query, which may contain a token.
-fn shown(url: &Url) -> String {
-    format!("{}://{}", url.scheme(), &url[url::Position::BeforeHost..url::Position::AfterPath])
 }
 
 /// Returns the best of the `listed` versions of `chart`.

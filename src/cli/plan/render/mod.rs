@@ -4,27 +4,64 @@ mod charts;
 mod revisions;
 
 use std::cell::OnceCell;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
+use solar_api::names::SOURCE_FOLDER_ANNOTATION;
+use solar_core::object::ObjectName;
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_review::helm::Helm;
 use solar_review::text::{self, Line, Tone};
-use solar_review::{Job, Options, Review, Stage};
+use solar_review::{Job, Options, Resident, Review, Stage};
 
 pub(super) use self::charts::{Access, Built};
 pub(in crate::cli) use self::revisions::of_revisions;
 use super::RenderArgs;
 use super::changes::{Action, Groups};
 use super::workloads::Workload;
-use super::world::Outcome;
+use super::world::{Outcome, TargetOutcome};
 use crate::cli::build::interruptible;
 use crate::cli::transfer::{Progress, Threads};
 use crate::terminal::{Color, Terminal};
 
+/// The workloads of each Target, which its jobs share.
+struct Residents<'a> {
+    /// The name and the source of each Release.
+    releases: BTreeMap<&'a ObjectName, [Arc<str>; 2]>,
+    by_target: BTreeMap<&'a ObjectName, Arc<[Resident]>>,
+}
+
+impl<'a> Residents<'a> {
+    fn of(outcome: &'a Outcome) -> Self {
+        let mut releases = BTreeMap::new();
+        for (name, release) in &outcome.releases {
+            let folder =
+                release.metadata.annotations.as_ref().and_then(|it| it.get(SOURCE_FOLDER_ANNOTATION));
+            let source = match (folder, &release.spec.chart) {
+                (Some(folder), _) => folder.clone(),
+                (None, Some(chart)) => format!("{} {}", chart.url, chart.name.as_deref().unwrap_or_default()),
+                (None, None) => release.spec.component_version_ref.name.clone(),
+            };
+            releases.insert(name, [name.to_string().into(), source.into()]);
+        }
+        Self { releases, by_target: BTreeMap::new() }
+    }
+
+    fn on(&mut self, target: &'a TargetOutcome) -> Arc<[Resident]> {
+        let resident = |workload: &Workload| {
+            let [release, source] = self.releases.get(&workload.release)?.clone();
+            Some(Resident { release, source, side: workload.side() })
+        };
+        let known = self.by_target.entry(&target.target.meta.name);
+        known.or_insert_with(|| target.running().into_iter().filter_map(resident).collect()).clone()
+    }
+}
+
 /// Returns a job for each workload in `groups` whose objects may change.
 pub(super) fn jobs(groups: &Groups, before: &Outcome, after: &Outcome) -> Vec<Job> {
-    let mut jobs = Vec::new();
+    let (mut jobs, mut residents) = (Vec::new(), Residents::of(after));
     for (change, targets) in groups {
         let (has_old, has_new) = match change.action {
             Action::Install => (false, true),
@@ -49,6 +86,7 @@ pub(super) fn jobs(groups: &Groups, before: &Outcome, after: &Outcome) -> Vec<Jo
                     .map(|(number, name)| Stage { number, name }),
                 old: before.earlier(&new.target).filter(|_| has_old).and_then(|it| find(it.running())),
                 new: find(new.wanted.iter().collect()).filter(|_| has_new),
+                residents: residents.on(new),
             });
         }
     }
@@ -71,11 +109,12 @@ pub(super) fn review(
             sample: args.sample.get(),
             progress: &|done, all| line.get_or_init(|| Progress::counting("Rendering", all)).count(done),
         };
-        let reviewed = registries.runtime.block_on(cancel.run_until_cancelled(async {
-            let charts =
-                charts::fetch(&registries, access, args.plain_http, solar_review::addresses(jobs)).await;
-            solar_review::review(jobs, &charts, &options).await
-        }));
+        let reviewed = solar_review::review(
+            jobs,
+            async |addresses| charts::fetch(&registries, access, args.plain_http, addresses).await,
+            &options,
+        );
+        let reviewed = registries.runtime.block_on(cancel.run_until_cancelled(reviewed));
         line.get().iter().for_each(|line| line.finish());
         reviewed.unwrap_or_else(|| Err("interrupted".to_owned())).map_err(|why| vec![why])
     });

@@ -77,6 +77,7 @@ pub(in crate::cli) async fn of_revisions(
         }),
         old: Some(old.side(name, release_name, on)),
         new: Some(new.side(name, release_name, on)),
+        residents: Arc::default(),
     };
 
     let mut jobs = Vec::new();

@@ -72,6 +72,21 @@ impl Installed {
     }
 }
 
+/// What may be wrong in a manifest, although it changes no workload.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Mistake {
+    /// No Registry serves the chart of a Release, so its Targets hold it.
+    Unserved(String),
+    Other(String),
+}
+
+impl Mistake {
+    pub(super) fn into_sentence(self) -> String {
+        let (Self::Unserved(sentence) | Self::Other(sentence)) = self;
+        sentence
+    }
+}
+
 /// Why the objects of the fleet are not known.
 pub(super) struct Unlisted {
     pub message: String,
@@ -350,30 +365,33 @@ impl World {
     }
 
     /// Returns what may be a mistake in a manifest, although it changes no workload.
-    pub(super) fn mistakes(&self, manifest: &Manifest, outcome: &Outcome) -> Vec<String> {
+    pub(super) fn mistakes(&self, manifest: &Manifest, outcome: &Outcome) -> Vec<Mistake> {
         let Manifest { kind, name, .. } = manifest;
         if *kind == "Profile" {
             let stuck = self.snapshot.cache.profiles.get(name).filter(|profile| !profile::unbinds(profile));
             let ready =
                 stuck.and_then(|it| it.status.get().conditions.into_iter().find(|it| it.type_ == "Ready"));
-            return ready.iter().map(|ready| format!("Profile {name}: {}", ready.message)).collect();
+            return ready
+                .iter()
+                .map(|ready| Mistake::Other(format!("Profile {name}: {}", ready.message)))
+                .collect();
         }
         let Some(release) = outcome.releases.get(name).filter(|_| *kind == "Release") else {
             return Vec::new();
         };
         let cached = self.snapshot.cache.releases.get(name);
         if let Some(problem) = cached.and_then(|it| super::shorthand::mistake(&self.snapshot.cache, it)) {
-            return vec![format!("Release {name}: {problem}")];
+            return vec![Mistake::Other(format!("Release {name}: {problem}"))];
         }
         let chart = release.spec.chart.as_ref();
         if let Some(problem) = chart.and_then(|it| super::shorthand::unserved(&self.snapshot.cache, name, it))
         {
-            return vec![problem];
+            return vec![Mistake::Unserved(problem)];
         }
         let accepts = |it: &&TargetOutcome| it.wanted.iter().any(|it| it.release == *name);
         let labels: Vec<_> = outcome.targets.values().filter(accepts).map(|it| &it.target.labels).collect();
         if labels.is_empty() {
-            return vec![format!("no Target would install Release {name}")];
+            return vec![Mistake::Other(format!("no Target would install Release {name}"))];
         }
         let Some(Ok(stages)) = release.spec.rollout.as_ref().map(Stages::parse) else { return Vec::new() };
         let empty = stages.empty(labels.into_iter()).into_iter();
@@ -383,6 +401,7 @@ impl World {
                     "stage {stage} of Release {name} has no Target, so it is skipped or stalls the rollout"
                 )
             })
+            .map(Mistake::Other)
             .collect()
     }
 }

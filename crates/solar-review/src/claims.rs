@@ -1,0 +1,100 @@
+//! The objects that belong to one Helm release, so that no other can have them.
+
+use std::collections::BTreeSet;
+
+use crate::ObjectChange;
+use crate::objects::{Objects, RANDOM, Role};
+
+/// The kinds without a namespace that charts often have, by group.
+const WITHOUT_NAMESPACE: [(&str, &[&str]); 13] = [
+    ("", &["Namespace", "PersistentVolume"]),
+    (
+        "admissionregistration.k8s.io",
+        &[
+            "MutatingWebhookConfiguration",
+            "ValidatingAdmissionPolicy",
+            "ValidatingAdmissionPolicyBinding",
+            "ValidatingWebhookConfiguration",
+        ],
+    ),
+    ("apiextensions.k8s.io", &["CustomResourceDefinition"]),
+    ("apiregistration.k8s.io", &["APIService"]),
+    ("cert-manager.io", &["ClusterIssuer"]),
+    ("external-secrets.io", &["ClusterSecretStore"]),
+    ("flowcontrol.apiserver.k8s.io", &["FlowSchema", "PriorityLevelConfiguration"]),
+    ("gateway.networking.k8s.io", &["GatewayClass"]),
+    ("networking.k8s.io", &["IngressClass"]),
+    ("node.k8s.io", &["RuntimeClass"]),
+    ("rbac.authorization.k8s.io", &["ClusterRole", "ClusterRoleBinding"]),
+    ("scheduling.k8s.io", &["PriorityClass"]),
+    ("storage.k8s.io", &["CSIDriver", "StorageClass"]),
+];
+
+/// The objects of a workload, by group, kind, namespace and name.
+#[derive(Debug, Default)]
+pub(crate) struct Claims(BTreeSet<[String; 4]>);
+
+/// Returns where an object lies on the cluster. `default` is the namespace of its workload.
+fn place([group, kind, namespace, name]: [&str; 4], default: &str) -> [String; 4] {
+    let is_global = WITHOUT_NAMESPACE.iter().any(|(of, kinds)| *of == group && kinds.contains(&kind));
+    let namespace = match namespace {
+        _ if is_global => "",
+        "" => default,
+        own => own,
+    };
+    [group, kind, namespace, name].map(str::to_owned)
+}
+
+impl Claims {
+    /// Hooks and the files in `crds` have no owner, and a random name is another one each time.
+    pub fn of(objects: &Objects, namespace: &str) -> Self {
+        let mut places = BTreeSet::new();
+        for (key, object) in objects {
+            let has_owner = matches!(object.role, Role::Ordinary | Role::Kept);
+            if has_owner && !key.name.is_empty() && !key.name.contains(RANDOM) {
+                places.insert(place([&key.group, &key.kind, &key.namespace, &key.name], namespace));
+            }
+        }
+        Self(places)
+    }
+
+    /// Returns whether they include an `object` of a workload in `namespace`.
+    pub fn include(&self, object: &ObjectChange, namespace: &str) -> bool {
+        self.0.contains(&place([&object.group, &object.kind, &object.namespace, &object.name], namespace))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::{difference, objects};
+
+    #[test]
+    fn an_object_is_claimed_where_it_lies_on_the_cluster() {
+        let map = |metadata: Value| json!({ "apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata });
+        let plain = map(json!({ "name": "a" }));
+        let placed = map(json!({ "name": "a", "namespace": "one" }));
+        let hook = map(json!({ "name": "a", "annotations": { "helm.sh/hook": "pre-install" } }));
+        let random = map(json!({ "name": RANDOM }));
+        let global = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "a" } });
+        for (of_one, of_other, namespace, expected) in [
+            (&plain, &plain, "one", true),
+            (&plain, &plain, "two", false),
+            (&plain, &placed, "two", true),
+            (&global, &global, "two", true),
+            (&hook, &plain, "one", false),
+            (&random, &random, "one", false),
+        ] {
+            let claims = Claims::of(&objects::collect(Vec::new(), vec![of_one.clone()], "one"), "one");
+            let others = objects::collect(Vec::new(), vec![of_other.clone()], namespace);
+            let created = &difference::between(None, Some(&others), true)[0];
+            assert_eq!(
+                claims.include(created, namespace),
+                expected,
+                "{of_one} and {of_other} in {namespace}"
+            );
+        }
+    }
+}
