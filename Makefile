@@ -1,5 +1,5 @@
 # Commands for contributors and CI, the fastest first.
-.PHONY: help tables check test full test-fast test-build program tools sim digests lint lint-rest fmt crds docs chart image bench fuzz real-node dev
+.PHONY: help tables check test full test-fast test-build program tools sim digests mutants semver lint lint-rest fmt crds docs chart image bench fuzz real-node dev
 
 CARGO ?= cargo
 # The Kubernetes version for the tests, if not the one in tests/tools/kubernetes/go.mod.
@@ -26,7 +26,7 @@ test: ## Run all tests; without `make tools`, those that need real servers are s
 full: ## Run every check, with the real Flux and SEEDS new seeds (2000); needs helm-controller on the PATH
 	@command -v helm-controller >/dev/null || { echo 'helm-controller is missing: put it on the PATH' >&2; exit 1; }
 	$(MAKE) tools
-	$(MAKE) lint lint-rest
+	$(MAKE) lint lint-rest semver
 	CI=true $(MAKE) test
 	$(MAKE) sim SEEDS=$(or $(SEEDS),2000) FROM=$(or $(FROM),$(shell date +%s))
 
@@ -47,6 +47,16 @@ sim: ## Simulate SEEDS seeds (100) from FROM (0) for at most LIMIT seconds, or o
 
 digests: ## Print a digest of the controller's writes for each known seed, and for SEEDS (300) others of each STORY
 	@$(CARGO) test --quiet --profile $(or $(PROFILE),test) $(EVERYTHING) --test simulation -- --ignored --exact digests --nocapture
+
+mutants: ## Check that the tables notice each change of a rule for holds and removals; needs cargo-mutants
+	$(CARGO) mutants --profile dev --package solar-core --file 'crates/solar-core/src/target/next/*.rs' --cargo-arg=--lib -- -- target::next
+
+RELEASED ?= b4286686
+semver: ## Compare the library crates with the commit RELEASED; skipped without cargo-semver-checks
+	@if $(CARGO) semver-checks --version >/dev/null 2>&1; then \
+		$(CARGO) semver-checks --baseline-rev $(RELEASED) --release-type minor \
+			$$(git ls-tree --name-only $(RELEASED):crates | grep -vx solar-core | sed 's/^/--package /'); \
+		else echo 'skipped: cargo-semver-checks is missing, so the library crates are not compared' >&2; fi
 
 lint: ## Check formatting and lints; warnings are errors
 	$(CARGO) fmt --all --check

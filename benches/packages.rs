@@ -31,7 +31,7 @@ use solar_core::actor::ActorKey;
 use solar_core::component::CachedComponent;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::status::PackageProgress;
-use solar_core::package_revision::{Step, View, next};
+use solar_core::package_revision::{PackageStep, View, next};
 use solar_core::protection::COMPONENT_PROTECTION;
 use tokio::sync::Notify;
 
@@ -158,7 +158,7 @@ fn is_rendered(app: &App, number: usize, generation: i64) -> bool {
     let (Some(revision), Some(content)) = (revision, content) else { return false };
     let (revision, content) = (&revision.object, Some(&content.content));
     let view = View { revision, content, is_rendering: false, conflict: None };
-    next(&view) == Step::Report(PackageProgress::Settled)
+    next(&view) == PackageStep::Report(PackageProgress::Settled)
 }
 
 async fn until_all_rendered(app: &App, generations: &[i64]) {

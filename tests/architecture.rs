@@ -24,14 +24,16 @@ fn no_module_uses_a_higher_layer() {
 }
 
 /// The folders of the Target's decisions. Each may only use those before it, and none the files at the top.
-const TARGET_LAYERS: [&str; 6] = ["base", "past", "wanted", "charts", "next", "report"];
+const TARGET_LAYERS: [&str; 7] = ["base", "past", "wanted", "charts", "next", "bootstrap", "report"];
 
 #[test]
 fn no_folder_of_the_target_uses_a_higher_one() {
     for (layer, folder) in TARGET_LAYERS.iter().enumerate() {
         for (file, text) in sources(&format!("crates/solar-core/src/target/{folder}")) {
             let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
-            for line in code.take_while(|line| *line != "#[cfg(test)]") {
+            for line in code.take_while(|line| *line != "#[cfg(test)]" && !file.contains("/tests/")) {
+                let sees_cache = ["crate::cache", "view::View"].iter().any(|it| line.contains(it));
+                assert!(!(*folder == "next" && sees_cache), "{file}: a rule only reads its `Facts`");
                 // The exports at the top would hide where an item comes from.
                 let mut used = line.split("crate::target::").skip(1);
                 let is_lower =

@@ -8,7 +8,7 @@ use solar_api::names::{COMPONENT_REF_FINALIZER, COMPONENT_VERSION_FINALIZER};
 use solar_api::{Component, ComponentVersion};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
-use solar_core::component_version::availability::{self, Finding, Now, Step, Subject};
+use solar_core::component_version::availability::{self, AvailabilityStep, Finding, Now, Subject};
 use solar_core::component_version::{COMPONENT_VERSION, CachedComponentVersion};
 use solar_core::object::{Meta, ObjectName};
 
@@ -81,9 +81,9 @@ impl Explain for ComponentVersionKind {
         let now = Now { moment: app.now(), began: app.began(), wall: app.clock.wall_exact() };
         let mut memory = availability::Memory::default();
         Some(match availability::next(version, &subject, &mut memory, now, &app.options.availability) {
-            Step::Wait(_) => Vec::new(),
-            Step::Ask { host, .. } => vec![format!("Check whether {host} has the descriptor.")],
-            Step::Write(status) => {
+            AvailabilityStep::Wait(_) => Vec::new(),
+            AvailabilityStep::Ask { host, .. } => vec![format!("Check whether {host} has the descriptor.")],
+            AvailabilityStep::Write(status) => {
                 vec![status_change(&version.status.get().conditions, &status.conditions)]
             }
         })
@@ -128,11 +128,13 @@ async fn check(ctx: &Context<ComponentVersionKind>) -> Result<Action, ReconcileE
         let step = availability::next(&version, &subject, &mut ctx.memory().core, now, &options);
         tracing::debug!(?step, "the next step");
         match step {
-            Step::Wait(until) => return Ok(until.map(|until| until.duration_since(now.moment)).into()),
-            Step::Ask { host, due, lane } => {
+            AvailabilityStep::Wait(until) => {
+                return Ok(until.map(|until| until.duration_since(now.moment)).into());
+            }
+            AvailabilityStep::Ask { host, due, lane } => {
                 ctx.app.ask_for_check(CheckManifest { version: ctx.key.object.clone(), host, due, lane });
             }
-            Step::Write(status) => write_status(ctx, &version, &status).await?,
+            AvailabilityStep::Write(status) => write_status(ctx, &version, &status).await?,
         }
     }
     Err(ReconcileError::Endless(MAX_STEPS))

@@ -23,8 +23,8 @@ use solar_core::object::ObjectName;
 use solar_core::package_revision::source;
 use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
-    CachedPackageContent, CachedPackageRevision, ContentMeta, PACKAGE_REVISION, RequestedContent, Step, View,
-    adoption, content_size, next, next_beside_porch, restored_annotation, workspace,
+    CachedPackageContent, CachedPackageRevision, ContentMeta, PACKAGE_REVISION, PackageStep,
+    RequestedContent, View, adoption, content_size, next, next_beside_porch, restored_annotation, workspace,
 };
 use solar_core::pending::{PendingWrite, is_overdue, settle};
 use solar_core::render_task::JobOutcome;
@@ -158,10 +158,10 @@ impl Explain for PackageRevisionKind {
         let stored = revision.status.clone().unwrap_or_default();
         let generation = revision.metadata.generation.unwrap_or_default();
         let wanted = match &step {
-            Step::Report(progress) if app.has_porch() => {
+            PackageStep::Report(progress) if app.has_porch() => {
                 progress.update_beside_porch(&stored, generation, app.clock.wall())
             }
-            Step::Report(progress) => progress.update(&stored, generation, app.clock.wall()),
+            PackageStep::Report(progress) => progress.update(&stored, generation, app.clock.wall()),
             _ => None,
         };
         Some(package_step(&step, &stored, wanted.as_ref()).into_iter().collect())
@@ -209,31 +209,31 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
             })
         };
         match step {
-            Step::Wait => return Ok(Action::await_change()),
+            PackageStep::Wait => return Ok(Action::await_change()),
             // The actor of the package assigns the number.
-            Step::Publish => {
+            PackageStep::Publish => {
                 if let Some(cause) = not_published {
                     report(ctx, &revision, &PackageProgress::Blocked(cause), |_| {}).await?;
                 }
                 return Ok(Action::await_change());
             }
-            Step::Report(progress) => {
+            PackageStep::Report(progress) => {
                 report(ctx, &revision, &progress, |_| {}).await?;
                 return Ok(Action::await_change());
             }
-            Step::MakeContent => {
+            PackageStep::MakeContent => {
                 let (now, made_at) = (ctx.app.now(), ctx.memory().core.made_at);
                 if let Some(due) = made_at.map(|at| at + MAKE_AGAIN).filter(|due| now < *due) {
                     return Ok(Action::requeue(due.duration_since(now)));
                 }
                 return first_files::make(ctx, &revision).await;
             }
-            Step::Adopt => {
+            PackageStep::Adopt => {
                 if let Some(content) = content {
                     adopt(ctx, &revision, &content).await?;
                 }
             }
-            Step::RecordSource => {
+            PackageStep::RecordSource => {
                 let conflicts =
                     content.as_deref().map(|cached| cached.content.conflicts()).unwrap_or_default();
                 if !conflicts.is_empty() {
@@ -247,19 +247,21 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
                 })
                 .await?;
             }
-            Step::Request(requested) => request(ctx, &revision, &requested).await?,
-            Step::Render { request } if ctx.memory().core.answered.take_if(|it| *it == request).is_some() => {
+            PackageStep::Request(requested) => request(ctx, &revision, &requested).await?,
+            PackageStep::Render { request }
+                if ctx.memory().core.answered.take_if(|it| *it == request).is_some() =>
+            {
                 record_rendering(ctx, &revision, content.as_deref(), request).await?;
             }
-            Step::Render { request } => {
+            PackageStep::Render { request } => {
                 if let Some(action) = render(ctx, &revision, &request).await? {
                     return Ok(action);
                 }
             }
-            Step::RecordRendering { request } => {
+            PackageStep::RecordRendering { request } => {
                 record_rendering(ctx, &revision, content.as_deref(), request).await?;
             }
-            Step::RecordRevision(number) => {
+            PackageStep::RecordRevision(number) => {
                 let status = revision.object.status.as_ref();
                 let is_described = status.is_some_and(|status| {
                     condition::find(&status.conditions, condition_type::RENDERED).is_some()
@@ -271,7 +273,7 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
                     record_revision(ctx, &revision, content.as_deref(), number).await?;
                 }
             }
-            Step::FindPublished(number) => {
+            PackageStep::FindPublished(number) => {
                 if !find_published(ctx, &revision.package().name, number).await? {
                     report(ctx, &revision, &PackageProgress::LostContent, |_| {}).await?;
                     return Ok(Action::await_change());
@@ -581,25 +583,27 @@ fn problem<'s>(status: &'s PackageRevisionStatus, type_: &str) -> Option<(&'s st
 
 /// Describes a step of a PackageRevision. `wanted` is the status that it writes, if it changes.
 fn package_step(
-    step: &Step,
+    step: &PackageStep,
     stored: &PackageRevisionStatus,
     wanted: Option<&PackageRevisionStatus>,
 ) -> Option<String> {
     Some(match step {
-        Step::Wait => return None,
-        Step::Report(_) => {
+        PackageStep::Wait => return None,
+        PackageStep::Report(_) => {
             // The messages may quote files of the package.
             let [stored, wanted] = [stored, wanted?].map(|it| condition::without_messages(&it.conditions));
             status_change(&stored, &wanted)
         }
-        Step::MakeContent => "Create the first files from spec.source.".to_owned(),
-        Step::Adopt => "Become the owner of the files.".to_owned(),
-        Step::RecordSource => "Write status.creationSource.".to_owned(),
-        Step::Request(_) => "Request a rendering, because the files have changed.".to_owned(),
-        Step::Render { .. } => "Submit a job to the render pool.".to_owned(),
-        Step::RecordRendering { .. } => "Write the result of the rendering to the status.".to_owned(),
-        Step::Publish => "Get a revision number from the actor of the package.".to_owned(),
-        Step::RecordRevision(number) => format!("Write revision {number} to the status."),
-        Step::FindPublished(number) => format!("Check whether the files are those of revision {number}."),
+        PackageStep::MakeContent => "Create the first files from spec.source.".to_owned(),
+        PackageStep::Adopt => "Become the owner of the files.".to_owned(),
+        PackageStep::RecordSource => "Write status.creationSource.".to_owned(),
+        PackageStep::Request(_) => "Request a rendering, because the files have changed.".to_owned(),
+        PackageStep::Render { .. } => "Submit a job to the render pool.".to_owned(),
+        PackageStep::RecordRendering { .. } => "Write the result of the rendering to the status.".to_owned(),
+        PackageStep::Publish => "Get a revision number from the actor of the package.".to_owned(),
+        PackageStep::RecordRevision(number) => format!("Write revision {number} to the status."),
+        PackageStep::FindPublished(number) => {
+            format!("Check whether the files are those of revision {number}.")
+        }
     })
 }

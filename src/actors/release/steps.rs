@@ -6,7 +6,7 @@ use solar_api::{
     Component, ComponentVersion, Profile, Release, ReleaseRevision, RenderBinding, RolloutCheck,
 };
 use solar_core::object::Meta;
-use solar_core::release::{CachedRelease, Step};
+use solar_core::release::{CachedRelease, ReleaseStep};
 
 use crate::actors::app::App;
 use crate::actors::error::ReconcileError;
@@ -14,10 +14,14 @@ use crate::actors::finalizers::{ensure, protect};
 use crate::actors::references::owned_by;
 use crate::adapters::kubernetes::{ApiError, Expect, Namespaced, Problem};
 
-pub(super) async fn carry_out(app: &App, release: &CachedRelease, step: Step) -> Result<(), ReconcileError> {
+pub(super) async fn carry_out(
+    app: &App,
+    release: &CachedRelease,
+    step: ReleaseStep,
+) -> Result<(), ReconcileError> {
     match step {
-        Step::CreateComponent(component) => create(app, release, *component).await,
-        Step::CorrectComponent(component, spec) => {
+        ReleaseStep::CreateComponent(component) => create(app, release, *component).await,
+        ReleaseStep::CorrectComponent(component, spec) => {
             let owners = json!([owned_by::<Release>(&release.meta.name, &release.meta.uid)]);
             replace::<Component>(
                 app,
@@ -26,47 +30,47 @@ pub(super) async fn carry_out(app: &App, release: &CachedRelease, step: Step) ->
             )
             .await
         }
-        Step::RequestLookup(component, request) => {
+        ReleaseStep::RequestLookup(component, request) => {
             let expect = Expect { uid: &component.uid, resource_version: Some(&component.resource_version) };
             let change = json!({ "metadata": { "annotations": { RECONCILE_ANNOTATION: request } } });
             app.api.merge::<Component>(&component.name, expect, change).await?;
             Ok(())
         }
-        Step::ProtectVersion(version) => {
+        ReleaseStep::ProtectVersion(version) => {
             protect::<ComponentVersion>(app, &version, COMPONENT_VERSION_REF_FINALIZER).await.map(drop)
         }
-        Step::CreateProfile(profile) => create(app, release, *profile).await,
-        Step::CorrectProfile(profile, spec) => {
+        ReleaseStep::CreateProfile(profile) => create(app, release, *profile).await,
+        ReleaseStep::CorrectProfile(profile, spec) => {
             replace::<Profile>(app, &profile, [("/spec", json!(spec))]).await
         }
-        Step::DeleteProfile(profile) => {
+        ReleaseStep::DeleteProfile(profile) => {
             // A restored Profile needs its finalizer, or it would leave its bindings behind.
             ensure::<Profile>(app, &profile, PROFILE_FINALIZER).await?;
             delete::<Profile>(app, &profile).await
         }
-        Step::DeleteRevision(revision) => delete::<ReleaseRevision>(app, &revision).await,
-        Step::DeleteCheck(check) => delete::<RolloutCheck>(app, &check).await,
-        Step::ReleaseCopy(binding) => delete::<RenderBinding>(app, &binding).await,
-        Step::DeleteVersion(version) => delete::<ComponentVersion>(app, &version).await,
-        Step::DeleteComponent(component) => delete::<Component>(app, &component).await,
+        ReleaseStep::DeleteRevision(revision) => delete::<ReleaseRevision>(app, &revision).await,
+        ReleaseStep::DeleteCheck(check) => delete::<RolloutCheck>(app, &check).await,
+        ReleaseStep::ReleaseCopy(binding) => delete::<RenderBinding>(app, &binding).await,
+        ReleaseStep::DeleteVersion(version) => delete::<ComponentVersion>(app, &version).await,
+        ReleaseStep::DeleteComponent(component) => delete::<Component>(app, &component).await,
     }
 }
 
 /// Returns a line for the debug dump.
-pub(super) fn describe(step: &Step) -> String {
+pub(super) fn describe(step: &ReleaseStep) -> String {
     match step {
-        Step::CreateComponent(_) => "Create its Component.".to_owned(),
-        Step::CorrectComponent(it, _) => format!("Correct Component {}.", it.name),
-        Step::RequestLookup(it, _) => format!("Request a scan of Component {}.", it.name),
-        Step::ProtectVersion(it) => format!("Protect ComponentVersion {}.", it.name),
-        Step::CreateProfile(_) => "Create its Profile.".to_owned(),
-        Step::CorrectProfile(it, _) => format!("Correct Profile {}.", it.name),
-        Step::DeleteProfile(it) => format!("Delete Profile {}.", it.name),
-        Step::DeleteRevision(it) => format!("Delete ReleaseRevision {}.", it.name),
-        Step::DeleteCheck(it) => format!("Delete RolloutCheck {}.", it.name),
-        Step::ReleaseCopy(it) => format!("Delete RenderBinding {}.", it.name),
-        Step::DeleteVersion(it) => format!("Delete ComponentVersion {}.", it.name),
-        Step::DeleteComponent(it) => format!("Delete Component {}.", it.name),
+        ReleaseStep::CreateComponent(_) => "Create its Component.".to_owned(),
+        ReleaseStep::CorrectComponent(it, _) => format!("Correct Component {}.", it.name),
+        ReleaseStep::RequestLookup(it, _) => format!("Request a scan of Component {}.", it.name),
+        ReleaseStep::ProtectVersion(it) => format!("Protect ComponentVersion {}.", it.name),
+        ReleaseStep::CreateProfile(_) => "Create its Profile.".to_owned(),
+        ReleaseStep::CorrectProfile(it, _) => format!("Correct Profile {}.", it.name),
+        ReleaseStep::DeleteProfile(it) => format!("Delete Profile {}.", it.name),
+        ReleaseStep::DeleteRevision(it) => format!("Delete ReleaseRevision {}.", it.name),
+        ReleaseStep::DeleteCheck(it) => format!("Delete RolloutCheck {}.", it.name),
+        ReleaseStep::ReleaseCopy(it) => format!("Delete RenderBinding {}.", it.name),
+        ReleaseStep::DeleteVersion(it) => format!("Delete ComponentVersion {}.", it.name),
+        ReleaseStep::DeleteComponent(it) => format!("Delete Component {}.", it.name),
     }
 }
 

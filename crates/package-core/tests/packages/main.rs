@@ -20,9 +20,9 @@ use solar_core::package_revision::revisions::{LabelStep, Numbers, Sibling, label
 use solar_core::package_revision::source::{self, SourceError};
 use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
-    CachedPackageContent, CachedPackageRevision, ContentMeta, Owners, RenderedContent, RequestedContent,
-    Started, Step, View, adoption, content_hash, content_patch, content_patch_beside_porch, fit_conflicts,
-    is_numbered_before, next, next_beside_porch, restored_annotation, workspace,
+    CachedPackageContent, CachedPackageRevision, ContentMeta, Owners, PackageStep, RenderedContent,
+    RequestedContent, Started, View, adoption, content_hash, content_patch, content_patch_beside_porch,
+    fit_conflicts, is_numbered_before, next, next_beside_porch, restored_annotation, workspace,
 };
 use solar_core::render_task::{Fault, JobOutcome};
 use solar_core::triggers::{Affected, Triggers as _};
@@ -102,7 +102,7 @@ fn published(number: i64) -> ContentMeta {
     content
 }
 
-fn step(patch: Value, content: Option<ContentMeta>) -> Step {
+fn step(patch: Value, content: Option<ContentMeta>) -> PackageStep {
     let revision = revision(patch);
     next(&View { revision: &revision, content: content.as_ref(), is_rendering: false, conflict: None })
 }
@@ -127,9 +127,9 @@ fn a_draft_gets_content_then_requests_then_renderings() {
         json!({ "observedPrrResourceVersion": "5", "conditions": [condition("Rendered", "True", "")] });
     let failed = json!({ "observedPrrResourceVersion": "9", "conditions": [condition("Rendered", "False", "no way")] });
     let request = |request: &str, generation| {
-        Step::Request(RequestedContent { request: request.into(), uid: "c1".into(), generation })
+        PackageStep::Request(RequestedContent { request: request.into(), uid: "c1".into(), generation })
     };
-    let render = |request: &str| Step::Render { request: request.into() };
+    let render = |request: &str| PackageStep::Render { request: request.into() };
     let never_rendered = {
         let mut content = ContentMeta { generation: 1, ..rendered("") };
         let first = content.rendered.as_mut().unwrap();
@@ -147,13 +147,13 @@ fn a_draft_gets_content_then_requests_then_renderings() {
         "conditions": [condition("Rendered", "False", "no way")],
     });
     for (what, patch, content, expected) in [
-        ("a source and no files", json!({ "spec": { "source": init } }), None, Step::MakeContent),
-        ("no source and no files", json!({}), None, Step::Report(PackageProgress::NoContent)),
+        ("a source and no files", json!({ "spec": { "source": init } }), None, PackageStep::MakeContent),
+        ("no source and no files", json!({}), None, PackageStep::Report(PackageProgress::NoContent)),
         (
             "files that were there, or a crash before the status",
             json!({ "spec": { "source": init } }),
             Some(never_rendered.clone()),
-            Step::RecordSource,
+            PackageStep::RecordSource,
         ),
         (
             "the first files",
@@ -191,7 +191,7 @@ fn a_draft_gets_content_then_requests_then_renderings() {
             "files that were deleted later",
             json!({ "spec": { "source": init }, "status": created }),
             None,
-            Step::Report(PackageProgress::NoContent),
+            PackageStep::Report(PackageProgress::NoContent),
         ),
         ("files of a user", json!({}), Some(ContentMeta { rendered: None, ..rendered("") }), request("7", 3)),
         ("an edit", json!({ "status": answered }), Some(edited()), request("9", 4)),
@@ -205,7 +205,7 @@ fn a_draft_gets_content_then_requests_then_renderings() {
             "other files in a new object with the annotations of the old one",
             json!({ "metadata": { "annotations": requested("5", 2) }, "status": answered }),
             Some(ContentMeta { uid: "c2".into(), resource_version: "9".into(), ..rendered("5") }),
-            Step::Request(RequestedContent { request: "9".into(), uid: "c2".into(), generation: 3 }),
+            PackageStep::Request(RequestedContent { request: "9".into(), uid: "c2".into(), generation: 3 }),
         ),
         (
             "an edit that is requested",
@@ -223,13 +223,13 @@ fn a_draft_gets_content_then_requests_then_renderings() {
             "a result without a status: the answer was lost",
             json!({ "metadata": { "annotations": requested("5", 2) } }),
             Some(rendered("5")),
-            Step::RecordRendering { request: "5".into() },
+            PackageStep::RecordRendering { request: "5".into() },
         ),
         (
             "a result with a status",
             json!({ "metadata": { "annotations": requested("5", 2) }, "status": answered }),
             Some(rendered("5")),
-            Step::Report(PackageProgress::Settled),
+            PackageStep::Report(PackageProgress::Settled),
         ),
         (
             "a result that a client has saved without annotations",
@@ -241,7 +241,7 @@ fn a_draft_gets_content_then_requests_then_renderings() {
             "a result that the watch does not show yet",
             json!({ "metadata": { "annotations": requested("5", 3) }, "status": answered }),
             Some(ContentMeta { rendered: None, resource_version: "5".into(), ..rendered("5") }),
-            Step::Wait,
+            PackageStep::Wait,
         ),
         (
             "a person asks for another rendering",
@@ -262,7 +262,7 @@ fn a_draft_gets_content_then_requests_then_renderings() {
             "files that failed",
             json!({ "metadata": { "annotations": requested("9", 4) }, "status": failed }),
             Some(edited()),
-            Step::Report(failure("9")),
+            PackageStep::Report(failure("9")),
         ),
         (
             "first files that failed",
@@ -270,7 +270,7 @@ fn a_draft_gets_content_then_requests_then_renderings() {
                 "metadata": { "annotations": requested("7", 1) }, "spec": { "source": init }, "status": first_failure,
             }),
             Some(never_rendered.clone()),
-            Step::Report(failure("7")),
+            PackageStep::Report(failure("7")),
         ),
         (
             "first files that failed, corrected in a new object with the old annotations",
@@ -278,13 +278,13 @@ fn a_draft_gets_content_then_requests_then_renderings() {
                 "metadata": { "annotations": requested("7", 1) }, "spec": { "source": init }, "status": first_failure,
             }),
             Some(ContentMeta { uid: "c2".into(), resource_version: "9".into(), ..never_rendered.clone() }),
-            Step::Request(RequestedContent { request: "9".into(), uid: "c2".into(), generation: 1 }),
+            PackageStep::Request(RequestedContent { request: "9".into(), uid: "c2".into(), generation: 1 }),
         ),
         (
             "a revision that is being deleted",
             json!({ "metadata": { "deletionTimestamp": "2026-01-02T03:04:05Z" } }),
             Some(edited()),
-            Step::Wait,
+            PackageStep::Wait,
         ),
     ] {
         assert_eq!(step(patch, content), expected, "{what}");
@@ -300,9 +300,9 @@ fn beside_porch_only_drafts_with_a_new_request_or_new_files_are_rendered() {
             "conditions": [condition("Rendered", rendered, "")],
         })
     };
-    let render = |request: &str| Step::Render { request: request.into() };
+    let render = |request: &str| PackageStep::Render { request: request.into() };
     for (what, patch, expected) in [
-        ("no files yet", json!({}), Step::Wait),
+        ("no files yet", json!({}), PackageStep::Wait),
         ("first files", json!({ "status": { "creationSource": "init" } }), render("")),
         ("an edit", json!({ "metadata": asked, "status": status("5", "True") }), render("9")),
         (
@@ -310,17 +310,17 @@ fn beside_porch_only_drafts_with_a_new_request_or_new_files_are_rendered() {
             json!({ "metadata": asked, "status": status("9", "Unknown") }),
             render("9"),
         ),
-        ("a result", json!({ "metadata": asked, "status": status("9", "True") }), Step::Wait),
-        ("a failure", json!({ "metadata": asked, "status": status("9", "False") }), Step::Wait),
+        ("a result", json!({ "metadata": asked, "status": status("9", "True") }), PackageStep::Wait),
+        ("a failure", json!({ "metadata": asked, "status": status("9", "False") }), PackageStep::Wait),
         (
             "an edit of a proposed revision",
             json!({ "metadata": asked, "spec": { "lifecycle": "Proposed" }, "status": status("5", "True") }),
-            Step::Wait,
+            PackageStep::Wait,
         ),
         (
             "a revision that is being deleted",
             json!({ "metadata": { "annotations": asked["annotations"], "deletionTimestamp": "2026-01-02T03:04:05Z" } }),
-            Step::Wait,
+            PackageStep::Wait,
         ),
     ] {
         assert_eq!(next_beside_porch(&revision(patch)), expected, "{what}");
@@ -356,10 +356,10 @@ fn files_are_deleted_together_with_their_revision_and_never_used_by_the_next_one
     let of = |uid: &str| Owners::PackageRevision(uid.into());
     for lifecycle in ["Draft", "Published"] {
         let patch = || json!({ "spec": { "lifecycle": lifecycle } });
-        assert_eq!(step(patch(), owned_by(Owners::None)), Step::Adopt);
-        assert_eq!(step(patch(), owned_by(Owners::Others)), Step::Adopt);
-        assert_eq!(step(patch(), owned_by(of("earlier"))), Step::Report(PackageProgress::Replacing));
-        assert_ne!(step(patch(), owned_by(of("u1"))), Step::Adopt);
+        assert_eq!(step(patch(), owned_by(Owners::None)), PackageStep::Adopt);
+        assert_eq!(step(patch(), owned_by(Owners::Others)), PackageStep::Adopt);
+        assert_eq!(step(patch(), owned_by(of("earlier"))), PackageStep::Report(PackageProgress::Replacing));
+        assert_ne!(step(patch(), owned_by(of("u1"))), PackageStep::Adopt);
     }
 
     let other = json!({ "apiVersion": "v1", "kind": "ConfigMap", "name": "c", "uid": "c" });
@@ -390,7 +390,7 @@ fn files_are_deleted_together_with_their_revision_and_never_used_by_the_next_one
 
 #[test]
 fn only_rendered_files_are_proposed_and_published() {
-    let too_early = |reason: &str| Step::Report(PackageProgress::TooEarly(reason.into()));
+    let too_early = |reason: &str| PackageStep::Report(PackageProgress::TooEarly(reason.into()));
     let answered =
         json!({ "observedPrrResourceVersion": "5", "conditions": [condition("Rendered", "True", "")] });
     let with = |more: Value| {
@@ -407,8 +407,11 @@ fn only_rendered_files_are_proposed_and_published() {
     let failed =
         "the files cannot be rendered: set `spec.lifecycle` to Draft and correct them; the error is: no way";
     for lifecycle in ["Proposed", "Published"] {
-        let done =
-            if lifecycle == "Published" { Step::Publish } else { Step::Report(PackageProgress::Settled) };
+        let done = if lifecycle == "Published" {
+            PackageStep::Publish
+        } else {
+            PackageStep::Report(PackageProgress::Settled)
+        };
         for (what, status, content, expected) in [
             ("rendered", answered.clone(), rendered("5"), done.clone()),
             ("edited", answered.clone(), edited(), not_rendered()),
@@ -416,7 +419,7 @@ fn only_rendered_files_are_proposed_and_published() {
                 "failed",
                 with(json!({ "conditions": [condition("Rendered", "False", "no way")] })),
                 rendered("5"),
-                Step::Report(PackageProgress::Refused(failed.into())),
+                PackageStep::Report(PackageProgress::Refused(failed.into())),
             ),
             (
                 "edited after a failure",
@@ -453,7 +456,7 @@ fn only_rendered_files_are_proposed_and_published() {
     }
     let proposed = revision(json!({ "spec": { "lifecycle": "Proposed" }, "status": answered }));
     let busy = View { revision: &proposed, content: Some(&edited()), is_rendering: true, conflict: None };
-    assert_eq!(next(&busy), Step::Report(PackageProgress::Busy));
+    assert_eq!(next(&busy), PackageStep::Report(PackageProgress::Busy));
     let partial = {
         let mut content = rendered("5");
         content.rendered.as_mut().unwrap().complete = false;
@@ -478,13 +481,13 @@ fn a_result_is_recorded_even_if_the_revision_is_proposed_or_published_before_its
                 "spec": { "lifecycle": lifecycle },
                 "status": status,
             });
-            let expected = Step::RecordRendering { request: "5".into() };
+            let expected = PackageStep::RecordRendering { request: "5".into() };
             assert_eq!(step(patch.clone(), Some(rendered("5"))), expected, "{lifecycle}, {status}");
             // The job has yet to write what the functions say.
             let (revision, content) = (revision(patch), rendered("5"));
             let busy =
                 View { revision: &revision, content: Some(&content), is_rendering: true, conflict: None };
-            assert_eq!(next(&busy), Step::Wait, "{lifecycle}, {status}");
+            assert_eq!(next(&busy), PackageStep::Wait, "{lifecycle}, {status}");
         }
     }
 }
@@ -498,25 +501,36 @@ fn a_published_revision_stays_published() {
     let copied = || ContentMeta { uid: "c2".into(), ..published(3) };
     for name in ["Draft", "Proposed", "Published", "DeletionProposed"] {
         let patch = lifecycle(name, json!({ "observedPrrResourceVersion": "5" }));
-        assert_eq!(step(patch, Some(published(3))), Step::RecordRevision(3), "{name}: the answer was lost");
+        assert_eq!(
+            step(patch, Some(published(3))),
+            PackageStep::RecordRevision(3),
+            "{name}: the answer was lost"
+        );
     }
     for name in ["Published", "DeletionProposed"] {
         assert_eq!(
             step(lifecycle(name, recorded.clone()), Some(published(3))),
-            Step::Report(PackageProgress::Settled)
+            PackageStep::Report(PackageProgress::Settled)
         );
-        assert_eq!(step(lifecycle(name, recorded.clone()), None), Step::Report(PackageProgress::LostContent));
+        assert_eq!(
+            step(lifecycle(name, recorded.clone()), None),
+            PackageStep::Report(PackageProgress::LostContent)
+        );
         // These may be other files, or the published ones without their annotation.
         for content in [rendered("5"), copied()] {
-            assert_eq!(step(lifecycle(name, recorded.clone()), Some(content)), Step::FindPublished(3));
+            assert_eq!(step(lifecycle(name, recorded.clone()), Some(content)), PackageStep::FindPublished(3));
         }
-        assert_eq!(step(lifecycle(name, json!({})), Some(copied())), Step::FindPublished(3), "all restored");
+        assert_eq!(
+            step(lifecycle(name, json!({})), Some(copied())),
+            PackageStep::FindPublished(3),
+            "all restored"
+        );
     }
     let draft = step(lifecycle("Draft", json!({})), Some(copied()));
-    assert!(matches!(draft, Step::Request(_)), "a draft with copied files is rendered: {draft:?}");
+    assert!(matches!(draft, PackageStep::Request(_)), "a draft with copied files is rendered: {draft:?}");
     for name in ["Draft", "Proposed"] {
         let step = step(lifecycle(name, recorded.clone()), Some(published(3)));
-        let Step::Report(PackageProgress::Refused(reason)) = step else { panic!("{step:?}") };
+        let PackageStep::Report(PackageProgress::Refused(reason)) = step else { panic!("{step:?}") };
         assert!(reason.starts_with("a published revision does not change any more: set"), "{reason}");
     }
 }
@@ -539,8 +553,8 @@ fn a_new_revision_does_not_take_the_number_of_files_that_another_owner_has_kept(
         let number = Sibling::new(&revision(patch()), Some(&files(package))).revision;
         assert_eq!(number, is_taken.then_some(1), "{lifecycle} {package}");
         match step(patch(), Some(files(package))) {
-            Step::RecordRevision(1) => assert!(is_taken, "{lifecycle} {package}"),
-            Step::Report(PackageProgress::Refused(cause)) => {
+            PackageStep::RecordRevision(1) => assert!(is_taken, "{lifecycle} {package}"),
+            PackageStep::Report(PackageProgress::Refused(cause)) => {
                 assert!(!is_taken && cause.contains("delete the PackageRevisionResources"), "{cause}");
             }
             step => panic!("{lifecycle} {package}: {step:?}"),
@@ -599,7 +613,7 @@ fn a_new_revision_is_a_draft_or_proposed() {
         ),
     ] {
         let patch = json!({ "spec": { "lifecycle": lifecycle, "source": { "init": {} } } });
-        assert_eq!(step(patch, None), Step::Report(PackageProgress::Refused(expected.into())));
+        assert_eq!(step(patch, None), PackageStep::Report(PackageProgress::Refused(expected.into())));
     }
 }
 
@@ -1087,13 +1101,13 @@ fn the_earlier_of_two_revisions_keeps_their_workspace_name() {
         let revision = revision(patch);
         let content = content.as_ref();
         let view = View { revision: &revision, content, is_rendering: false, conflict: Some("taken") };
-        assert_eq!(next(&view), Step::Report(PackageProgress::Refused("taken".into())));
+        assert_eq!(next(&view), PackageStep::Report(PackageProgress::Refused("taken".into())));
     }
     let numbered = revision(json!({ "spec": { "lifecycle": "Published" }, "status": { "revision": 3 } }));
     let content = published(3);
     let view =
         View { revision: &numbered, content: Some(&content), is_rendering: false, conflict: Some("taken") };
-    assert_eq!(next(&view), Step::Report(PackageProgress::Settled), "it stays published");
+    assert_eq!(next(&view), PackageStep::Report(PackageProgress::Settled), "it stays published");
 }
 
 #[test]

@@ -43,6 +43,11 @@ pub fn parse_release_repository(repository: &str) -> Option<ObjectName> {
     Some(ObjectName::new(namespace, release))
 }
 
+/// Returns the bootstrap version that a status has `stored`. Values that this controller never assigns count as 0.
+pub(crate) fn assigned_version(stored: i64) -> i64 {
+    if (0..MAX_BOOTSTRAP_VERSION).contains(&stored) { stored } else { 0 }
+}
+
 /// Returns the chart path of the bootstrap charts of `target`.
 pub fn bootstrap_repository(target: &ObjectName) -> String {
     under(&format!("{}/", target.namespace), &format!("bootstrap-{}", target.name))

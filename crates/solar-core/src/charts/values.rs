@@ -45,42 +45,42 @@ pub fn merged(spec: &ReleaseSpec, labels: &Labels) -> JsonObject {
 
 /// A part of a path.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Step {
+enum PathPart {
     Key(String),
     Index(usize),
 }
 
 /// Parses a path such as `hosts[0].name`. It starts with a key, and a backslash makes the next character part of a key.
-fn steps(path: &str) -> Result<Vec<Step>, String> {
-    let (mut steps, mut characters) = (vec![Step::Key(String::new())], path.chars());
+fn steps(path: &str) -> Result<Vec<PathPart>, String> {
+    let (mut steps, mut characters) = (vec![PathPart::Key(String::new())], path.chars());
     let bad_index = "has a wrong index: write it as in hosts[0].name";
     while let Some(character) = characters.next() {
         match (character, steps.last_mut()) {
-            ('.', _) => steps.push(Step::Key(String::new())),
+            ('.', _) => steps.push(PathPart::Key(String::new())),
             ('[', _) => {
                 let (index, rest) = characters.as_str().split_once(']').ok_or(bad_index)?;
-                steps.push(Step::Index(index.parse().map_err(|_| bad_index)?));
+                steps.push(PathPart::Index(index.parse().map_err(|_| bad_index)?));
                 characters = rest.chars();
             }
-            ('\\', Some(Step::Key(key))) => key.push(characters.next().ok_or("ends in a backslash")?),
-            (_, Some(Step::Key(key))) => key.push(character),
+            ('\\', Some(PathPart::Key(key))) => key.push(characters.next().ok_or("ends in a backslash")?),
+            (_, Some(PathPart::Key(key))) => key.push(character),
             _ => return Err(bad_index.to_owned()),
         }
     }
     if steps.len() > MAX_KEYS {
         return Err(format!("has more than {MAX_KEYS} keys"));
     }
-    if steps.contains(&Step::Key(String::new())) { Err("has an empty key".to_owned()) } else { Ok(steps) }
+    if steps.contains(&PathPart::Key(String::new())) { Err("has an empty key".to_owned()) } else { Ok(steps) }
 }
 
 /// Returns the part of `path` that leads to its outermost list.
-fn outer_list(path: &[Step]) -> Option<&[Step]> {
-    path.iter().position(|step| matches!(step, Step::Index(_))).map(|at| &path[..at])
+fn outer_list(path: &[PathPart]) -> Option<&[PathPart]> {
+    path.iter().position(|step| matches!(step, PathPart::Index(_))).map(|at| &path[..at])
 }
 
 /// Returns whether `values` have the list items that `path` leads through.
-fn has_items(values: &JsonObject, path: &[Step]) -> bool {
-    let last = path.iter().rposition(|step| matches!(step, Step::Index(_)));
+fn has_items(values: &JsonObject, path: &[PathPart]) -> bool {
+    let last = path.iter().rposition(|step| matches!(step, PathPart::Index(_)));
     last.is_none_or(|at| matches!(find(values, &path[..=at]), Found::Value(_)))
 }
 
@@ -88,7 +88,7 @@ enum Source<'a> {
     Name,
     Namespace,
     Label(&'a str),
-    Userdata(Vec<Step>),
+    Userdata(Vec<PathPart>),
 }
 
 impl<'a> Source<'a> {
@@ -169,30 +169,30 @@ enum Found<'a> {
     InList,
 }
 
-fn find<'a>(object: &'a JsonObject, path: &[Step]) -> Found<'a> {
-    let [Step::Key(first), rest @ ..] = path else { return Found::Nothing };
+fn find<'a>(object: &'a JsonObject, path: &[PathPart]) -> Found<'a> {
+    let [PathPart::Key(first), rest @ ..] = path else { return Found::Nothing };
     let mut found = object.get(first);
     for step in rest {
         found = match (found, step) {
-            (Some(Value::Array(_)), Step::Key(_)) => return Found::InList,
-            (found, Step::Key(key)) => found.and_then(|it| it.get(key)),
-            (found, Step::Index(index)) => found.and_then(|it| it.get(index)),
+            (Some(Value::Array(_)), PathPart::Key(_)) => return Found::InList,
+            (found, PathPart::Key(key)) => found.and_then(|it| it.get(key)),
+            (found, PathPart::Index(index)) => found.and_then(|it| it.get(index)),
         };
     }
     found.map_or(Found::Nothing, Found::Value)
 }
 
 /// Merges `value` into `place` at `path`. Adds the maps on the way, but no list items.
-fn write(place: &mut Value, path: &[Step], value: &Value) {
+fn write(place: &mut Value, path: &[PathPart], value: &Value) {
     match (place, path, value) {
         (Value::Object(place), [], Value::Object(value)) => merge(place, value),
         (place, [], _) => *place = value.clone(),
-        (place, [Step::Index(index), rest @ ..], _) => {
+        (place, [PathPart::Index(index), rest @ ..], _) => {
             if let Some(item) = place.get_mut(index) {
                 write(item, rest, value);
             }
         }
-        (place, [Step::Key(key), rest @ ..], _) => {
+        (place, [PathPart::Key(key), rest @ ..], _) => {
             if !place.is_object() {
                 *place = JsonObject::new().into();
             }
@@ -231,7 +231,7 @@ fn check(spec: &ReleaseSpec) -> Result<(), String> {
         }
     }
     let layers = || spec.values.iter().chain(spec.overrides.iter().map(|layer| &layer.values));
-    let mut paths: Vec<Vec<Step>> = Vec::new();
+    let mut paths: Vec<Vec<PathPart>> = Vec::new();
     for (at, rule @ ValueFromTarget { to, .. }) in spec.values_from_target.iter().enumerate() {
         let field = format!("spec.valuesFromTarget[{at}]");
         check_sources(rule).map_err(|why| format!("{field}{why}"))?;

@@ -26,4 +26,4 @@ pub use content::{
     content_patch, content_patch_beside_porch, content_size, files_patch, fit_conflicts, is_numbered_before,
     new_content, restored_annotation,
 };
-pub use next::{Started, Step, View, is_rendered_already, next, next_beside_porch};
+pub use next::{PackageStep, Started, View, is_rendered_already, next, next_beside_porch};

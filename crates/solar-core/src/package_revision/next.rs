@@ -24,7 +24,7 @@ pub struct View<'a> {
 
 /// The next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum PackageStep {
     /// Wait for a change.
     Wait,
     /// Report the progress, and wait.
@@ -57,36 +57,36 @@ pub enum Step {
 }
 
 /// Decides what a PackageRevision needs next.
-pub fn next(view: &View<'_>) -> Step {
+pub fn next(view: &View<'_>) -> PackageStep {
     let View { revision, content, .. } = *view;
     let status = revision.status.as_ref();
     if revision.metadata.deletion_timestamp.is_some() {
-        return Step::Wait;
+        return PackageStep::Wait;
     }
     match content.map(|content| &content.owners) {
-        Some(Owners::None | Owners::Others) => return Step::Adopt,
+        Some(Owners::None | Owners::Others) => return PackageStep::Adopt,
         Some(Owners::PackageRevision(uid)) if revision.metadata.uid.as_ref() != Some(uid) => {
-            return Step::Report(PackageProgress::Replacing);
+            return PackageStep::Report(PackageProgress::Replacing);
         }
         _ => {}
     }
     let published = published_number(revision, content);
     match (published, status.and_then(|status| status.revision)) {
-        (Some(number), recorded) if recorded != Some(number) => return Step::RecordRevision(number),
+        (Some(number), recorded) if recorded != Some(number) => return PackageStep::RecordRevision(number),
         (_, Some(number)) => return published_step(revision.spec.lifecycle, content, number),
         _ => {}
     }
     if let Some(number) = restored_number(revision, content) {
-        return Step::FindPublished(number);
+        return PackageStep::FindPublished(number);
     }
     if content.is_some_and(|content| content.published_as().is_some()) {
-        return Step::Report(PackageProgress::Refused(NUMBERED_BEFORE.into()));
+        return PackageStep::Report(PackageProgress::Refused(NUMBERED_BEFORE.into()));
     }
     if let Some(conflict) = view.conflict {
-        return Step::Report(PackageProgress::Refused(conflict.into()));
+        return PackageStep::Report(PackageProgress::Refused(conflict.into()));
     }
     if revision.spec.lifecycle == Lifecycle::DeletionProposed {
-        return Step::Report(PackageProgress::Refused(
+        return PackageStep::Report(PackageProgress::Refused(
             "the revision is not published, so it can be deleted without a proposal: delete it, or set \
              `spec.lifecycle` to Draft"
                 .into(),
@@ -97,23 +97,23 @@ pub fn next(view: &View<'_>) -> Step {
         (None, Some(_)) if !is_created => {
             if revision.spec.lifecycle == Lifecycle::Published {
                 let reason = "a new revision cannot be published at once: set `spec.lifecycle` to Draft";
-                return Step::Report(PackageProgress::Refused(reason.into()));
+                return PackageStep::Report(PackageProgress::Refused(reason.into()));
             }
-            Step::MakeContent
+            PackageStep::MakeContent
         }
-        (None, _) => Step::Report(PackageProgress::NoContent),
-        (Some(_), Some(_)) if !is_created => Step::RecordSource,
+        (None, _) => PackageStep::Report(PackageProgress::NoContent),
+        (Some(_), Some(_)) if !is_created => PackageStep::RecordSource,
         (Some(content), _) => unpublished_step(view, content),
     }
 }
 
 /// Decides whether a PackageRevision needs a rendering in a cluster where Porch's API server has the files. Porch
 /// creates and publishes the packages, and makes the render requests.
-pub fn next_beside_porch(revision: &PackageRevision) -> Step {
+pub fn next_beside_porch(revision: &PackageRevision) -> PackageStep {
     let is_draft =
         revision.spec.lifecycle == Lifecycle::Draft && revision.metadata.deletion_timestamp.is_none();
     let request = due(revision).filter(|_| is_draft);
-    request.map_or(Step::Wait, |request| Step::Render { request })
+    request.map_or(PackageStep::Wait, |request| PackageStep::Render { request })
 }
 
 /// Returns the number under which the files were published. `None` for those of a deleted revision of the same name,
@@ -138,40 +138,40 @@ fn was_published(revision: &PackageRevision) -> bool {
 }
 
 /// Returns the next step of a revision with this number.
-fn published_step(lifecycle: Lifecycle, content: Option<&ContentMeta>, number: i64) -> Step {
+fn published_step(lifecycle: Lifecycle, content: Option<&ContentMeta>, number: i64) -> PackageStep {
     if matches!(lifecycle, Lifecycle::Draft | Lifecycle::Proposed) {
-        return Step::Report(PackageProgress::Refused(
+        return PackageStep::Report(PackageProgress::Refused(
             "a published revision does not change any more: set `spec.lifecycle` back to Published, and create \
              another PackageRevision with `spec.source.copyFrom`"
                 .into(),
         ));
     }
     match content {
-        None => Step::Report(PackageProgress::LostContent),
-        Some(content) if content.published_as().is_none() => Step::FindPublished(number),
-        Some(_) => Step::Report(PackageProgress::Settled),
+        None => PackageStep::Report(PackageProgress::LostContent),
+        Some(content) if content.published_as().is_none() => PackageStep::FindPublished(number),
+        Some(_) => PackageStep::Report(PackageProgress::Settled),
     }
 }
 
 /// Returns the next step of a revision that has content, but no revision number.
-fn unpublished_step(view: &View<'_>, content: &ContentMeta) -> Step {
+fn unpublished_step(view: &View<'_>, content: &ContentMeta) -> PackageStep {
     let revision = view.revision;
     let is_rendered = is_rendered(revision, content);
     if may_render(revision, content) {
         if needs_request(revision, content) {
-            return Step::Request(RequestedContent::new(content));
+            return PackageStep::Request(RequestedContent::new(content));
         }
         return match due(revision) {
-            None if is_rendered => Step::Report(PackageProgress::Settled),
+            None if is_rendered => PackageStep::Report(PackageProgress::Settled),
             None => match failure(revision) {
-                Some(cause) => Step::Report(PackageProgress::RenderFailed {
+                Some(cause) => PackageStep::Report(PackageProgress::RenderFailed {
                     request: request_of(revision).into(),
                     cause: cause.into(),
                 }),
                 None => request_again(revision, content),
             },
             Some(request) if answers(content, &request) => record(view, request),
-            Some(request) => Step::Render { request },
+            Some(request) => PackageStep::Render { request },
         };
     }
     // The lifecycle has changed after the result was written, but before the status was.
@@ -179,11 +179,11 @@ fn unpublished_step(view: &View<'_>, content: &ContentMeta) -> Step {
         return record(view, request);
     }
     if view.is_rendering {
-        return Step::Report(PackageProgress::Busy);
+        return PackageStep::Report(PackageProgress::Busy);
     }
     if !is_rendered {
         let is_answered = due(revision).is_none() && !needs_request(revision, content);
-        return Step::Report(match failure(revision).filter(|_| is_answered) {
+        return PackageStep::Report(match failure(revision).filter(|_| is_answered) {
             Some(cause) => PackageProgress::Refused(format!(
                 "the files cannot be rendered: set `spec.lifecycle` to Draft and correct them; the error is: {cause}"
             )),
@@ -195,26 +195,30 @@ fn unpublished_step(view: &View<'_>, content: &ContentMeta) -> Step {
     let unmet = unmet_gates(revision);
     if !unmet.is_empty() {
         let reason = format!("these readiness gates are not True yet: {}", unmet.join(", "));
-        return Step::Report(PackageProgress::TooEarly(reason));
+        return PackageStep::Report(PackageProgress::TooEarly(reason));
     }
     if revision.spec.lifecycle == Lifecycle::Published {
-        Step::Publish
+        PackageStep::Publish
     } else {
-        Step::Report(PackageProgress::Settled)
+        PackageStep::Report(PackageProgress::Settled)
     }
 }
 
 /// Returns the next step after the result of a rendering was written. Its job may still be writing the messages of the
 /// functions.
-fn record(view: &View<'_>, request: String) -> Step {
-    if view.is_rendering { Step::Wait } else { Step::RecordRendering { request } }
+fn record(view: &View<'_>, request: String) -> PackageStep {
+    if view.is_rendering { PackageStep::Wait } else { PackageStep::RecordRendering { request } }
 }
 
 /// Returns the next step of files without a result, although their request was answered. A client has saved them
 /// without the annotations, or the watch does not show the result yet.
-fn request_again(revision: &PackageRevision, content: &ContentMeta) -> Step {
+fn request_again(revision: &PackageRevision, content: &ContentMeta) -> PackageStep {
     let requested = RequestedContent::new(content);
-    if requested.request == request_of(revision) { Step::Wait } else { Step::Request(requested) }
+    if requested.request == request_of(revision) {
+        PackageStep::Wait
+    } else {
+        PackageStep::Request(requested)
+    }
 }
 
 /// Returns whether the content may be rendered: it is a draft, or the first content of a revision created as Proposed.

@@ -7,7 +7,7 @@ use solar_api::{Lifecycle, PackageRevision};
 
 use super::cached::package_key;
 use super::next::{published_number, restored_number};
-use super::{ContentMeta, Step, View, next};
+use super::{ContentMeta, PackageStep, View, next};
 
 /// The properties of a revision that matter for the other revisions of its package.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,7 +44,8 @@ impl Sibling {
             is_terminating: revision.metadata.deletion_timestamp.is_some(),
             // Most revisions have their number already.
             is_waiting: number.is_none()
-                && next(&View { revision, content, is_rendering: false, conflict: None }) == Step::Publish,
+                && next(&View { revision, content, is_rendering: false, conflict: None })
+                    == PackageStep::Publish,
         }
     }
 }

@@ -5,14 +5,14 @@
 pub(super) struct Candidate {
     /// Whether the repository no longer lists it.
     pub is_gone: bool,
-    pub record: Record,
+    pub reputation: Reputation,
     /// Whether Targets have it.
     pub runs: bool,
 }
 
 /// What rollouts have shown about a version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Record {
+pub(super) enum Reputation {
     Clean,
     /// It was withdrawn with the revision that introduced it.
     Withdrawn,
@@ -37,10 +37,10 @@ pub(super) enum Demand {
 pub(super) fn choose(candidates: &[Candidate], demand: Demand) -> Option<usize> {
     let first = |is_it: &dyn Fn(&Candidate) -> bool| candidates.iter().position(is_it);
     // A failed version stays until a higher one appears, so that the Release shows the failure.
-    let is_allowed = |it: &Candidate| it.record != Record::Withdrawn || demand == Demand::Names;
-    let is_offered = |it: &Candidate| !it.is_gone || it.runs && it.record != Record::Failed;
+    let is_allowed = |it: &Candidate| it.reputation != Reputation::Withdrawn || demand == Demand::Names;
+    let is_offered = |it: &Candidate| !it.is_gone || it.runs && it.reputation != Reputation::Failed;
     // Any other version would be rolled out with the settings that were undone.
-    first(&|it| it.record == Record::FailedWithSettings)
+    first(&|it| it.reputation == Reputation::FailedWithSettings)
         .or_else(|| first(&|it| is_allowed(it) && is_offered(it)))
         .or_else(|| first(&is_allowed))
         .or_else(|| first(&|_| demand == Demand::LeavesStable))
@@ -54,13 +54,16 @@ mod tests {
     fn candidate(words: &str) -> Candidate {
         let has = |word: &str| words.split(' ').any(|it| it == word);
         let records = [
-            ("withdrawn", Record::Withdrawn),
-            ("failed", Record::Failed),
-            ("failed-with-settings", Record::FailedWithSettings),
+            ("withdrawn", Reputation::Withdrawn),
+            ("failed", Reputation::Failed),
+            ("failed-with-settings", Reputation::FailedWithSettings),
         ];
         Candidate {
             is_gone: has("gone"),
-            record: records.into_iter().find(|(word, _)| has(word)).map_or(Record::Clean, |(_, it)| it),
+            reputation: records
+                .into_iter()
+                .find(|(word, _)| has(word))
+                .map_or(Reputation::Clean, |(_, it)| it),
             runs: has("runs"),
         }
     }

@@ -36,4 +36,4 @@ pub use requested::as_requested;
 pub use resolve::{Resolved, resolve};
 pub use state::ReleaseState;
 pub use status::status;
-pub use steps::Step;
+pub use steps::ReleaseStep;

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use solar_api::ReleaseStatus;
 
 use super::progress::{self, Answers, Question};
-use super::steps::{self, KeptCopies, Step};
+use super::steps::{self, KeptCopies, ReleaseStep};
 use super::{CachedRelease, Resolved, as_requested, resolve, shorthand, status, versions};
 use crate::cache::Cache;
 use crate::event::NewEvent;
@@ -68,7 +68,7 @@ pub struct Next {
     /// The Release with its version.
     pub release: Arc<CachedRelease>,
     /// The steps that come first. If one fails, the others and the plan still count.
-    pub preparations: Vec<Step>,
+    pub preparations: Vec<ReleaseStep>,
     /// The rest, or the question after which to plan again.
     pub plan: Result<Plan, Question>,
 }
@@ -85,7 +85,7 @@ pub struct Plan {
     /// Says which Targets may take the revision, once the status is stored.
     pub decision: Option<Decision>,
     /// The deletions.
-    pub cleanup: Vec<Step>,
+    pub cleanup: Vec<ReleaseStep>,
     /// When to plan again, even if nothing changes.
     pub wake_after: Option<Duration>,
 }

@@ -29,7 +29,7 @@ pub fn as_requested(
     }
     name_owner(&mut state, release);
     state.next = None;
-    blame::merge(&mut state.withdrawn_versions, roster.inherited());
+    blame::merge(&mut state.withdrawn_versions, roster.withdrawn_on_targets());
     if let Some(request) = &rollout.request {
         if request.action == Action::Resume && state.last_request.as_ref() != Some(&request.id) {
             blame::resume(cache, name, &request.revision, &mut state.withdrawn_versions);

@@ -15,7 +15,7 @@ use crate::{rollout, rollout_check};
 
 /// A write of the actor of a Release. What it creates belongs to the Release.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Step {
+pub enum ReleaseStep {
     /// Create the Component for `spec.chart`.
     CreateComponent(Box<api::Component>),
     /// Give the Component this spec, and the Release as its owner.
@@ -46,21 +46,21 @@ pub enum Step {
 pub(super) type KeptCopies = BTreeMap<Box<str>, BTreeSet<ObjectName>>;
 
 /// Returns the steps that precede the status.
-pub(super) fn preparations(cache: &Cache, release: &CachedRelease, resolved: &Resolved) -> Vec<Step> {
+pub(super) fn preparations(cache: &Cache, release: &CachedRelease, resolved: &Resolved) -> Vec<ReleaseStep> {
     let is_unprotected = !release.meta.terminating && *resolved == Resolved::Found { unprotected: true };
     let version = cache.component_versions.get(&release.content.component_version).filter(|_| is_unprotected);
-    let protection = version.map(|version| Step::ProtectVersion(version.meta.clone()));
+    let protection = version.map(|version| ReleaseStep::ProtectVersion(version.meta.clone()));
     [component(cache, release), protection, profile(cache, release)].into_iter().flatten().collect()
 }
 
 /// A Release that is being deleted runs until it is unbound. So it still follows its range, but creates and adopts nothing.
-fn component(cache: &Cache, release: &CachedRelease) -> Option<Step> {
+fn component(cache: &Cache, release: &CachedRelease) -> Option<ReleaseStep> {
     let chart = release.chart.as_deref()?;
     // The condition of the Release names a wrong field.
     let spec = chart.component_spec().ok()?;
     let Some(stored) = cache.components.get(&chart.component) else {
         let component = api::Component::new(&chart.component.name, spec);
-        return (!release.meta.terminating).then(|| Step::CreateComponent(Box::new(component)));
+        return (!release.meta.terminating).then(|| ReleaseStep::CreateComponent(Box::new(component)));
     };
     let is_owned = stored.belongs_to(&release.meta);
     let is_same = stored.semver.as_deref() == spec.semver.as_deref()
@@ -69,31 +69,31 @@ fn component(cache: &Cache, release: &CachedRelease) -> Option<Step> {
         None
     } else if is_owned && is_same {
         let request = chart.request.clone().filter(|_| chart.request != stored.discovered.request)?;
-        Some(Step::RequestLookup(stored.meta.clone(), request))
+        Some(ReleaseStep::RequestLookup(stored.meta.clone(), request))
     } else {
-        Some(Step::CorrectComponent(stored.meta.clone(), Box::new(spec)))
+        Some(ReleaseStep::CorrectComponent(stored.meta.clone(), Box::new(spec)))
     }
 }
 
 /// A Release without a version claims its Targets, too, so that they keep its workload.
-fn profile(cache: &Cache, release: &CachedRelease) -> Option<Step> {
+fn profile(cache: &Cache, release: &CachedRelease) -> Option<ReleaseStep> {
     let wanted = shorthand::profile(release).filter(|_| !release.meta.terminating);
     match (wanted, shorthand::stored_profile(cache, &release.meta.name)) {
-        (wanted, None) => wanted.map(|wanted| Step::CreateProfile(Box::new(wanted))),
+        (wanted, None) => wanted.map(|wanted| ReleaseStep::CreateProfile(Box::new(wanted))),
         (_, Some(stored)) if stored.meta.terminating => None,
         (Some(wanted), Some(stored)) => (wanted.spec.target_selector != stored.selector)
-            .then(|| Step::CorrectProfile(stored.meta.clone(), Box::new(wanted.spec))),
-        (None, Some(stored)) => Some(Step::DeleteProfile(stored.meta.clone())),
+            .then(|| ReleaseStep::CorrectProfile(stored.meta.clone(), Box::new(wanted.spec))),
+        (None, Some(stored)) => Some(ReleaseStep::DeleteProfile(stored.meta.clone())),
     }
 }
 
 /// Returns the steps that delete the revisions, versions, copies and Components that nothing needs.
-pub(super) fn cleanup(cache: &Cache, release: &CachedRelease, kept: &mut KeptCopies) -> Vec<Step> {
+pub(super) fn cleanup(cache: &Cache, release: &CachedRelease, kept: &mut KeptCopies) -> Vec<ReleaseStep> {
     let version = cache.component_versions.get(&release.content.component_version);
     let wanted = version.filter(|_| release.rollout.is_some()).map(|version| release.content.id(version));
     let revisions = rollout::unused(cache, release).into_iter();
     let revisions = revisions.filter(|it| Some(rollout::id_in(&it.name.name)) != wanted.as_deref());
-    let mut steps: Vec<_> = revisions.map(Step::DeleteRevision).collect();
+    let mut steps: Vec<_> = revisions.map(ReleaseStep::DeleteRevision).collect();
 
     let unused = versions::unused(cache, release);
     kept.retain(|uid, _| unused.iter().any(|it| it.meta.uid == *uid));
@@ -104,7 +104,7 @@ pub(super) fn cleanup(cache: &Cache, release: &CachedRelease, kept: &mut KeptCop
             && !it.terminating
             && cache.component_versions.count(&IndexKey::Component(it.name.clone())) == 0
     });
-    steps.extend(former.cloned().map(Step::DeleteComponent));
+    steps.extend(former.cloned().map(ReleaseStep::DeleteComponent));
     steps
 }
 
@@ -112,15 +112,18 @@ pub(super) fn cleanup(cache: &Cache, release: &CachedRelease, kept: &mut KeptCop
 pub(super) fn with_checks(
     cache: &Cache,
     release: &CachedRelease,
-    steps: Vec<Step>,
+    steps: Vec<ReleaseStep>,
     now: Timestamp,
-) -> (Vec<Step>, Option<Duration>) {
+) -> (Vec<ReleaseStep>, Option<Duration>) {
     let deleted = steps
         .iter()
-        .filter_map(|step| if let Step::DeleteRevision(it) = step { Some(&it.name) } else { None });
+        .filter_map(|step| if let ReleaseStep::DeleteRevision(it) = step { Some(&it.name) } else { None });
     let checks =
         rollout_check::cleanup(cache, &release.meta.name, Some(release), &deleted.collect::<Vec<_>>(), now);
-    (steps.into_iter().chain(checks.unused.into_iter().map(Step::DeleteCheck)).collect(), checks.due_in)
+    (
+        steps.into_iter().chain(checks.unused.into_iter().map(ReleaseStep::DeleteCheck)).collect(),
+        checks.due_in,
+    )
 }
 
 /// A copy stays as long as a release chart may name it. Such a chart stays while a kept bootstrap chart or a report needs it.
@@ -129,7 +132,7 @@ fn delete_version(
     release: &CachedRelease,
     version: &CachedComponentVersion,
     kept: &mut KeptCopies,
-) -> Vec<Step> {
+) -> Vec<ReleaseStep> {
     let mut steps = Vec::new();
     // The charts of a held Release would keep a deleted Component for ever, so its version goes first, and the copy stays.
     let is_in_the_way = cache.components.get(&version.component).is_some_and(|it| it.meta.terminating);
@@ -143,8 +146,8 @@ fn delete_version(
             return steps;
         }
         let bindings = cache.render_bindings.by(&IndexKey::Artifact(copy));
-        steps.extend(bindings.map(|binding| Step::ReleaseCopy(binding.meta.clone())));
+        steps.extend(bindings.map(|binding| ReleaseStep::ReleaseCopy(binding.meta.clone())));
     }
-    steps.push(Step::DeleteVersion(version.meta.clone()));
+    steps.push(ReleaseStep::DeleteVersion(version.meta.clone()));
     steps
 }

@@ -7,7 +7,7 @@ use solar_api::conditions::component_version_resolved::{INVALID_CHART, LOOKING_U
 use solar_api::{RolloutPhase, RolloutStatus};
 
 use super::CachedRelease;
-use super::choice::{self, Candidate, Demand, Record};
+use super::choice::{self, Candidate, Demand, Reputation};
 use super::lookup::{self, Lookup};
 use super::shorthand::{self, Chart};
 use crate::cache::Cache;
@@ -60,7 +60,7 @@ pub fn choose(
     let (versions, running) = (range.candidates(known.keys().copied()), history.running());
     let candidate = |version: &&str| Candidate {
         is_gone: is_gone(cache, chart, version),
-        record: history.record(known[version]),
+        reputation: history.reputation(known[version]),
         runs: running.contains(&*known[version].meta.name.name),
     };
     let candidates: Vec<_> = versions.iter().map(candidate).collect();
@@ -123,15 +123,15 @@ impl<'a> History<'a> {
             .collect()
     }
 
-    fn record(&self, version: &CachedComponentVersion) -> Record {
+    fn reputation(&self, version: &CachedComponentVersion) -> Reputation {
         let failure = self.release.rollout_state().and_then(|state| self.failure(state, version));
         let is_withdrawn =
             blame::is_withdrawn(self.release.withdrawn_versions(), &version.chart, &version.tag);
-        failure.unwrap_or(if is_withdrawn { Record::Withdrawn } else { Record::Clean })
+        failure.unwrap_or(if is_withdrawn { Reputation::Withdrawn } else { Reputation::Clean })
     }
 
-    /// Returns the record of `version`, if the spec is a withdrawn revision with it.
-    fn failure(&self, state: &RolloutStatus, version: &CachedComponentVersion) -> Option<Record> {
+    /// Returns the reputation of `version`, if the spec is a withdrawn revision with it.
+    fn failure(&self, state: &RolloutStatus, version: &CachedComponentVersion) -> Option<Reputation> {
         if state.withdrawn.is_empty() {
             return None;
         }
@@ -147,11 +147,11 @@ impl<'a> History<'a> {
         let is_outdated =
             !is_current && stable.is_some_and(|stable| self.range.is_lower(&version.tag, stable));
         if withdrawal.blame.is_none_or(|blame| blame.settings) && !has_gone_on && !is_outdated {
-            return Some(Record::FailedWithSettings);
+            return Some(Reputation::FailedWithSettings);
         }
         // A takeover has no stable revision to return to, so only another version repairs its Targets.
         let needs_another = stable.is_none() && withdrawal.blame.is_some_and(|blame| blame.version);
-        (is_current && !needs_another).then_some(Record::Failed)
+        (is_current && !needs_another).then_some(Reputation::Failed)
     }
 
     fn demand(&self, matches: &[&str]) -> Demand {

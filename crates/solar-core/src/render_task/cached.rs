@@ -50,7 +50,7 @@ pub struct CachedRenderTask {
     /// Content hash of the chart, without its version.
     pub content: PayloadHash,
     /// The name of a bootstrap chart, if it is not the last segment of the repository.
-    inherited_name: Option<Box<str>>,
+    former_name: Option<Box<str>>,
     /// The [`Workload`] of a release chart, as text.
     pub workload: Option<Arc<str>>,
     /// The releases in a bootstrap chart, by unique name.
@@ -93,7 +93,7 @@ impl CachedRenderTask {
 
     /// Returns the name of a bootstrap chart.
     pub fn bootstrap_name(&self) -> &str {
-        self.inherited_name.as_deref().unwrap_or_else(|| layout::chart_name(&self.coordinates.repository))
+        self.former_name.as_deref().unwrap_or_else(|| layout::chart_name(&self.coordinates.repository))
     }
 
     /// Returns the records of removals in a bootstrap chart.
@@ -136,7 +136,7 @@ impl From<&api::RenderTask> for CachedRenderTask {
             artifact: meta.name.sibling(names::artifact_at(namespace, &coordinates)),
             coordinates: Arc::new(coordinates),
             content: content::of_task(spec),
-            inherited_name: name.filter(|name| *name != layout::chart_name(&spec.repository)).map(Into::into),
+            former_name: name.filter(|name| *name != layout::chart_name(&spec.repository)).map(Into::into),
             workload: spec.release.as_ref().and_then(workload),
             installs: installs.into(),
             bootstrap,

@@ -15,9 +15,38 @@ use crate::{layout, values};
 /// For how many seconds an uninstallation counts against `maxUninstalls`.
 const COUNTS_FOR: i64 = 3_600;
 
+/// How far the charts have come with removing a workload.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Presence {
+    /// The newest chart has it.
+    Running,
+    /// The newest chart has it, and has begun its removal.
+    Leaving,
+    /// Only an earlier chart has it. The cluster runs it until it installs the newest one.
+    Dropped,
+    /// As `Dropped`, and that earlier chart had begun its removal.
+    DroppedAfterLeaving,
+}
+
+impl Presence {
+    /// Returns whether the newest chart lacks the workload.
+    pub fn is_dropped(self) -> bool {
+        matches!(self, Self::Dropped | Self::DroppedAfterLeaving)
+    }
+
+    /// Returns whether the entry of the workload has a step of its removal.
+    pub fn has_begun_removal(self) -> bool {
+        matches!(self, Self::Leaving | Self::DroppedAfterLeaving)
+    }
+
+    /// Returns the presence once a later chart lacks the workload.
+    pub(crate) fn dropped(self) -> Self {
+        if self.has_begun_removal() { Self::DroppedAfterLeaving } else { Self::Dropped }
+    }
+}
+
 /// A release in a bootstrap chart.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[allow(clippy::struct_excessive_bools, reason = "they are independent, and spare parsing the entry")]
 pub struct InstalledRelease {
     /// Its unique name.
     pub name: Arc<str>,
@@ -29,10 +58,8 @@ pub struct InstalledRelease {
     pub incomplete: Option<Arc<str>>,
     /// Its revision, if the Release has a rollout.
     pub revision: Option<Arc<ObjectName>>,
-    /// Whether its Release is unbound, and its removal has begun.
-    pub is_unbound: bool,
-    /// Whether a later chart lacks it. The cluster runs it until it installs that one.
-    pub is_dropped: bool,
+    /// Whether it stays or leaves.
+    pub presence: Presence,
     /// Whether Releases that depended on it were unbound.
     pub had_dependents: bool,
     /// Whether its values follow the Target's userdata.
@@ -65,8 +92,7 @@ impl InstalledRelease {
             identity: identity.to_string().into(),
             incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
             revision: revision.map(|(namespace, name)| Arc::new(ObjectName::new(namespace, name))),
-            is_unbound: release.removal.is_some(),
-            is_dropped: false,
+            presence: if release.removal.is_some() { Presence::Leaving } else { Presence::Running },
             had_dependents: !release.former_dependents.is_empty(),
             reads_userdata: release.held_values.is_none()
                 && release.target_values.as_ref().is_some_and(values::reads_userdata),
@@ -142,7 +168,9 @@ impl InstalledRelease {
 pub(crate) fn take_values(entries: &mut [InstalledRelease], userdata: &JsonObject) -> bool {
     let hash = std::cell::LazyCell::new(|| PayloadHash::of_object(Some(userdata)));
     // Only such an entry has this key, unless it is in a value. Most entries need not be parsed.
-    for release in entries.iter_mut().filter(|it| !it.is_dropped && it.entry.contains("\"targetValues\"")) {
+    for release in
+        entries.iter_mut().filter(|it| !it.presence.is_dropped() && it.entry.contains("\"targetValues\""))
+    {
         match values::of_entry(&release.entry(), userdata) {
             Ok(Some(values)) if release.reads_userdata => release.note_values(&values, Some(*hash)),
             Ok(_) => {}

@@ -39,7 +39,7 @@ pub struct Roster {
     /// The number of Targets that keep the workload of an earlier Release until the first revision passes the stages.
     takeovers: i32,
     /// The withdrawn versions that Targets know from earlier Releases.
-    inherited: Vec<WithdrawnVersion>,
+    withdrawn_on_targets: Vec<WithdrawnVersion>,
     /// The charts that Targets have run for earlier Releases, as `NAME:VERSION`.
     replaced: BTreeSet<String>,
     /// The number of Targets that run the current content, and do not report its health.
@@ -83,7 +83,7 @@ struct Entry {
 impl Roster {
     /// Keeps the delivery to `target` for the next update.
     pub fn insert(&mut self, target: ObjectName, delivery: Delivery) {
-        rollout::blame::merge(&mut self.inherited, &delivery.baseline.withdrawn);
+        rollout::blame::merge(&mut self.withdrawn_on_targets, &delivery.baseline.withdrawn);
         self.replaced.extend(delivery.baseline.replaces.clone());
         self.received.insert(target, delivery);
     }
@@ -94,8 +94,8 @@ impl Roster {
     }
 
     /// Returns the withdrawn versions that Targets know from earlier Releases.
-    pub fn inherited(&self) -> &[WithdrawnVersion] {
-        &self.inherited
+    pub fn withdrawn_on_targets(&self) -> &[WithdrawnVersion] {
+        &self.withdrawn_on_targets
     }
 
     /// Returns whether the first revision would replace a running workload.
@@ -240,7 +240,9 @@ impl Roster {
         let Some(target) = cache.targets.get(&name) else { return self.place(&name, None) };
         if bindings(cache, release, &name).next().is_none() {
             // It counts for its stage until the delay of the removal is over.
-            let has_it = || rollout::installed(cache, release, &name).is_some_and(|it| !it.is_unbound);
+            let has_it = || {
+                rollout::installed(cache, release, &name).is_some_and(|it| !it.presence.has_begun_removal())
+            };
             let stages = stages.filter(|_| was_known && !target.meta.terminating && has_it());
             self.place(&name, stages.map(|stages| (stages.of(&target.labels), Position::Unbound)));
             return self.entries.extend(stages.map(|_| (name, Entry::default())));

@@ -3,20 +3,19 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use solar_api::TargetStatus;
 
 use super::base::cached::CachedTarget;
 use super::base::owned::Owned;
 use super::base::plan::{TargetMemory, TargetOptions, TargetPlan, TargetStep};
 use super::base::view::View;
+use super::bootstrap::chart::{BootstrapState, Parts};
+use super::bootstrap::{self, Decided};
 use super::charts::release_charts::{self, ReleaseCharts};
-use super::next::bootstrap_chart::{self, BootstrapState, Parts};
-use super::next::next_chart::{self, NextChart, Wait};
-use super::next::outcome::Stages;
-use super::past::record::Record;
-use super::past::restores::Restores;
-use super::report::conditions::{self, ReleasesRendered};
+use super::next::wait::Wait;
+use super::past::Past;
 use super::report::installed::{self, Comparison};
-use super::report::{cause, condition_events, signing, status};
+use super::report::{cause, condition_events, conditions, removing, signing, status};
 use super::wanted::registry::{self, RenderRegistry};
 use super::wanted::releases::{self, Releases};
 use super::wanted::workloads;
@@ -70,126 +69,142 @@ pub fn deliveries(cache: &Cache, target: &CachedTarget, now: Timestamp) -> Vec<D
         &View { cache, target, memory: &TargetMemory::default(), options: &TargetOptions::default(), now };
     let owned = Owned::of(view);
     let examined = Examined::of(view, &owned);
-    Comparison::of(view, &owned, examined.parts(), &BootstrapState::Unknown).deliveries(&target.status.get())
+    let status = target.status.get();
+    let comparison = Comparison::of(view, &owned, &examined.past, examined.parts(), &BootstrapState::Unknown);
+    comparison.deliveries(&status, status::repeats_a_hold(&status))
 }
 
 /// The results of the decisions that precede the bootstrap chart.
 pub(super) struct Examined {
     pub(super) registry: RenderRegistry,
-    pub(super) record: Record,
+    pub(super) past: Past,
     pub(super) releases: Releases,
     pub(super) release_charts: ReleaseCharts,
-    pub(super) next: NextChart,
-    rendered: ReleasesRendered,
+    pub(super) decided: Decided,
 }
 
 impl Examined {
     pub(super) fn of(view: &View<'_>, owned: &Owned) -> Self {
         let registry = registry::resolve(view);
         let usable = registry.usable.as_deref();
-        let record = Record::of(view, &owned.tasks);
-        let restores = Restores::of(view, &record);
-        let releases = releases::collect(view, owned, &record);
-        let workloads = workloads::plan(view, &record, &releases);
+        let past = Past::of(view, owned);
+        let releases = releases::collect(view, owned, &past);
+        let workloads = workloads::plan(view, &past, &releases);
         let release_charts = release_charts::plan(view, owned, usable, &releases, &workloads);
-        let stages = Stages {
-            owned,
-            record: &record,
-            restores: &restores,
-            releases: &releases,
-            workloads: &workloads,
-            charts: &release_charts,
-        };
-        let next = next_chart::plan(view, usable, stages);
-        let rendered = conditions::releases_rendered(view, &registry, &releases, &release_charts, &next);
-        Self { registry, record, releases, release_charts, next, rendered }
+        let decided = bootstrap::decide(view, usable, &past, &releases, &workloads, &release_charts);
+        Self { registry, past, releases, release_charts, decided }
     }
 
     fn parts(&self) -> Parts<'_> {
-        let Self { releases, release_charts, next, .. } = self;
-        Parts { releases, release_charts, next }
+        Parts { releases: &self.releases, release_charts: &self.release_charts, next: &self.decided.next }
     }
 }
 
-fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
-    let examined = Examined::of(view, owned);
-    let Examined { registry, record, releases, release_charts, next, rendered } = &examined;
-    if let Some(question) = next.question.clone().filter(|_| !view.target.suspended) {
-        return TargetPlan { question: Some(question), ..TargetPlan::default() };
-    }
-    let (usable, parts) = (registry.usable.as_deref(), examined.parts());
-    let bootstrap_chart = bootstrap_chart::plan(view, owned, usable, record, parts);
-    let installed =
-        installed::is_followed(view).then(|| Comparison::of(view, owned, parts, &bootstrap_chart));
-    let ask_for_report = installed.as_ref().and_then(Comparison::ask_again);
+/// Returns the whole new status.
+fn next_status(
+    view: &View<'_>,
+    owned: &Owned,
+    examined: &Examined,
+    bootstrap_chart: &BootstrapState,
+    installed: Option<&Comparison<'_>>,
+) -> TargetStatus {
+    let Examined { registry, past, decided: Decided { next, restores, .. }, .. } = examined;
     let mut status = if view.target.suspended {
         status::suspended(view, next)
     } else {
-        status::of(view, owned, registry, parts, rendered, &bootstrap_chart)
+        status::of(view, owned, registry, examined.parts(), bootstrap_chart)
     };
-    status.restores.clone_from(&next.restores);
-    next.removals.set(view, &next.holds, &mut status);
-    signing::set_certificates(owned, registry, &mut status);
+    status.restores.clone_from(restores);
+    removing::set(view, past, next, &mut status);
+    signing::set_certificates(past, registry, &mut status);
     status.report_request_time =
         rollout::report_request(view.cache, view.target).or(status.report_request_time);
-    installed::set(&mut status, installed.as_ref());
+    installed::set(&mut status, installed);
     installed::warn_of_token(&mut status, view);
-    let cause = cause::of(view, &status.conditions, parts, &bootstrap_chart);
+    let cause = cause::of(view, &status.conditions, examined.parts(), bootstrap_chart);
     status.cause = cause.and_then(|cause| cause.to_status());
-    let deliveries = installed.as_ref().map(|it| it.deliveries(&status)).unwrap_or_default();
-    if view.target.suspended {
-        let steps = status::write(view, &status).into_iter().collect();
-        return TargetPlan { steps, deliveries, wake_after: ask_for_report, ..TargetPlan::default() };
-    }
-    let needed = installed.as_ref().map(Comparison::needed).unwrap_or_default();
-    let outdated = outdated::plan(view, owned, usable, parts, &bootstrap_chart, &needed);
+    status
+}
 
+/// Returns the steps up to the creation of the next charts, in the order in which they depend on each other.
+fn steps_forward(
+    view: &View<'_>,
+    owned: &Owned,
+    examined: &Examined,
+    bootstrap_chart: &BootstrapState,
+    status: &TargetStatus,
+) -> Vec<TargetStep> {
     let mut steps = Vec::new();
     if !view.target.meta.has_finalizer(solar_api::names::TARGET_FINALIZER) {
         steps.push(TargetStep::AddFinalizer);
     }
-    steps.extend(registry.protect.clone().map(TargetStep::ProtectRegistry));
+    steps.extend(examined.registry.protect.clone().map(TargetStep::ProtectRegistry));
     steps.extend(owned.sweep());
     steps.extend(owned.adopt());
     steps.extend(owned.copy_render_request(view));
-    steps.extend(release_charts.steps());
+    steps.extend(examined.release_charts.steps());
     steps.extend(bootstrap_chart.binding_step());
-    steps.extend(status::write(view, &status));
-    steps.extend(condition_events::of_change(view, &status, &bootstrap_chart));
-    steps.extend(signing::unpinned(view, releases, &status));
+    steps.extend(status::write(view, status));
+    steps.extend(condition_events::of_change(view, status, bootstrap_chart));
+    steps.extend(signing::unpinned(view, &examined.releases, status));
     steps.extend(bootstrap_chart.steps());
-    let cleanup = if outdated.is_urgent || outdated.steps.is_empty() {
-        0..0
-    } else {
-        steps.len()..steps.len() + outdated.steps.len()
-    };
+    steps
+}
+
+fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
+    let examined = Examined::of(view, owned);
+    let Examined { registry, past, releases, release_charts, decided } = &examined;
+    let Decided { next, timers, question, checked, .. } = decided;
+    if question.is_some() && !view.target.suspended {
+        return TargetPlan { question: question.clone(), ..TargetPlan::default() };
+    }
+    let (usable, parts) = (registry.usable.as_deref(), examined.parts());
+    let bootstrap_chart = bootstrap::chart::plan(view, owned, usable, past, parts);
+    let installed =
+        installed::is_followed(view).then(|| Comparison::of(view, owned, past, parts, &bootstrap_chart));
+    let ask_for_report = installed.as_ref().and_then(Comparison::ask_again);
+    let status = next_status(view, owned, &examined, &bootstrap_chart, installed.as_ref());
+    let deliveries =
+        installed.as_ref().map(|it| it.deliveries(&status, bootstrap_chart.is_pushed())).unwrap_or_default();
+    if view.target.suspended {
+        let steps = status::write(view, &status).into_iter().collect();
+        return TargetPlan { steps, deliveries, wake_after: ask_for_report, ..TargetPlan::default() };
+    }
+
+    let mut steps = steps_forward(view, owned, &examined, &bootstrap_chart, &status);
+    let needed = installed.as_ref().map(Comparison::needed).unwrap_or_default();
+    let outdated = outdated::plan(view, owned, past, usable, parts, &bootstrap_chart, &needed);
+    let can_postpone = !outdated.is_urgent && !outdated.steps.is_empty();
+    let cleanup = if can_postpone { steps.len()..steps.len() + outdated.steps.len() } else { 0..0 };
     steps.extend(outdated.steps);
     if !next.used_confirmations.is_empty() {
         steps.push(TargetStep::ForgetConfirmations(next.used_confirmations.clone()));
     }
+
     let is_stopped = usable.is_none() || matches!(next.wait, Some(Wait::Names(_)));
     let begun = bootstrap_chart.begun(release_charts.begun(view, &next.holds)).filter(|_| !is_stopped);
     let is_superseded =
         release_charts.is_superseded() || bootstrap_chart.wanted().is_some_and(|chart| chart.is_superseded);
     let waits = [
-        // The newer input is next.
+        // The charts of older input are finished, so the newer input is taken at once.
         (is_superseded && begun.is_none()).then_some(Duration::ZERO),
         release_charts.ask_again(),
         bootstrap_chart.ask_again(),
         outdated.due_in,
-        next.timers.due_in,
+        timers.due_in,
         ask_for_report,
         conditions::next_check(view, &status),
     ];
     let is_preparing = release_charts.is_rendering() || bootstrap_chart.is_preparing();
-    let is_without_chart = !is_preparing && bootstrap_chart.wanted().is_none() && owned.planned().is_none();
+    let is_without_chart =
+        !is_preparing && bootstrap_chart.wanted().is_none() && past.planned_entries().is_none();
     let signing = usable.and_then(|registry| registry.signing.as_ref()).filter(|_| is_without_chart);
     TargetPlan {
         cleanup,
-        checked: next.checked.clone(),
+        checked: checked.clone(),
         steps,
         needs_certificates: signing.map(|secret| secret.name.clone()),
-        missing: next.timers.missing.iter().chain(&release_charts.lost_secrets).cloned().collect(),
+        missing: timers.missing.iter().chain(&release_charts.lost_secrets).cloned().collect(),
         acceptances: releases.acceptances.clone(),
         deliveries,
         begun: begun.unwrap_or_default(),

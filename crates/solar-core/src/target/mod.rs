@@ -15,7 +15,8 @@
 //! | `outdated`, `deletion` | charts and tasks to delete |
 //! | `preview` | what the Target would install, for `plan` |
 //! | `report/` | status, conditions and events |
-//! | `next/` | the rules for holds and removals |
+//! | `bootstrap/` | the facts for the rules, and the progress of the bootstrap chart |
+//! | `next/` | the rules for holds and removals, over plain facts |
 //! | `charts/` | the progress of charts and tasks |
 //! | `wanted/` | what is bound |
 //! | `past/` | what the cluster may run, and where that knowledge comes from |
@@ -23,6 +24,7 @@
 
 mod base;
 mod bookkeeping;
+mod bootstrap;
 mod charts;
 mod decide;
 mod deletion;
@@ -60,7 +62,7 @@ pub use past::predecessors::Predecessors;
 pub use past::restore_labels;
 pub use past::restored::{RestoredKind, RestoredObject};
 pub(crate) use past::restored::{RestoredObjects, wake_for_restore};
-pub use preview::{Accepted, Past, Preview, preview};
+pub use preview::{Accepted, Preview, Start, preview};
 pub use report::partial::{partial_deliveries, refusal};
 pub use report::readiness::{Readiness, ReadinessCounts, since};
 pub use report::status::{failure, has_current_chart, postponable};

@@ -11,9 +11,10 @@ use super::base::grace;
 use super::base::owned::{self, Owned};
 use super::base::plan::TargetStep;
 use super::base::view::View;
+use super::bootstrap::chart::{BootstrapState, Parts};
 use super::charts::chart::{self, ChartProgress};
 use super::charts::release_charts::ReleaseCharts;
-use super::next::bootstrap_chart::{BootstrapState, Parts};
+use super::past::Past;
 use super::report::installed::Needed;
 use super::wanted::releases::{BoundRelease, Releases, repository};
 use crate::host;
@@ -44,6 +45,7 @@ pub(super) struct Outdated {
 pub(super) fn plan(
     view: &View<'_>,
     owned: &Owned,
+    past: &Past,
     registry: Option<&CachedRegistry>,
     Parts { releases, release_charts, next }: Parts<'_>,
     bootstrap_chart: &BootstrapState,
@@ -56,8 +58,8 @@ pub(super) fn plan(
     let never_installed = releases.wants_nothing() && !next.is_needed;
     if current.is_none() && !never_installed {
         let wanted = bootstrap_chart.wanted().map(|bootstrap| &*bootstrap.state.chart.task);
-        let mut steps = withdraw_removals(view, owned, releases, wanted);
-        steps.extend(left_over(owned, wanted));
+        let mut steps = withdraw_removals(view, past, releases, wanted);
+        steps.extend(left_over(owned, past, wanted));
         for step in make_room(view, owned, releases, release_charts) {
             steps.extend((!steps.contains(&step)).then_some(step));
         }
@@ -126,11 +128,11 @@ pub(super) fn plan(
 /// Returns the steps that delete the tasks that the last pushed chart has replaced, if that was postponed. They must not outlast
 /// the next change: a revert would use its old task again, and a report from before the change would count for it.
 /// `next` is the task of the chart that is wanted now.
-fn left_over(owned: &Owned, next: Option<&str>) -> Vec<TargetStep> {
-    let (last, pending) = owned.pushed_and_pending();
+fn left_over(owned: &Owned, past: &Past, next: Option<&str>) -> Vec<TargetStep> {
+    let (last, pending) = (past.pushed_task(), past.pending_tasks());
     let Some(last) = last.filter(|last| Some(&*last.meta.name.name) != next) else { return Vec::new() };
     let is_earlier = |task: &&Arc<CachedRenderTask>| {
-        !task.meta.terminating && pending.iter().chain([&last]).all(|it| it.meta.uid != task.meta.uid)
+        !task.meta.terminating && pending.iter().chain([last]).all(|it| it.meta.uid != task.meta.uid)
     };
     let earlier: Vec<_> = owned.bootstraps().filter(is_earlier).collect();
     if earlier.is_empty() {
@@ -171,13 +173,13 @@ fn make_room(view: &View<'_>, owned: &Owned, releases: &Releases, charts: &Relea
 /// chart.
 fn withdraw_removals(
     view: &View<'_>,
-    owned: &Owned,
+    past: &Past,
     releases: &Releases,
     next: Option<&str>,
 ) -> Vec<TargetStep> {
-    let (last, mut pending) = owned.pushed_and_pending();
-    pending.retain(|task| Some(&*task.meta.name.name) != next);
-    let Some(last) = last.filter(|_| !pending.is_empty()) else { return Vec::new() };
+    let pending: Vec<_> =
+        past.pending_tasks().iter().filter(|task| Some(&*task.meta.name.name) != next).collect();
+    let Some(last) = past.pushed_task().filter(|_| !pending.is_empty()) else { return Vec::new() };
     let names: BTreeSet<&str> = releases.accepted.iter().map(BoundRelease::unique_name).collect();
     let accepted: BTreeSet<String> =
         releases.accepted.iter().map(|bound| repository(view, &bound.release.meta.name)).collect();

@@ -1,4 +1,4 @@
-//! What a Target would install, according to the same stages as [`decide`](super::decide).
+//! What a Target would install, according to the same rules as [`decide`](super::decide).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,10 +13,11 @@ use super::base::installation::{Installation, Known};
 use super::base::owned::Owned;
 use super::base::plan::{Question, TargetMemory, TargetOptions};
 use super::base::view::View;
+use super::bootstrap::Decided;
 use super::charts::release_charts::ReleaseChart;
 use super::decide::Examined;
 use super::next::limit;
-use super::next::next_chart::Wait;
+use super::next::wait::Wait;
 use super::wanted::target_values;
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
@@ -41,13 +42,13 @@ pub struct Preview {
     pub obstacle: Option<String>,
     /// Whether another Target replaces it, so that it never uninstalls anything.
     pub is_replaced: bool,
-    /// What its cluster runs if it has all of these, even the held ones. Only for [`Past::Nothing`].
+    /// What its cluster runs if it has all of these, even the held ones. Only for [`Start::Nothing`].
     pub installation: Option<Installation>,
 }
 
 /// What the cluster of a Target runs before a preview.
 #[derive(Clone, Debug)]
-pub enum Past {
+pub enum Start {
     /// What the RenderTasks in the cache say.
     Recorded,
     /// Nothing. The preview is that of an earlier state, and becomes the past of another one.
@@ -73,7 +74,7 @@ pub struct Accepted {
 pub fn preview(
     cache: &Cache,
     (target, userdata): (&CachedTarget, &JsonObject),
-    past: Past,
+    start: Start,
     options: &TargetOptions,
     now: Timestamp,
 ) -> Preview {
@@ -81,12 +82,12 @@ pub fn preview(
         let view = &View { cache, target, memory, options, now };
         Examined::of(view, &Owned::of(view))
     };
-    let is_first = matches!(past, Past::Nothing);
-    let known = match past {
-        Past::Assumed(it) => {
+    let is_first = matches!(start, Start::Nothing);
+    let known = match start {
+        Start::Assumed(it) => {
             Some(Known { up_to: it.version, installation: Some(Arc::new(it)), is_own: true })
         }
-        Past::Recorded | Past::Nothing => None,
+        Start::Recorded | Start::Nothing => None,
     };
     let mut memory = TargetMemory { is_preview: true, known, ..TargetMemory::default() };
     if is_first {
@@ -98,11 +99,11 @@ pub fn preview(
         memory.values.extend(target_values::check_values(&wanted.collect::<Vec<_>>(), userdata));
     }
     let mut examined = examine(&memory);
-    if let Some(Question::Userdata(wanted)) = &examined.next.question {
+    if let Some(Question::Userdata(wanted)) = &examined.decided.question {
         memory.values.extend(target_values::check_values(wanted, userdata));
         examined = examine(&memory);
     }
-    let Examined { registry, record, releases, release_charts, next, .. } = examined;
+    let Examined { registry, past, releases, release_charts, decided: Decided { next, .. } } = examined;
     let obstacle = match &next.wait {
         _ if target.suspended => Some("The Target is suspended".to_owned()),
         _ if registry.usable.is_none() => Some(registry.condition.message),
@@ -114,13 +115,15 @@ pub fn preview(
     let held: BTreeMap<_, _> = held.map(|it| (it.release.clone(), it.message.clone())).collect();
     let stays =
         |release: &ObjectName| next.kept.iter().any(|(of, by)| of == release && held.contains_key(by));
-    let view = &View { cache, target, memory: &memory, options, now };
-    let entries = record.entries().iter().map(|entry| (entry.release(), entry));
+    let entries = past.entries().iter().map(|entry| (entry.release(), entry));
     let limits = entries
         .clone()
         .filter(|(release, _)| !releases.accepted.iter().any(|it| it.release.meta.name == *release));
-    let limits = limits
-        .filter_map(|(release, entry)| Some((release.clone(), limit::of(view, &release, entry)?.ok()?)));
+    let limits = limits.filter_map(|(release, entry)| {
+        let live = cache.releases.get(&release).and_then(|it| it.max_uninstalls.as_deref());
+        let limit = limit::of(&release, live, entry, options.max_uninstalls)?.ok()?;
+        Some((release, limit))
+    });
     let charts: BTreeMap<_, _> =
         release_charts.charts.iter().map(|it| (&it.bound.release.meta.name, it)).collect();
     let installation = is_first.then(|| installation(target, &release_charts.charts).with_userdata(userdata));

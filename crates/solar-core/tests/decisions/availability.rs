@@ -11,7 +11,8 @@ use solar_core::cache::Cache;
 use solar_core::component::CachedComponent;
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::component_version::availability::{
-    AvailabilityOptions, Checked, Finding, Judged, Lane, Memory, Now, Step, Turns, judge, next, subject,
+    AvailabilityOptions, AvailabilityStep, Checked, Finding, Judged, Lane, Memory, Now, Turns, judge, next,
+    subject,
 };
 use solar_core::hostname::Hostname;
 use solar_core::moment::Moment;
@@ -488,23 +489,23 @@ impl Play {
         Now { moment: self.moment, began: self.began, wall }
     }
 
-    fn step(&mut self) -> Step {
+    fn step(&mut self) -> AvailabilityStep {
         let subject = subject(&self.cache, &self.version);
         let now = self.now();
         next(&self.version, &subject, &mut self.memory, now, &OPTIONS)
     }
 
     /// Writes every due status and returns the next other step.
-    fn settle(&mut self) -> Step {
+    fn settle(&mut self) -> AvailabilityStep {
         for _ in 0..3 {
             match self.step() {
-                Step::Write(status) => {
+                AvailabilityStep::Write(status) => {
                     self.version.status = Packed::of(&status);
                     self.writes += 1;
                     self.memory.written();
                 }
                 step => {
-                    self.waits |= matches!(step, Step::Ask { .. });
+                    self.waits |= matches!(step, AvailabilityStep::Ask { .. });
                     return step;
                 }
             }
@@ -513,11 +514,11 @@ impl Play {
     }
 
     fn asks(&mut self) -> bool {
-        matches!(self.settle(), Step::Ask { .. })
+        matches!(self.settle(), AvailabilityStep::Ask { .. })
     }
 
     /// Ends the requested check with this finding.
-    fn result(&mut self, finding: Finding) -> Step {
+    fn result(&mut self, finding: Finding) -> AvailabilityStep {
         let subject = subject(&self.cache, &self.version).unwrap();
         let (at, wall) = (self.moment, self.now().wall);
         let recheck = self.version.recheck.clone();
@@ -548,9 +549,9 @@ impl Play {
     }
 }
 
-fn until(step: &Step) -> Moment {
+fn until(step: &AvailabilityStep) -> Moment {
     match step {
-        Step::Wait(Some(until)) => *until,
+        AvailabilityStep::Wait(Some(until)) => *until,
         step => panic!("{step:?}"),
     }
 }
@@ -559,7 +560,7 @@ fn until(step: &Step) -> Moment {
 fn a_new_version_is_checked_at_once_and_then_periodically() {
     let mut play = Play::new(status(None, None));
     assert!(play.asks());
-    assert!(matches!(play.settle(), Step::Wait(Some(_))), "it asks once at a time");
+    assert!(matches!(play.settle(), AvailabilityStep::Wait(Some(_))), "it asks once at a time");
     let first = until(&play.result(Finding::Present));
     assert_eq!((&*play.reason(), play.writes), ("DescriptorAvailable", 1));
     assert!(first <= Moment::START + INTERVAL);
@@ -608,7 +609,7 @@ fn the_grace_period_survives_a_restart() {
     play.restart();
     let mut wait = play.settle();
     // The check may have been due while no process was running.
-    if matches!(wait, Step::Ask { .. }) {
+    if matches!(wait, AvailabilityStep::Ask { .. }) {
         wait = play.result(Finding::Absent);
     }
     play.moment = until(&wait);
@@ -654,12 +655,12 @@ fn each_value_of_the_recheck_annotation_causes_one_check_even_after_a_restart() 
     });
     assert!(play.asks());
     assert_eq!(play.observed().as_deref(), Some("1"));
-    assert!(matches!(play.result(Finding::Present), Step::Wait(_)));
+    assert!(matches!(play.result(Finding::Present), AvailabilityStep::Wait(_)));
     assert_eq!(play.observed().as_deref(), Some("2"));
     play.restart();
-    assert!(matches!(play.settle(), Step::Wait(_)));
+    assert!(matches!(play.settle(), AvailabilityStep::Wait(_)));
     play.version.recheck = None;
-    assert!(matches!(play.settle(), Step::Wait(_)), "a removed annotation requests no check");
+    assert!(matches!(play.settle(), AvailabilityStep::Wait(_)), "a removed annotation requests no check");
 }
 
 #[test]
@@ -669,7 +670,7 @@ fn a_recheck_is_not_repeated_forever_if_another_client_resets_the_status() {
     assert!(play.asks());
     play.result(Finding::Present);
     edit(&mut play.version.status, |status| status.observed_recheck = None);
-    assert!(matches!(play.settle(), Step::Wait(_)));
+    assert!(matches!(play.settle(), AvailabilityStep::Wait(_)));
 }
 
 #[test]
@@ -677,7 +678,7 @@ fn a_recheck_is_answered_even_without_a_descriptor() {
     let mut play = Play::new(status(None, None));
     play.version.descriptor.digest = None;
     play.version.recheck = Some("1".into());
-    assert_eq!(play.settle(), Step::Wait(None));
+    assert_eq!(play.settle(), AvailabilityStep::Wait(None));
     assert_eq!((&*play.reason(), play.observed().as_deref()), ("NoDigest", Some("1")));
 }
 
@@ -685,11 +686,11 @@ fn a_recheck_is_answered_even_without_a_descriptor() {
 fn a_created_changed_or_deleted_registry_causes_a_check_at_once() {
     let mut play = Play::new(status(None, None));
     play.cache = cache(None);
-    assert_eq!(play.settle(), Step::Wait(None));
+    assert_eq!(play.settle(), AvailabilityStep::Wait(None));
     assert_eq!(play.reason(), "RegistryNotConfigured");
     play.cache = cache(Some("descriptors.example"));
     assert!(play.asks(), "it appeared");
-    assert!(matches!(play.result(Finding::Failed("no".into())), Step::Wait(_)));
+    assert!(matches!(play.result(Finding::Failed("no".into())), AvailabilityStep::Wait(_)));
     // A version that was not checked since the start reacts to changes as well.
     play.restart();
     if play.asks() {
@@ -701,7 +702,7 @@ fn a_created_changed_or_deleted_registry_causes_a_check_at_once() {
     assert!(play.asks(), "it changed");
     play.result(Finding::Present);
     play.cache = cache(None);
-    assert_eq!(play.settle(), Step::Wait(None));
+    assert_eq!(play.settle(), AvailabilityStep::Wait(None));
     assert_eq!(play.reason(), "RegistryNotConfigured");
 }
 
@@ -734,7 +735,7 @@ fn a_changed_spec_is_checked_at_once() {
     assert!(play.asks());
     play.result(Finding::Present);
     assert_eq!(play.version.status.get().conditions[0].observed_generation, Some(2));
-    assert!(matches!(play.settle(), Step::Wait(_)));
+    assert!(matches!(play.settle(), AvailabilityStep::Wait(_)));
 }
 
 #[test]
@@ -745,7 +746,7 @@ fn a_version_asks_again_if_its_check_does_not_start_or_has_no_result() {
     assert_eq!(until(&play.settle()), moment(102));
     play.moment = moment(102);
     assert!(
-        matches!(play.settle(), Step::Ask { due, .. } if due == Moment::START),
+        matches!(play.settle(), AvailabilityStep::Ask { due, .. } if due == Moment::START),
         "due since the first time"
     );
     play.memory.started(play.moment);
@@ -774,8 +775,8 @@ fn a_version_waits_for_one_interval_at_most() {
 
 #[test]
 fn a_waiting_version_asks_for_a_better_place_once_after_an_edit() {
-    let lane = |step: Step| match step {
-        Step::Ask { lane, .. } => Some(lane),
+    let lane = |step: AvailabilityStep| match step {
+        AvailabilityStep::Ask { lane, .. } => Some(lane),
         _ => None,
     };
     let mut play = Play::new(status(None, None));
@@ -795,11 +796,11 @@ fn checks_missed_before_the_start_come_last_until_they_are_due_again() {
     let due = next_time(&play.version.meta.uid, at(1_000_000), INTERVAL);
     play.wall = due.checked_add(Duration::from_secs(5)).unwrap();
     assert!(
-        matches!(play.settle(), Step::Ask { lane: Lane::LookBack { age }, .. } if age == Duration::from_secs(5))
+        matches!(play.settle(), AvailabilityStep::Ask { lane: Lane::LookBack { age }, .. } if age == Duration::from_secs(5))
     );
     play.memory.throttled(Duration::from_secs(100_000), play.moment, INTERVAL);
     play.moment = until(&play.settle());
-    assert!(matches!(play.settle(), Step::Ask { lane: Lane::Due, .. }));
+    assert!(matches!(play.settle(), AvailabilityStep::Ask { lane: Lane::Due, .. }));
 }
 
 #[test]
@@ -809,10 +810,10 @@ fn an_edited_version_asks_again_only_for_another_host() {
     play.memory.throttled(Duration::from_secs(100), play.moment, INTERVAL);
     play.version.descriptor.namespace = Some("moved".into());
     play.version.meta.generation = 2;
-    assert!(matches!(play.settle(), Step::Wait(_)), "it keeps its place");
+    assert!(matches!(play.settle(), AvailabilityStep::Wait(_)), "it keeps its place");
     play.cache.insert(CachedRegistry::from(&registry("edge", "c", "other.example")));
     play.version.descriptor.registry = Some(Hostname::parse("other.example"));
-    assert!(matches!(play.settle(), Step::Ask { host, .. } if *host == *"other.example"));
+    assert!(matches!(play.settle(), AvailabilityStep::Ask { host, .. } if *host == *"other.example"));
 }
 
 #[test]
@@ -869,7 +870,7 @@ fn begin_with_ten_thousand(began: Moment) {
         play.version.meta.uid = format!("uid-{number}").into();
         (play.moment, play.began) = (began, began);
         match play.settle() {
-            Step::Ask { due, .. } => {
+            AvailabilityStep::Ask { due, .. } => {
                 assert!(began.duration_since(due) <= Duration::from_secs(30), "{due:?}");
                 at_once += 1;
             }
@@ -937,7 +938,7 @@ fn restart_loop(many: u32) -> Loop {
                 let play = &mut plays[number];
                 play.moment = now;
                 let mut step = play.settle();
-                if let Step::Ask { due, lane, .. } = step {
+                if let AvailabilityStep::Ask { due, lane, .. } = step {
                     turns.enqueue(&play.version.meta.name, host, due, lane).unwrap();
                     if matches!(lane, Lane::LookBack { .. }) {
                         looked_back.insert(number);
@@ -1091,7 +1092,7 @@ proptest! {
                 }
             }
             play.settle();
-            if matches!(play.settle(), Step::Ask { .. }) {
+            if matches!(play.settle(), AvailabilityStep::Ask { .. }) {
                 prop_assert!(false, "it asks twice at the same time");
             }
             let after = play.version.status.get();

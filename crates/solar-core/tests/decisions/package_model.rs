@@ -12,8 +12,8 @@ use solar_api::names::{PACKAGE_RENDER_REQUEST_ANNOTATION, REQUESTED_CONTENT_ANNO
 use solar_api::{Lifecycle, PackageRevision, PackageRevisionSpec, PackageRevisionStatus, PackageSource};
 use solar_core::package_revision::status::PackageProgress;
 use solar_core::package_revision::{
-    ContentMeta, Owners, RenderedContent, RequestedContent, Started, Step, View, content_hash, content_patch,
-    is_rendered_already, next,
+    ContentMeta, Owners, PackageStep, RenderedContent, RequestedContent, Started, View, content_hash,
+    content_patch, is_rendered_already, next,
 };
 
 use crate::support::at;
@@ -261,7 +261,7 @@ impl Model {
 
     // ---- The actor ----
 
-    fn reconcile(&mut self) -> Result<Step, Failed> {
+    fn reconcile(&mut self) -> Result<PackageStep, Failed> {
         let (revision, content) = (self.revisions[self.seen[0]].clone(), self.contents[self.seen[1]].clone());
         let content = content.as_ref().map(|content| &content.meta);
         let is_rendering = self.job.is_some();
@@ -270,39 +270,39 @@ impl Model {
         let status = revision.status.clone().unwrap_or_default();
         match &step {
             // The watch is behind: the model keeps the annotation of published files.
-            Step::Wait | Step::FindPublished(_) => {}
-            Step::Adopt => {
+            PackageStep::Wait | PackageStep::FindPublished(_) => {}
+            PackageStep::Adopt => {
                 let seen = content.cloned().ok_or(Failed)?;
                 self.send(Write::Adopt(seen.uid, seen.resource_version))?;
             }
-            Step::Report(progress) => {
+            PackageStep::Report(progress) => {
                 if let Some(status) = progress.update(&status, 1, at(1)) {
                     self.send(Write::Status { version, status: status.into() })?;
                 }
             }
-            Step::MakeContent => self.send(Write::Create([("edit".into(), "first".into())].into()))?,
-            Step::RecordSource => {
+            PackageStep::MakeContent => self.send(Write::Create([("edit".into(), "first".into())].into()))?,
+            PackageStep::RecordSource => {
                 let status = PackageProgress::Created.update(&status, 1, at(1)).unwrap_or(status);
                 let status = PackageRevisionStatus { creation_source: Some("init".into()), ..status };
                 self.send(Write::Status { version, status: status.into() })?;
             }
-            Step::Request(requested) => {
+            PackageStep::Request(requested) => {
                 self.send(Write::Request { version, requested: requested.clone() })?;
             }
-            Step::Render { request } => {
+            PackageStep::Render { request } => {
                 // A running job finds out by itself that it is stale.
                 self.job.get_or_insert_with(|| Job {
                     started: Started::new(&revision, request),
                     phase: Phase::Begin,
                 });
             }
-            Step::RecordRendering { request } => {
+            PackageStep::RecordRendering { request } => {
                 let progress = rendered(request.clone());
                 let status = progress.update(&status, 1, at(1)).unwrap_or(status);
                 self.send(Write::Status { version, status: status.into() })?;
             }
-            Step::Publish => self.publish()?,
-            Step::RecordRevision(number) => {
+            PackageStep::Publish => self.publish()?,
+            PackageStep::RecordRevision(number) => {
                 let status = PackageRevisionStatus { revision: Some(*number), ..status };
                 self.send(Write::Status { version, status: status.into() })?;
             }
@@ -315,7 +315,7 @@ impl Model {
         let content = self.content().cloned().ok_or(Failed)?;
         let (revision, content) = (self.revision(), &content);
         let view = View { revision, content: Some(&content.meta), is_rendering: false, conflict: None };
-        if next(&view) == Step::Publish {
+        if next(&view) == PackageStep::Publish {
             let own = content.meta.own().cloned().unwrap();
             let rendered = RenderedContent { revision: Some(1), ..own };
             self.send(Write::Content(content_patch(
@@ -457,7 +457,7 @@ impl Model {
     }
 
     /// Goes on without faults until nothing changes. Returns the last step.
-    fn settle(&mut self) -> Step {
+    fn settle(&mut self) -> PackageStep {
         self.fault = None;
         for _ in 0..200 {
             self.seen = [self.revisions.len() - 1, self.contents.len() - 1];
@@ -535,13 +535,13 @@ proptest! {
         let step = model.settle();
         match (&model.published, model.content()) {
             (Some(_), _) => prop_assert_eq!(model.revision().status.as_ref().unwrap().revision, Some(1)),
-            (None, None) => prop_assert_eq!(step, Step::Report(PackageProgress::NoContent)),
+            (None, None) => prop_assert_eq!(step, PackageStep::Report(PackageProgress::NoContent)),
             (None, Some(content)) if run_functions(&content.files).is_none() => {
-                let failed = matches!(step, Step::Report(PackageProgress::RenderFailed { .. }));
+                let failed = matches!(step, PackageStep::Report(PackageProgress::RenderFailed { .. }));
                 prop_assert!(failed, "{:?}", step);
             }
             (None, Some(content)) => {
-                prop_assert_eq!(step, Step::Report(PackageProgress::Settled));
+                prop_assert_eq!(step, PackageStep::Report(PackageProgress::Settled));
                 prop_assert!(content.files.contains_key("result"), "{:?}", content);
                 // And it can be published.
                 model.happen(Action::SetLifecycle(Lifecycle::Published));
@@ -560,10 +560,10 @@ fn saving_rendered_files_again_runs_no_function() {
     let (runs, content) = (model.runs, model.content().cloned().unwrap());
     let saved = ContentMeta { generation: content.meta.generation + 2, ..content.meta };
     assert!(model.store_files(Some(saved), content.files).is_ok());
-    assert_eq!(model.settle(), Step::Report(PackageProgress::Settled));
+    assert_eq!(model.settle(), PackageStep::Report(PackageProgress::Settled));
     assert_eq!(model.runs, runs);
     model.happen(Action::Ask);
-    assert_eq!(model.settle(), Step::Report(PackageProgress::Settled));
+    assert_eq!(model.settle(), PackageStep::Report(PackageProgress::Settled));
     assert_eq!(model.runs, runs + 1, "a person asked");
 }
 
@@ -576,7 +576,7 @@ fn files_that_are_saved_without_annotations_are_rendered_again() {
     for _ in 0..2 {
         let Content { meta, files } = model.content().cloned().unwrap();
         assert!(model.store_files(Some(ContentMeta { rendered: None, ..meta }), files).is_ok());
-        assert_eq!(model.settle(), Step::Report(PackageProgress::Settled));
+        assert_eq!(model.settle(), PackageStep::Report(PackageProgress::Settled));
     }
 }
 
@@ -603,7 +603,7 @@ fn all_edits_during_a_rendering_cost_one_more() {
         while model.newest.parse::<u64>().unwrap() % 7 == 0 {
             model.edit();
         }
-        assert_eq!(model.settle(), Step::Report(PackageProgress::Settled));
+        assert_eq!(model.settle(), PackageStep::Report(PackageProgress::Settled));
         assert_eq!(model.runs - before, 2, "{edits} edits");
     }
 }

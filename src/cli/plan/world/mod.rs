@@ -22,7 +22,7 @@ use solar_core::release_binding::CachedReleaseBinding;
 use solar_core::rollout::{self, Stages};
 use solar_core::share::Share;
 use solar_core::table::IndexKey;
-use solar_core::target::{self, CachedTarget, HoldReason, Installation, Past, Preview, TargetOptions};
+use solar_core::target::{self, CachedTarget, HoldReason, Installation, Preview, Start, TargetOptions};
 use solar_core::triggers::Triggers as _;
 use solar_explain::{Gap, Snapshot};
 use solar_fleet::{Raw, Source};
@@ -59,14 +59,14 @@ enum Installed {
 }
 
 impl Installed {
-    fn of(&self, target: &CachedTarget) -> Past {
+    fn of(&self, target: &CachedTarget) -> Start {
         match self {
-            Self::Recorded => Past::Recorded,
-            Self::ToBeAssumed(_) => Past::Nothing,
+            Self::Recorded => Start::Recorded,
+            Self::ToBeAssumed(_) => Start::Nothing,
             Self::Assumed(all) => {
                 let inherited = || target.former_names.iter().rev().find_map(|it| all.get(it)).cloned();
                 let own = all.get(&target.meta.name).cloned();
-                own.or_else(inherited).map_or(Past::Recorded, Past::Assumed)
+                own.or_else(inherited).map_or(Start::Recorded, Start::Assumed)
             }
         }
     }

@@ -19,7 +19,7 @@ pub(crate) use subject::{DESCRIPTORS, split};
 pub use subject::{Subject, subject};
 pub use table::{Finding, Judged, judge};
 pub use turns::{Lane, Turn, Turns};
-pub use version::{Checked, Memory, Step, next};
+pub use version::{AvailabilityStep, Checked, Memory, next};
 
 /// Options for availability checks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

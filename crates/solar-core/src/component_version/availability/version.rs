@@ -109,7 +109,7 @@ impl Memory {
 
 /// The next step for the actor of a ComponentVersion.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Step {
+pub enum AvailabilityStep {
     /// Wait until then.
     Wait(Option<Moment>),
     /// Request a check.
@@ -128,14 +128,14 @@ pub enum Step {
 /// Decides the next step for `version`. `subject` is the descriptor to check.
 ///
 /// The caller reports status writes with [`Memory::written`], answers to requests with [`Memory::started`] and
-/// [`Memory::throttled`], and results with [`Memory::checked`]. The last step is [`Step::Wait`].
+/// [`Memory::throttled`], and results with [`Memory::checked`]. The last step is [`AvailabilityStep::Wait`].
 pub fn next(
     version: &CachedComponentVersion,
     subject: &Result<Subject, Finding>,
     memory: &mut Memory,
     now: Now,
     options: &AvailabilityOptions,
-) -> Step {
+) -> AvailabilityStep {
     let subject = match subject {
         Ok(subject) => subject,
         Err(finding) => return without_a_check(version, finding, memory, now, options),
@@ -147,11 +147,11 @@ pub fn next(
     let mark = *memory.mark.get_or_insert(subject.mark);
     let is_urgent = is_unanswered(version, memory) || is_edited(version);
     match &memory.asked {
-        Asked::Running { until } if now.moment < *until => Step::Wait(Some(*until)),
+        Asked::Running { until } if now.moment < *until => AvailabilityStep::Wait(Some(*until)),
         Asked::Waiting { until, host, lane, .. }
             if now.moment < *until && *host == subject.host && (!is_urgent || *lane == Lane::Soon) =>
         {
-            Step::Wait(Some(*until))
+            AvailabilityStep::Wait(Some(*until))
         }
         Asked::Waiting { due, lane, .. } => {
             let (due, lane) = (*due, *lane);
@@ -165,7 +165,7 @@ pub fn next(
             memory.asked = Asked::No;
             let (due, lane) = due(version, subject, mark, memory, now, options);
             if due > now.moment {
-                Step::Wait(Some(due))
+                AvailabilityStep::Wait(Some(due))
             } else {
                 ask(memory, subject, due, if is_urgent { Lane::Soon } else { lane }, now)
             }
@@ -173,10 +173,10 @@ pub fn next(
     }
 }
 
-fn ask(memory: &mut Memory, subject: &Subject, due: Moment, lane: Lane, now: Now) -> Step {
+fn ask(memory: &mut Memory, subject: &Subject, due: Moment, lane: Lane, now: Now) -> AvailabilityStep {
     let host = subject.host.clone();
     memory.asked = Asked::Waiting { until: now.moment + START_TOLERANCE, due, host: host.clone(), lane };
-    Step::Ask { host, due, lane }
+    AvailabilityStep::Ask { host, due, lane }
 }
 
 /// The step for a version without a descriptor that could be checked.
@@ -186,9 +186,9 @@ fn without_a_check(
     memory: &mut Memory,
     now: Now,
     options: &AvailabilityOptions,
-) -> Step {
+) -> AvailabilityStep {
     let (Finding::NoDigest(why) | Finding::NoRegistry(why) | Finding::Failed(why)) = finding else {
-        return Step::Wait(None);
+        return AvailabilityStep::Wait(None);
     };
     // This mark differs from that of any descriptor, so a later one is checked at once.
     *memory = Memory { mark: Some(PayloadHash::of_bytes(why.as_bytes())), ..Memory::default() };
@@ -201,7 +201,7 @@ fn without_a_check(
     };
     let status = judge(&version.status.get(), judged, options.grace);
     written_unless_same(version, status, version.recheck.as_deref(), now.wall)
-        .map_or(Step::Wait(None), |status| Step::Write(Box::new(status)))
+        .map_or(AvailabilityStep::Wait(None), |status| AvailabilityStep::Write(Box::new(status)))
 }
 
 /// Returns the status for a result that is not written yet.
@@ -210,7 +210,7 @@ fn take_in_result(
     subject: &Subject,
     memory: &mut Memory,
     options: &AvailabilityOptions,
-) -> Option<Step> {
+) -> Option<AvailabilityStep> {
     let checked = memory.checked.as_deref()?.clone();
     memory.last = Some(checked.at);
     memory.mark = Some(checked.mark);
@@ -245,7 +245,7 @@ fn take_in_result(
     if status.is_none() {
         memory.checked = None;
     }
-    status.map(|status| Step::Write(Box::new(status)))
+    status.map(|status| AvailabilityStep::Write(Box::new(status)))
 }
 
 fn written_unless_same(

@@ -79,6 +79,11 @@ impl CachedTarget {
         self.confirmations.iter().filter_map(|(_, it)| it.as_ref()).filter(|it| it.is_for(self))
     }
 
+    /// Returns the confirmation that the workload with this `identity` may leave.
+    pub(crate) fn confirmation_of(&self, identity: &str) -> Option<&Confirmation> {
+        self.confirmed().find(|it| *it.identity == *identity)
+    }
+
     /// Returns the name in Chart.yaml of the bootstrap charts. It is that of the cluster's first Target.
     pub fn bootstrap_name(&self) -> String {
         let first = self.former_names.first().unwrap_or(&self.meta.name);

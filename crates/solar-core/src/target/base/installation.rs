@@ -64,7 +64,7 @@ impl Installation {
         let known: BTreeSet<_> = self.releases.iter().flat_map(keys).collect();
         let is_new = |release: &InstalledRelease| !keys(release).iter().any(|key| known.contains(key));
         for mut release in earlier.releases.into_iter().filter(is_new) {
-            release.is_dropped = true;
+            release.presence = release.presence.dropped();
             self.releases.push(release);
         }
         self
@@ -82,7 +82,7 @@ impl Installation {
     }
 
     /// Returns the record for a Target that replaces the one with this record. Its versions begin again.
-    pub fn inherited(mut self) -> Self {
+    pub fn for_successor(mut self) -> Self {
         self.version = 0;
         for record in Arc::make_mut(&mut self.removed) {
             record.after_version = 0;

@@ -8,6 +8,7 @@
 //! | `installation` | the workloads that a cluster may run |
 //! | `noticed`, `confirmation` | the restores in the status, and the annotations of `confirm-removal` |
 //! | `confirm` | checks before steps that cannot be undone |
+//! | `timers` | the waits that time ends |
 //! | `begun`, `grace` | the version of the charts that is finished before newer input is taken, and grace periods |
 //! | `events`, `acceptance` | events, and the condition `Accepted` of ReleaseBindings |
 
@@ -23,4 +24,5 @@ pub(super) mod installation;
 pub(super) mod noticed;
 pub(super) mod owned;
 pub(super) mod plan;
+pub(super) mod timers;
 pub(super) mod view;

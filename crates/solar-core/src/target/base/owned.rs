@@ -7,18 +7,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use solar_api::RenderTaskType;
-use solar_api::conditions::render_task;
 
 use super::events;
 use super::plan::TargetStep;
 use super::view::View;
 use crate::cache::Cache;
-use crate::condition;
 use crate::coordinates::Coordinates;
 use crate::layout;
 use crate::object::{ControllerRef, ObjectName, OwnerKind};
 use crate::render_binding::CachedRenderBinding;
-use crate::render_task::{CachedRenderTask, InstalledRelease};
+use crate::render_task::CachedRenderTask;
 use crate::table::IndexKey;
 
 const KIND: &str = "Target";
@@ -37,8 +35,6 @@ pub(crate) struct Owned {
     held: BTreeMap<ObjectName, Arc<CachedRenderBinding>>,
     /// Tasks by the coordinates of their charts.
     made: BTreeMap<Arc<Coordinates>, Arc<CachedRenderTask>>,
-    /// The address of the last pushed bootstrap chart, if the Registry signs. Its task may fail to sign it again.
-    signed_url: Option<String>,
 }
 
 impl Owned {
@@ -64,9 +60,7 @@ impl Owned {
             }
         }
         let made = tasks.iter().map(|task| (task.coordinates.clone(), task.clone())).collect();
-        let signing = view.cache.registries.get(&view.target.registry).and_then(|it| it.signing.as_ref());
-        let signed_url = signing.and_then(|_| view.target.status.get().chart_url);
-        Self { tasks, orphans, bindings, held, made, signed_url }
+        Self { tasks, orphans, bindings, held, made }
     }
 
     /// Returns the steps that restore missing owner references of tasks.
@@ -98,27 +92,6 @@ impl Owned {
     /// Returns the tasks of bootstrap charts.
     pub(crate) fn bootstraps(&self) -> impl Iterator<Item = &Arc<CachedRenderTask>> {
         self.tasks.iter().filter(|task| task.type_ == RenderTaskType::Bootstrap)
-    }
-
-    /// Returns the task of the last bootstrap chart that was pushed, and those of the charts that were not.
-    pub(crate) fn pushed_and_pending(&self) -> (Option<&Arc<CachedRenderTask>>, Vec<&Arc<CachedRenderTask>>) {
-        let (pushed, pending): (Vec<_>, Vec<_>) = self.bootstraps().partition(|task| {
-            condition::is_true(&task.status.get().conditions, render_task::JOB_SUCCEEDED)
-                || self.signed_url.as_ref().is_some_and(|url| *url == task.coordinates.chart_url())
-        });
-        (newest(pushed), pending)
-    }
-
-    /// Returns the releases in the last bootstrap chart that was pushed, or `None` if its task is gone. If no task has
-    /// pushed its chart, the newest one counts, because a restored backup lacks the status.
-    pub(crate) fn installed(&self) -> Option<&[InstalledRelease]> {
-        let (pushed, pending) = self.pushed_and_pending();
-        Some(&pushed.or_else(|| newest(pending))?.installs)
-    }
-
-    /// Returns the releases in the newest bootstrap chart, even if it is not pushed yet.
-    pub(crate) fn planned(&self) -> Option<&[InstalledRelease]> {
-        Some(&newest(self.bootstraps())?.installs)
     }
 
     /// Returns the task for the chart at `coordinates`, whatever its name.
@@ -156,7 +129,8 @@ pub(crate) fn newest_bootstrap<'a>(
     newest(tasks.filter(|task| task.type_ == RenderTaskType::Bootstrap))
 }
 
-fn newest<'a>(
+/// Returns the task with the highest bootstrap version.
+pub(crate) fn newest<'a>(
     bootstraps: impl IntoIterator<Item = &'a Arc<CachedRenderTask>>,
 ) -> Option<&'a Arc<CachedRenderTask>> {
     bootstraps.into_iter().max_by_key(|task| layout::parse_bootstrap_tag(&task.coordinates.tag))

@@ -1,18 +1,15 @@
 //! The arguments of a decision.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use jiff::Timestamp;
 
 use super::cached::CachedTarget;
-use super::plan::{Missing, TargetMemory, TargetOptions};
+use super::plan::{TargetMemory, TargetOptions};
+use super::timers::Clock;
 use crate::cache::Cache;
 use crate::object::ObjectName;
 use crate::target_report;
-
-/// How long the next chart waits for a Release that usually needs a moment, so that one commit makes one version.
-const PATIENCE: Duration = Duration::from_secs(10);
 
 /// The arguments of a decision.
 #[derive(Clone, Copy)]
@@ -33,6 +30,11 @@ impl View<'_> {
             && target_report::is_shown_as_silent(self.target).is_some()
     }
 
+    /// Returns whether the Target has a report, or may have one.
+    pub(crate) fn has_report(&self) -> bool {
+        self.cache.reports.get(self.name()).is_some() || self.has_hidden_report()
+    }
+
     /// Returns the name of the Target.
     pub(crate) fn name(&self) -> &ObjectName {
         &self.target.meta.name
@@ -43,43 +45,7 @@ impl View<'_> {
         self.options.watched.as_ref().is_none_or(|watched| watched.contains(namespace))
     }
 
-    /// Returns how much longer the next chart waits for `release`. It does not wait for a held Release.
-    pub(crate) fn patience(&self, release: &ObjectName) -> Option<Duration> {
-        let left = PATIENCE.saturating_sub(self.missing_for(&Missing::Chart(release.clone())));
-        Some(left).filter(|left| !left.is_zero() && self.target.hold_of(release).is_none())
-    }
-
-    /// Returns how long `missing` has been missing.
-    pub(crate) fn missing_for(&self, missing: &Missing) -> Duration {
-        let since = self.memory.missing.get(missing).copied().unwrap_or(self.now);
-        Duration::try_from(self.now.duration_since(since)).unwrap_or_default()
-    }
-}
-
-/// The waits of a decision that time ends.
-#[derive(Default)]
-pub(crate) struct Timers {
-    /// What is timed from now on.
-    pub(crate) missing: Vec<Missing>,
-    /// When the first wait is over.
-    pub(crate) due_in: Option<Duration>,
-}
-
-impl Timers {
-    /// Times `missing`, of whose wait so much is `left`.
-    pub(crate) fn add(&mut self, missing: Missing, left: Duration) {
-        self.missing.push(missing);
-        self.wake_after(left);
-    }
-
-    pub(crate) fn wake_after(&mut self, left: Duration) {
-        self.due_in = self.due_in.into_iter().chain((!left.is_zero()).then_some(left)).min();
-    }
-
-    /// Times `missing`, and returns whether it has not been missing for the whole removal delay yet.
-    pub(crate) fn delays(&mut self, view: &View<'_>, missing: Missing) -> bool {
-        let left = view.options.removal_delay.saturating_sub(view.missing_for(&missing));
-        self.add(missing, left);
-        !left.is_zero()
+    pub(crate) fn clock(&self) -> Clock<'_> {
+        Clock { now: self.now, removal_delay: self.options.removal_delay, since: &self.memory.missing }
     }
 }

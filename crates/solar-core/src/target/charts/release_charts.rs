@@ -150,7 +150,7 @@ impl ReleaseCharts {
             return has_secret;
         }
         let lost = Missing::PullSecret(host.into());
-        let left = view.options.removal_delay.checked_sub(view.missing_for(&lost));
+        let left = view.options.removal_delay.checked_sub(view.clock().missing_for(&lost));
         let left = left.filter(|left| !left.is_zero());
         self.lost_secrets.insert(lost);
         self.due_in = self.due_in.into_iter().chain(left).min();

@@ -19,6 +19,7 @@ use crate::target::base::cached::CachedTarget;
 use crate::target::base::owned::Owned;
 use crate::target::base::plan::{AssignedVersion, BindAnswer};
 use crate::target::base::view::View;
+use crate::target::past::provenance::Provenance;
 
 /// The version for an input.
 pub(crate) enum Version {
@@ -30,10 +31,9 @@ pub(crate) enum Version {
     NoneLeft,
 }
 
-/// Returns the version in the status, or 0 if there is none. Values that this controller never assigns count as 0.
+/// Returns the version in the status, or 0 if there is none.
 pub(crate) fn stored(view: &View<'_>) -> i64 {
-    let stored = view.target.status.get().bootstrap_version;
-    if (0..MAX_BOOTSTRAP_VERSION).contains(&stored) { stored } else { 0 }
+    layout::assigned_version(view.target.status.get().bootstrap_version)
 }
 
 /// Returns the highest bootstrap version among the RenderArtifacts with the chart path `repository`; 0 if there is none.
@@ -68,19 +68,14 @@ pub fn unused_version(now: Timestamp) -> i64 {
 pub(crate) fn of_input(
     view: &View<'_>,
     owned: &Owned,
+    provenance: &Provenance,
     registry: &CachedRegistry,
     repository: &str,
     input: PayloadHash,
 ) -> Version {
     let stored = stored(view);
     // After a restore, the registry has later charts than the status and the tasks know.
-    let found = view
-        .memory
-        .known
-        .as_ref()
-        .filter(|known| !known.is_own)
-        .and_then(|known| known.installation.as_ref());
-    let found = found.map_or(0, |installation| installation.version);
+    let found = provenance.found_version();
     let current = current(owned, registry, repository).filter(|current| current.version >= stored.max(found));
     if let Some(current) = current.filter(|current| current.input == input) {
         return Version::Is(current.version);
@@ -91,10 +86,10 @@ pub(crate) fn of_input(
         return Version::Is(given.version);
     }
     let fresh = stored == 0 && given.is_none();
-    if fresh && view.memory.history.is_none() {
+    if fresh && provenance.in_registry().is_none() {
         return Version::Unknown;
     }
-    let history = view.memory.history.filter(|_| stored == 0).unwrap_or_default();
+    let history = provenance.in_registry().filter(|_| stored == 0).unwrap_or_default();
     let used = stored.max(tasks).max(history).max(found).max(given.map_or(0, |given| given.version));
     next(view, owned, registry, repository, used).map_or(Version::NoneLeft, Version::Is)
 }

@@ -1,13 +1,12 @@
 //! Keeps a new workload from running beside a rival that stays for now.
 
-use super::departure::{Departures, is_old};
-use super::inheritance;
-use super::outcome::{Bound, Outcome, Stages};
+use super::backups;
+use super::departure::Departure;
+use super::facts::Facts;
+use super::outcome::{Bound, Outcome};
+use super::slot::AcceptedRelease;
 use crate::object::ObjectName;
 use crate::target::base::held::Cause;
-use crate::target::base::view::View;
-use crate::target::wanted::releases::BoundRelease;
-use crate::target::wanted::rivals;
 
 /// A workload that stays, although the Target does not accept its Release.
 #[derive(Clone, Copy, Debug)]
@@ -15,7 +14,7 @@ struct Staying<'a> {
     release: &'a ObjectName,
     /// Why its removal waits; `None` if its Release is held.
     cause: Option<Cause>,
-    is_inherited: bool,
+    may_be_from_restore: bool,
 }
 
 /// How a Release starts on a Target.
@@ -53,61 +52,64 @@ fn must_wait(start: Start, conflict: Conflict, staying: Staying<'_>) -> bool {
             may_displace
         }
         (Start::Installs, Conflict::Unknown { has_waited, .. }, Some(Cause::Delay)) => has_waited,
-        (Start::TakesOver, Conflict::Displaces, _) => staying.is_inherited,
+        (Start::TakesOver, Conflict::Displaces, _) => staying.may_be_from_restore,
         _ => false,
     }
 }
 
-fn conflict(view: &View<'_>, stages: Stages<'_>, new: &BoundRelease, other: &ObjectName) -> Conflict {
-    let name = &new.release.meta.name;
-    match view.cache.releases.get(other) {
-        None => Conflict::Unknown {
-            may_displace: inheritance::may_displace(view, stages, name, other),
-            has_waited: is_old(view, new.binding.created),
-        },
-        Some(_) if rivals::displaces(view, name, other) => Conflict::Displaces,
-        Some(other) if rivals::exclude_each_other(view, &new.release, other) => Conflict::Excludes,
-        Some(_) => Conflict::Absent,
+fn conflict(facts: &Facts<'_>, new: &AcceptedRelease<'_>, other: &ObjectName) -> Conflict {
+    if facts.fleet.release(other).is_none() {
+        let may_displace = backups::may_displace(facts, new.release, other);
+        Conflict::Unknown { may_displace, has_waited: facts.clock.is_old(new.bound_since) }
+    } else if facts.fleet.displaces(new.release, other) {
+        Conflict::Displaces
+    } else if facts.fleet.exclude_each_other(new.release, other) {
+        Conflict::Excludes
+    } else {
+        Conflict::Absent
     }
 }
 
 /// Holds each new workload that must not run beside a workload that stays for now.
-pub(crate) fn hold_rivals(
-    view: &View<'_>,
-    stages: Stages<'_>,
-    bound: &mut [Bound<'_>],
-    departures: &Departures<'_>,
-) {
-    let unbound = departures.all.iter().filter_map(|it| {
-        let (cause, _) = it.hold.as_ref()?;
-        Some(Staying { release: &it.release, cause: Some(*cause), is_inherited: it.is_inherited })
-    });
-    let held = bound.iter().filter(|it| it.accepted.is_none() && it.last.is_some());
-    let held = held.map(|it| Staying { release: it.release, cause: None, is_inherited: false });
-    let staying: Vec<_> = unbound.chain(held).collect();
+pub(super) fn hold_rivals(facts: &Facts<'_>, bound: &mut [Bound<'_>], departures: &[Departure<'_>]) {
+    let mut staying = Vec::new();
+    for it in departures {
+        if let Some((cause, _)) = it.hold {
+            staying.push(Staying {
+                release: it.release,
+                cause: Some(cause),
+                may_be_from_restore: it.may_be_from_restore,
+            });
+        }
+    }
+    for it in bound.iter().filter(|it| it.accepted().is_none() && it.last.is_some()) {
+        staying.push(Staying { release: it.release, cause: None, may_be_from_restore: false });
+    }
     if staying.is_empty() {
         return;
     }
     for it in bound.iter_mut().filter(|it| !it.is_held()) {
-        let Some(new) = it.accepted else { continue };
+        let Some(new) = it.accepted() else { continue };
         let start = match it.last {
             None => Start::Installs,
             Some(last) if last.release() != *it.release => Start::TakesOver,
             Some(_) => continue,
         };
-        let is_in_the_way =
-            |other: &&Staying<'_>| must_wait(start, conflict(view, stages, new, other.release), **other);
-        if let Some(rival) = staying.iter().find(is_in_the_way) {
-            it.outcome = Outcome::Hold(Cause::Waits, message(view, it.release, *rival));
+        if let Some(rival) =
+            staying.iter().find(|other| must_wait(start, conflict(facts, new, other.release), **other))
+        {
+            it.outcome = Outcome::Hold(Cause::Waits, message(&facts.target.meta.name, it.release, *rival));
         }
     }
 }
 
-fn message(view: &View<'_>, release: &ObjectName, rival: Staying<'_>) -> String {
+fn message(target: &ObjectName, release: &ObjectName, rival: Staying<'_>) -> String {
     let waits = format!("Release {release} waits until the workload of Release {} is gone", rival.release);
     if rival.cause.is_some_and(|cause| cause.reason().awaits_confirmation()) {
-        let confirm = format!("solar-controller confirm-removal {} --target {}", rival.release, view.name());
-        format!("{waits}. To remove that, run `{confirm}`")
+        format!(
+            "{waits}. To remove that, run `solar-controller confirm-removal {} --target {target}`",
+            rival.release
+        )
     } else {
         waits
     }
@@ -125,7 +127,7 @@ mod tests {
         let unknown = |may_displace, has_waited| Conflict::Unknown { may_displace, has_waited };
         let (delay, unseen) = (Some(Cause::Delay), Some(Cause::UnbindingNotSeen));
         let release = &ObjectName::new("fleet", "db");
-        for (start, conflict, cause, is_inherited, expected) in [
+        for (start, conflict, cause, may_be_from_restore, expected) in [
             (Installs, Absent, unseen, true, false),
             (Installs, Excludes, None, false, true),
             (Installs, Displaces, delay, false, true),
@@ -140,7 +142,7 @@ mod tests {
             (TakesOver, Excludes, unseen, true, false),
             (TakesOver, unknown(true, true), unseen, true, false),
         ] {
-            let staying = Staying { release, cause, is_inherited };
+            let staying = Staying { release, cause, may_be_from_restore };
             assert_eq!(must_wait(start, conflict, staying), expected, "{start:?} {conflict:?} {staying:?}");
         }
     }

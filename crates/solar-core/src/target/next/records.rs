@@ -5,13 +5,10 @@ use std::collections::BTreeSet;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::RemovalRecord;
 
-use super::inheritance::has_inherited_removal;
+use super::facts::Facts;
 use crate::identity::Identity;
 use crate::render_task::{InstalledRelease, RemovedRelease};
 use crate::target::base::confirmation::Confirmation;
-use crate::target::base::owned::Owned;
-use crate::target::base::view::View;
-use crate::target::past::record::Record;
 
 /// The number of records that a chart keeps without a further reason.
 const KEPT: usize = 200;
@@ -24,34 +21,31 @@ fn answers(records: &[RemovedRelease], confirmation: &Confirmation) -> bool {
 }
 
 /// Returns the record for an entry that the next chart drops.
-pub(crate) fn of_entry(
-    view: &View<'_>,
-    record: &Record,
-    entry: &InstalledRelease,
-    keep: bool,
-) -> RemovalRecord {
-    let confirmed = view.target.confirmed().find(|it| *it.identity == *entry.identity);
-    let second = jiff::Timestamp::from_second(view.now.as_second()).unwrap_or(view.now);
+pub(super) fn of_entry(facts: &Facts<'_>, entry: &InstalledRelease, keep: bool) -> RemovalRecord {
+    let (confirmed, now) = (facts.target.confirmation_of(&entry.identity), facts.clock.now);
+    let second = jiff::Timestamp::from_second(now.as_second()).unwrap_or(now);
     RemovalRecord {
         name: entry.name.to_string(),
         release: Some(entry.release().to_string()),
         identity: entry.identity.to_string(),
-        after_version: record.version().max(confirmed.map_or(0, |it| it.version)),
+        after_version: facts.past.version().max(confirmed.map_or(0, |it| it.version)),
         time: Some(Time(second)),
         confirmed: confirmed.is_some(),
-        inherited: has_inherited_removal(record, entry),
+        inherited: facts.past.provenance.has_found_leaving(entry),
         keep,
     }
 }
 
 /// Returns the records for confirmed workloads that only the cluster knows. `known` are the identities of all others.
-pub(crate) fn of_refusals(view: &View<'_>, record: &Record, known: &BTreeSet<&str>) -> Vec<RemovalRecord> {
-    let open =
-        view.target.confirmed().filter(|it| !known.contains(&*it.identity) && !answers(record.removed(), it));
+pub(super) fn of_refusals(facts: &Facts<'_>, known: &BTreeSet<&str>) -> Vec<RemovalRecord> {
+    let open = facts
+        .target
+        .confirmed()
+        .filter(|it| !known.contains(&*it.identity) && !answers(facts.past.removed(), it));
     let records = open.map(|confirmed| RemovalRecord {
         name: Identity::parse(&confirmed.identity).map(|it| it.name.to_owned()).unwrap_or_default(),
         identity: confirmed.identity.to_string(),
-        after_version: record.version().max(confirmed.version),
+        after_version: facts.past.version().max(confirmed.version),
         confirmed: true,
         ..RemovalRecord::default()
     });
@@ -59,14 +53,11 @@ pub(crate) fn of_refusals(view: &View<'_>, record: &Record, known: &BTreeSet<&st
 }
 
 /// Returns the records of the next chart. They only change together with a removal.
-pub(crate) fn next(view: &View<'_>, record: &Record, new: Vec<RemovalRecord>) -> Vec<RemovalRecord> {
-    let report = view.cache.reports.get(view.name()).and_then(|report| report.observation.as_ref());
+pub(super) fn next(facts: &Facts<'_>, new: Vec<RemovalRecord>) -> Vec<RemovalRecord> {
     let is_needed = |it: &RemovedRelease| {
-        it.keep
-            || it.counts_at(view.now.as_second())
-            || report.is_some_and(|report| report.releases.iter().any(|chart| *chart.name == *it.name()))
+        it.keep || it.counts_at(facts.clock.now.as_second()) || facts.fleet.reports(it.name())
     };
-    merged(record.removed(), new, is_needed)
+    merged(facts.past.removed(), new, is_needed)
 }
 
 fn merged(
@@ -84,16 +75,15 @@ fn merged(
 
 /// Returns the keys of the confirmations that are used up: a pushed chart has their record, the workload is among the
 /// `bound` identities again, or they were meant for another Target object.
-pub(crate) fn used_confirmations(view: &View<'_>, owned: &Owned, bound: &BTreeSet<&str>) -> Vec<Box<str>> {
-    let is_used = |confirmation: &Confirmation| {
-        !confirmation.is_for(view.target)
-            || bound.contains(&*confirmation.identity)
-            || owned.pushed_and_pending().0.is_some_and(|task| {
-                let has_entry = task.installs.iter().any(|entry| *entry.identity == *confirmation.identity);
-                !has_entry && answers(task.removed(), confirmation)
-            })
+pub(super) fn used_confirmations(facts: &Facts<'_>, bound: &BTreeSet<&str>) -> Vec<Box<str>> {
+    let is_carried_out = |confirmation: &Confirmation| {
+        let Some(pushed) = facts.past.pushed_task() else { return false };
+        let has_entry = pushed.installs.iter().any(|entry| *entry.identity == *confirmation.identity);
+        !has_entry && answers(pushed.removed(), confirmation)
     };
-    let used = view.target.confirmations.iter().filter(|(_, it)| it.as_ref().is_some_and(is_used));
+    let is_used =
+        |it: &Confirmation| !it.is_for(facts.target) || bound.contains(&*it.identity) || is_carried_out(it);
+    let used = facts.target.confirmations.iter().filter(|(_, it)| it.as_ref().is_some_and(is_used));
     used.map(|(key, _)| key.clone()).collect()
 }
 

@@ -59,7 +59,7 @@ impl HistoryLookUp {
         let installation = own.or_else(|| {
             let mut former =
                 target.former_names.iter().zip(former).rev().filter(|(former, _)| *former != name);
-            former.find_map(|(name, found)| newest(cache, name, found)).map(Installation::inherited)
+            former.find_map(|(name, found)| newest(cache, name, found)).map(Installation::for_successor)
         });
         let up_to = if up_to == 0 { highest } else { up_to };
         let up_to = up_to.max(installation.as_ref().map_or(0, |installation| installation.version));

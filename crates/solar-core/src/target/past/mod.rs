@@ -2,13 +2,161 @@
 //!
 //! | file | contains |
 //! | --- | --- |
-//! | `record` | what it runs, according to the tasks and to the memory of the actor |
-//! | `history`, `predecessors` | the same according to the registry, and to deleted Targets |
+//! | this one | [`Past`]: what it runs, according to the tasks and to the memory of the actor |
+//! | `provenance` | all signs of a restore or a rebuild, side by side |
+//! | `history`, `predecessors` | what the registry and deleted Targets say, which the actor remembers |
 //! | `restored`, `restore_labels`, `restores` | restored objects, their labels, and the restores that concern the Target |
 
 pub(super) mod history;
 pub(super) mod predecessors;
-pub(super) mod record;
+pub(super) mod provenance;
 pub mod restore_labels;
 pub(super) mod restored;
 pub(super) mod restores;
+
+use std::sync::Arc;
+
+use solar_api::conditions::render_task::JOB_SUCCEEDED;
+
+use self::provenance::Provenance;
+use crate::condition;
+use crate::render_task::{CachedRenderTask, InstalledRelease, Presence, RemovedRelease};
+use crate::target::base::installation::Installation;
+use crate::target::base::owned::{self, Owned};
+use crate::target::base::view::View;
+
+/// What the earlier bootstrap charts of a Target contain. It is built once for each decision.
+///
+/// An *entry* is one workload in a bootstrap chart. The cluster installs a chart some time after its push, so "what does it run?"
+/// has several answers:
+///
+/// | question | who asks |
+/// | --- | --- |
+/// | [`entries`](Self::entries): what may it run? | every rule that must not lose a workload |
+/// | [`pushed_entries`](Self::pushed_entries): what can it have fetched? | the choice between rivals |
+/// | [`planned_entries`](Self::planned_entries): what does it get next? | the state of deliveries |
+pub(crate) struct Past {
+    /// The last pushed chart and all later ones, joined. `None` if no chart is known.
+    installation: Option<Installation>,
+    /// No chart up to this version has a workload that `installation` lacks.
+    complete_up_to: i64,
+    pushed: Option<Arc<CachedRenderTask>>,
+    pending: Vec<Arc<CachedRenderTask>>,
+    newest: Option<Arc<CachedRenderTask>>,
+    has_chart_url: bool,
+    pub(crate) provenance: Provenance,
+}
+
+impl Past {
+    /// Combines the tasks of a Target with the charts that its actor remembers.
+    pub(crate) fn of(view: &View<'_>, owned: &Owned) -> Self {
+        let (status, known) = (view.target.status.get(), view.memory.known.as_ref());
+        let of_tasks = Installation::of_tasks(&owned.tasks.iter().map(AsRef::as_ref).collect::<Vec<_>>());
+        let version_of_tasks = of_tasks.as_ref().map(|it| it.version);
+        let complete = of_tasks.as_ref().filter(|it| it.is_complete()).map(|it| it.version);
+        let installation = match (known.and_then(|it| it.installation.as_deref()), of_tasks) {
+            (Some(remembered), Some(of_tasks)) if remembered.version >= of_tasks.version => {
+                Some(remembered.clone().after(of_tasks))
+            }
+            (remembered, of_tasks) => of_tasks.or_else(|| remembered.cloned()),
+        };
+
+        // The task of a chart that was pushed may fail later, when it signs the chart again.
+        let is_signed =
+            view.cache.registries.get(&view.target.registry).is_some_and(|it| it.signing.is_some());
+        let signed_url = status.chart_url.as_ref().filter(|_| is_signed);
+        let (pushed, pending): (Vec<_>, Vec<_>) = owned.bootstraps().cloned().partition(|task| {
+            condition::is_true(&task.status.get().conditions, JOB_SUCCEEDED)
+                || signed_url.is_some_and(|url| *url == task.coordinates.chart_url())
+        });
+        Self {
+            provenance: Provenance::of(view, &status, owned, installation.as_ref(), version_of_tasks),
+            installation,
+            complete_up_to: complete.max(known.map(|it| it.up_to)).unwrap_or(-1),
+            pushed: owned::newest(&pushed).cloned(),
+            pending,
+            newest: owned::newest(owned.bootstraps()).cloned(),
+            has_chart_url: status.chart_url.is_some(),
+        }
+    }
+
+    /// Returns the joined charts, or `None` if the content of no chart is known.
+    pub(crate) fn installation(&self) -> Option<&Installation> {
+        self.installation.as_ref()
+    }
+
+    /// Returns whether the status names a chart, so that a cluster may follow the Target.
+    pub(crate) fn has_chart_url(&self) -> bool {
+        self.has_chart_url
+    }
+
+    /// Returns the version of the newest chart; 0 if there is none.
+    pub(crate) fn version(&self) -> i64 {
+        self.installation.as_ref().map_or(0, |it| it.version)
+    }
+
+    /// Returns whether the workloads of all charts before `version` are known.
+    pub(crate) fn precedes(&self, version: i64) -> bool {
+        self.complete_up_to >= version - 1
+    }
+
+    /// Returns all workloads that the cluster may run, whatever their [`Presence`].
+    pub(crate) fn entries(&self) -> &[InstalledRelease] {
+        self.installation.as_ref().map_or(&[], |it| &it.releases)
+    }
+
+    /// Returns the entries that the newest chart has not dropped.
+    pub(crate) fn undropped(&self) -> impl Iterator<Item = &InstalledRelease> {
+        self.entries().iter().filter(|it| !it.presence.is_dropped())
+    }
+
+    /// Returns the entries whose removal has not even begun.
+    pub(crate) fn running(&self) -> impl Iterator<Item = &InstalledRelease> {
+        self.entries().iter().filter(|it| it.presence == Presence::Running)
+    }
+
+    /// Returns the entry of the Release with this chart `path`.
+    pub(crate) fn entry_at(&self, path: &str) -> Option<&InstalledRelease> {
+        self.entries().iter().find(|it| *it.repository == *path)
+    }
+
+    /// Returns the records of removals in the newest chart.
+    pub(crate) fn removed(&self) -> &[RemovedRelease] {
+        self.installation.as_ref().map_or(&[], |it| &it.removed)
+    }
+
+    /// Returns the entries of the last pushed chart, or `None` if its task is gone.
+    ///
+    /// After a restore, the registry may have a later chart than the tasks, and that one counts. If no task has pushed its chart,
+    /// the newest task counts, because a backup lacks their status.
+    pub(crate) fn pushed_entries(&self) -> Option<&[InstalledRelease]> {
+        if self.provenance.is_ahead_of_tasks() {
+            return Some(self.entries());
+        }
+        Some(&self.pushed.as_ref().or(self.newest.as_ref())?.installs)
+    }
+
+    /// Returns the entries of the newest task, even if it has not pushed its chart. Returns `None` without any task.
+    pub(crate) fn planned_entries(&self) -> Option<&[InstalledRelease]> {
+        Some(&self.newest.as_ref()?.installs)
+    }
+
+    /// Returns the task of the last chart that was pushed.
+    pub(crate) fn pushed_task(&self) -> Option<&Arc<CachedRenderTask>> {
+        self.pushed.as_ref()
+    }
+
+    /// Returns the tasks of the charts that were not pushed.
+    pub(crate) fn pending_tasks(&self) -> &[Arc<CachedRenderTask>] {
+        &self.pending
+    }
+
+    /// Returns whether only an outdated chart has `entry`. The last chart that this Target object has pushed is not outdated, even
+    /// if a later one is waiting.
+    pub(crate) fn is_outdated(&self, entry: &InstalledRelease) -> bool {
+        let own = self.pushed.as_ref().filter(|task| provenance::is_original(task));
+        let is_pushed =
+            || own.is_some_and(|task| task.installs.iter().any(|it| it.repository == entry.repository));
+        entry.presence.is_dropped() && !is_pushed()
+    }
+}

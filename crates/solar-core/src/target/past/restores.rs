@@ -8,9 +8,8 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::NoticedRestore;
+use solar_api::{NoticedRestore, TargetStatus};
 
-use super::record::Record;
 use crate::cache::Cache;
 use crate::profile::{self, CachedProfile};
 use crate::render_task::InstalledRelease;
@@ -19,7 +18,8 @@ use crate::table::IndexKey;
 use crate::target::base::cached::CachedTarget;
 use crate::target::base::noticed::second;
 use crate::target::base::plan::Missing;
-use crate::target::base::view::{Timers, View};
+use crate::target::base::timers::Timers;
+use crate::target::base::view::View;
 
 /// A stored time that is more than this many seconds ahead comes from a wrong clock.
 const MOST_SKEW: i64 = 3_600;
@@ -28,11 +28,12 @@ const MOST_SKEW: i64 = 3_600;
 type Found<'a> = BTreeSet<(&'a str, &'a str)>;
 
 /// The restores in the namespaces of a Target and of its Releases.
+#[derive(Debug, Default)]
 pub(crate) struct Restores(Vec<NoticedRestore>);
 
 impl Restores {
-    pub(crate) fn of(view: &View<'_>, record: &Record) -> Self {
-        Self(noticed(view.target.status.get().restores, &found(view, record), view.now))
+    pub(super) fn of(view: &View<'_>, status: &TargetStatus, entries: &[InstalledRelease]) -> Self {
+        Self(noticed(status.restores.clone(), &found(view, entries), view.now))
     }
 
     /// Returns the restores that are not over.
@@ -68,7 +69,7 @@ impl Restores {
         if has_leftover_binding(view) || lacks_binding(view) {
             // A corrected selector changes no binding, so it does not wake the Target.
             timers.wake_after(retry::LONGEST);
-        } else if !timers.delays(view, Missing::EffectsOfRestore) {
+        } else if !timers.delays(view.clock(), Missing::EffectsOfRestore) {
             for restore in due {
                 (restore.over, restore.time) = (true, time(view.now));
             }
@@ -110,13 +111,13 @@ fn selecting<'a>(cache: &'a Cache, target: &'a CachedTarget) -> impl Iterator<It
 }
 
 /// Returns the restores in whole namespaces, because what a restore has changed may no longer lead to this Target.
-fn found<'a>(view: &View<'a>, record: &Record) -> Found<'a> {
+fn found<'a>(view: &View<'a>, entries: &[InstalledRelease]) -> Found<'a> {
     let restored = view.cache.restored();
     if restored.is_empty() {
         return Found::new();
     }
     let mut namespaces = namespaces(view.cache, view.target);
-    namespaces.extend(record.entries().iter().map(|it| it.release().namespace.clone()));
+    namespaces.extend(entries.iter().map(|it| it.release().namespace.clone()));
     namespaces.iter().flat_map(|namespace| restored.in_namespace(namespace)).collect()
 }
 

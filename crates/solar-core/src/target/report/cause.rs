@@ -13,9 +13,9 @@ use crate::registry::CachedRegistry;
 use crate::table::IndexKey;
 use crate::target::base::held::Blame;
 use crate::target::base::view::View;
+use crate::target::bootstrap::chart::{BootstrapState, Parts};
 use crate::target::charts::chart::{ChartProgress, ChartState};
-use crate::target::next::bootstrap_chart::{BootstrapState, Parts};
-use crate::target::next::next_chart::Wait;
+use crate::target::next::wait::Wait;
 use crate::target::wanted::releases::Releases;
 
 /// Returns the cause behind the new `conditions`.

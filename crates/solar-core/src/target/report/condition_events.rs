@@ -9,8 +9,8 @@ use crate::event::NewEvent;
 use crate::target::base::events::warning;
 use crate::target::base::plan::TargetStep;
 use crate::target::base::view::View;
+use crate::target::bootstrap::chart::BootstrapState;
 use crate::target::charts::chart::ChartProgress;
-use crate::target::next::bootstrap_chart::BootstrapState;
 
 const BOOTSTRAP_READY: &str = "BootstrapReady";
 const BOOTSTRAP_MOVED: &str = "BootstrapMoved";

@@ -10,7 +10,6 @@ use solar_api::conditions::render_task::JOB_SUCCEEDED;
 use solar_api::conditions::{bootstrap_ready, ready, registry_resolved, token_expiring};
 use solar_api::{self as api, ChartState};
 
-use super::status::is_about_one;
 use crate::condition::{self, Status, Wanted};
 use crate::delivery::{Contact, Delivery, Evidence, Facts, Pushed, Seen, State};
 use crate::hash::PayloadHash;
@@ -20,9 +19,11 @@ use crate::table::IndexKey;
 use crate::target::base::held::{self, Effect, HoldReason};
 use crate::target::base::owned::Owned;
 use crate::target::base::view::View;
+use crate::target::bootstrap::chart::{BootstrapState, Parts};
 use crate::target::charts::chart::ChartProgress;
-use crate::target::next::bootstrap_chart::{BootstrapState, Parts};
-use crate::target::next::next_chart::{NextChart, Wait};
+use crate::target::next::next_chart::NextChart;
+use crate::target::next::wait::Wait;
+use crate::target::past::Past;
 use crate::target::wanted::releases::{BoundRelease, Releases};
 use crate::target::wanted::unaccepted::Standing;
 use crate::target_report::{Chart, Silence, Trouble, TroubleKind, last_observation, standing};
@@ -47,7 +48,8 @@ pub(crate) struct Comparison<'a> {
 impl<'a> Comparison<'a> {
     pub(crate) fn of(
         view: &View<'a>,
-        owned: &'a Owned,
+        owned: &Owned,
+        past: &'a Past,
         parts: Parts<'a>,
         bootstrap: &BootstrapState,
     ) -> Self {
@@ -58,7 +60,7 @@ impl<'a> Comparison<'a> {
             None if view.has_hidden_report() => Contact::Lost(Silence::Forbidden),
             None => Contact::None,
         };
-        let last = owned.pushed_and_pending().0.map(|task| task.status.get());
+        let last = past.pushed_task().map(|task| task.status.get());
         let pushed_at = last.as_ref().and_then(push_time);
         let digest = last.and_then(|status| status.digest);
         let evidence = report.and_then(|it| last_observation(it, view.target).ok()).map(|report| Evidence {
@@ -78,8 +80,8 @@ impl<'a> Comparison<'a> {
             contact,
             evidence,
             reported: evidence.iter().flat_map(|it| &it.report.releases).map(|it| (&*it.name, it)).collect(),
-            pushed: pushed(view, owned, parts),
-            planned: owned.planned().unwrap_or_default().iter().map(|it| &*it.repository).collect(),
+            pushed: pushed(view, owned, past, parts),
+            planned: past.planned_entries().unwrap_or_default().iter().map(|it| &*it.repository).collect(),
             current: current.filter(|it| !it.is_superseded).map(|it| it.version),
         }
     }
@@ -95,7 +97,7 @@ impl<'a> Comparison<'a> {
     }
 
     /// Returns why the whole Target makes no chart. `status` is that of the Target.
-    fn standstill(&self, status: &api::TargetStatus) -> Option<State> {
+    fn standstill(&self, status: &api::TargetStatus, has_pushed: bool) -> Option<State> {
         if self.view.target.suspended {
             return Some(State::Suspended);
         }
@@ -104,17 +106,17 @@ impl<'a> Comparison<'a> {
         }
         let failed = status.conditions.iter().find(|it| match &*it.type_ {
             registry_resolved::TYPE => it.status != Status::True.as_str(),
-            bootstrap_ready::TYPE => it.reason == bootstrap_ready::FAILED && !is_about_one(status, it),
+            bootstrap_ready::TYPE => it.reason == bootstrap_ready::FAILED && !has_pushed,
             _ => false,
         });
         failed.map(|it| State::Stopped(it.message.as_str().into()))
     }
 
     /// Returns a delivery for each bound Release. `status` is that of the Target. It also knows the causes that only the
-    /// actor can find.
-    pub(crate) fn deliveries(&self, status: &api::TargetStatus) -> Vec<Delivery> {
+    /// actor can find. `has_pushed`: the bootstrap chart can be pulled, so a failed `BootstrapReady` only concerns one workload.
+    pub(crate) fn deliveries(&self, status: &api::TargetStatus, has_pushed: bool) -> Vec<Delivery> {
         let (view, conditions) = (&self.view, &status.conditions);
-        let standstill = self.standstill(status);
+        let standstill = self.standstill(status, has_pushed);
         // The most urgent item counts. A past removal does not hold a Release that is accepted again.
         let is_past = |held: &&api::HeldRelease| {
             HoldReason::of(held) == HoldReason::Leaving
@@ -342,8 +344,13 @@ pub(crate) fn push_time(status: &api::RenderTaskStatus) -> Option<Timestamp> {
 }
 
 /// Returns the accepted releases whose current content is in the last pushed bootstrap chart.
-fn pushed<'a>(view: &View<'_>, owned: &Owned, parts: Parts<'a>) -> BTreeMap<&'a ObjectName, Pushed> {
-    let Some(task) = owned.pushed_and_pending().0 else { return BTreeMap::new() };
+fn pushed<'a>(
+    view: &View<'_>,
+    owned: &Owned,
+    past: &Past,
+    parts: Parts<'a>,
+) -> BTreeMap<&'a ObjectName, Pushed> {
+    let Some(task) = past.pushed_task() else { return BTreeMap::new() };
     let entries: BTreeMap<&str, _> = task.installs.iter().map(|it| (&*it.name, it)).collect();
     let rendered =
         parts.release_charts.charts.iter().filter(|chart| !chart.is_superseded).filter_map(|chart| {

@@ -99,7 +99,8 @@ fn as_pushed(
 ) -> Option<Delivery> {
     let name = &target.meta.name;
     let path = layout::release_repository(&name.namespace, &delivery.release);
-    let installed = bootstrap.installs.iter().find(|it| *it.repository == *path && !it.is_unbound)?;
+    let installed =
+        bootstrap.installs.iter().find(|it| *it.repository == *path && !it.presence.has_begun_removal())?;
     let (entry, status) = (installed.entry(), bootstrap.status.get());
     let content = if let Some(revision) = &installed.revision {
         Some(id_in(&revision.name).into())

@@ -6,21 +6,21 @@ use solar_api as api;
 
 use crate::target::base::cached::CachedTarget;
 use crate::target::base::events::warning;
-use crate::target::base::owned::Owned;
 use crate::target::base::plan::{TargetPlan, TargetStep};
 use crate::target::base::view::View;
+use crate::target::past::Past;
 use crate::target::wanted::registry::RenderRegistry;
 use crate::target::wanted::releases::Releases;
 
 const UNPINNED_CHART_EVENT: &str = "UnpinnedChart";
 
 /// Sets the certificates with which the last pushed chart is signed. They stay as they are while that is unknown.
-pub(crate) fn set_certificates(owned: &Owned, registry: &RenderRegistry, status: &mut api::TargetStatus) {
+pub(crate) fn set_certificates(past: &Past, registry: &RenderRegistry, status: &mut api::TargetStatus) {
     let Some(registry) = &registry.usable else { return };
     if registry.signing.is_none() {
         return status.certificates.clear();
     }
-    let signed = owned.pushed_and_pending().0.map(|task| task.status.get().certificates);
+    let signed = past.pushed_task().map(|task| task.status.get().certificates);
     if let Some(certificates) = signed.filter(|certificates| !certificates.is_empty()) {
         status.certificates = certificates;
     }

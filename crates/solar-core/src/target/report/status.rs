@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 use solar_api::conditions::{bootstrap_ready, installed, ready};
 
-use super::conditions::{self, ReleasesRendered};
+use super::conditions;
 use crate::condition::{self, Status, Wanted};
 use crate::summary::Summary;
 use crate::target::base::cached::CachedTarget;
@@ -13,9 +13,9 @@ use crate::target::base::held::HoldReason;
 use crate::target::base::owned::Owned;
 use crate::target::base::plan::TargetStep;
 use crate::target::base::view::View;
+use crate::target::bootstrap::chart::{BootstrapState, Parts};
 use crate::target::charts::chart::ChartProgress;
 use crate::target::charts::version;
-use crate::target::next::bootstrap_chart::{BootstrapState, Parts};
 use crate::target::next::next_chart::NextChart;
 use crate::target::wanted::registry::RenderRegistry;
 
@@ -24,22 +24,22 @@ pub(crate) fn of(
     view: &View<'_>,
     owned: &Owned,
     registry: &RenderRegistry,
-    Parts { releases, next, .. }: Parts<'_>,
-    rendered: &ReleasesRendered,
+    Parts { releases, release_charts, next }: Parts<'_>,
     bootstrap_chart: &BootstrapState,
 ) -> api::TargetStatus {
     let mut status = view.target.status.get();
-    let stages = [
+    let rendered = conditions::releases_rendered(view, registry, releases, release_charts, next);
+    let parts = [
         registry.condition.clone(),
         releases.condition(),
         rendered.condition.clone(),
         conditions::bootstrap_ready(bootstrap_chart, releases, next),
     ];
-    for wanted in &stages {
+    for wanted in &parts {
         condition::set(&mut status.conditions, wanted, view.target.meta.generation, view.now);
     }
     let is_final = rendered.is_final || bootstrap_chart.has_failed_finally();
-    set_ready(view, &mut status, &summary(&stages), is_final);
+    set_ready(view, &mut status, &summary(&parts), is_final);
     status.held = held::to_status(&next.holds);
     let wanted = bootstrap_chart.wanted();
     let given = wanted.filter(|bootstrap| bootstrap.is_given()).map(|bootstrap| bootstrap.version);
@@ -66,14 +66,18 @@ pub fn failure(conditions: &[Condition]) -> Option<&Condition> {
 pub fn has_current_chart(status: &api::TargetStatus) -> bool {
     let Some(ready) = condition::find(&status.conditions, ready::TYPE) else { return false };
     let is_pushed = condition::find(&status.conditions, bootstrap_ready::TYPE)
-        .is_some_and(|it| it.status == Status::True.as_str() || is_about_one(status, it));
+        .is_some_and(|it| it.status == Status::True.as_str() || repeats_a_hold(status));
     ready.status == Status::True.as_str()
         || is_pushed && !status.held.is_empty() && ready.reason != ready::SUSPENDED
 }
 
-/// Returns whether `condition` only repeats why one workload cannot leave. The charts go on then.
-pub(crate) fn is_about_one(status: &api::TargetStatus, condition: &Condition) -> bool {
-    status.held.iter().any(|it| it.message.as_ref() == Some(&condition.message))
+/// Returns whether `BootstrapReady` in a stored status only repeats why one workload cannot leave. The charts go on then.
+///
+/// This is for commands and pages, which have nothing but the status. The actor knows the state of its chart.
+pub(crate) fn repeats_a_hold(status: &api::TargetStatus) -> bool {
+    let condition = condition::find(&status.conditions, bootstrap_ready::TYPE);
+    condition
+        .is_some_and(|condition| status.held.iter().any(|it| it.message.as_ref() == Some(&condition.message)))
 }
 
 /// Sets `Ready`, and what follows from it. `is_final`: a failed chart is not tried again by itself.
@@ -85,8 +89,8 @@ fn set_ready(view: &View<'_>, status: &mut api::TargetStatus, ready: &Wanted, is
 }
 
 /// Returns `Ready`, which repeats the first condition that is not True.
-fn summary(stages: &[Wanted]) -> Wanted {
-    match stages.iter().find(|stage| stage.status != Status::True) {
+fn summary(parts: &[Wanted]) -> Wanted {
+    match parts.iter().find(|part| part.status != Status::True) {
         None => Wanted::yes(ready::TYPE, ready::READY, "The bootstrap chart can be pulled"),
         Some(first) => Wanted::no(ready::TYPE, first.reason, first.message.clone()),
     }

@@ -17,15 +17,14 @@ use crate::rollout::{self, blame};
 use crate::table::IndexKey;
 use crate::target::base::owned::newest_bootstrap;
 use crate::target::base::view::View;
-use crate::target::past::record::Record;
+use crate::target::past::Past;
 
 /// How long other Targets have to say that a first revision would replace their workload.
 const FOR_TAKEOVERS: Duration = Duration::from_secs(5);
 
 /// Returns the entry that `release` has, or would take over.
-fn entry<'a>(view: &View<'_>, record: &'a Record, release: &CachedRelease) -> Option<&'a InstalledRelease> {
+fn entry<'a>(view: &View<'_>, past: &'a Past, release: &CachedRelease) -> Option<&'a InstalledRelease> {
     let path = repository(view, &release.meta.name);
-    let running = || record.entries().iter().filter(|it| !it.is_dropped && !it.is_unbound);
     let is_defended = |entry: &InstalledRelease| {
         let bindings = view.cache.release_bindings.by(&IndexKey::Target(view.name().clone()));
         let mut others = bindings.filter_map(|binding| view.cache.releases.get(&binding.release));
@@ -33,21 +32,21 @@ fn entry<'a>(view: &View<'_>, record: &'a Record, release: &CachedRelease) -> Op
             !rivals::outranks(view, release, it) && repository(view, &it.meta.name) == *entry.repository
         })
     };
-    running().find(|it| *it.repository == path).or_else(|| {
+    past.running().find(|it| *it.repository == path).or_else(|| {
         let names = Names::of(view, release);
-        running().find(|it| names.claim(it) && !is_defended(it))
+        past.running().find(|it| names.claim(it) && !is_defended(it))
     })
 }
 
 /// Returns what the Target has to tell `release`, for which it has `picked` this revision.
 pub(crate) fn of(
     view: &View<'_>,
-    record: &Record,
+    past: &Past,
     release: &CachedRelease,
     picked: Option<&ObjectName>,
 ) -> Baseline {
     let state = release.rollout.as_ref().and_then(|rollout| rollout.state.as_ref());
-    let Some((state, entry)) = state.and_then(|state| Some((state, entry(view, record, release)?))) else {
+    let Some((state, entry)) = state.and_then(|state| Some((state, entry(view, past, release)?))) else {
         return Baseline::default();
     };
     let name = &release.meta.name;
@@ -74,11 +73,11 @@ pub(crate) fn of(
 
 /// Returns how long a Target without the workload still waits before it installs the first revision of `bound`. That may
 /// turn out to be a takeover, which has to pass the stages on this Target, too.
-pub(crate) fn probation(view: &View<'_>, record: &Record, bound: &BoundRelease) -> Option<Duration> {
+pub(crate) fn probation(view: &View<'_>, past: &Past, bound: &BoundRelease) -> Option<Duration> {
     let state = bound.release.rollout_state().filter(|it| it.unproven && it.phase != RolloutPhase::Staged)?;
     let revision = bound.revision.as_ref().filter(|it| rollout::id_in(&it.meta.name.name) == state.stable)?;
     // A Target that waits would not read its earlier charts.
-    let knows_its_workloads = record.installation.is_some() || view.memory.history.is_some();
+    let knows_its_workloads = past.installation().is_some() || past.provenance.in_registry().is_some();
     let age = Duration::from_secs(view.now.as_second().abs_diff(revision.created));
     Some(FOR_TAKEOVERS.saturating_sub(age)).filter(|left| knows_its_workloads && !left.is_zero())
 }
@@ -167,14 +166,15 @@ pub(crate) fn objection(
     if running.is_none() && !has_failed {
         return None;
     }
-    let step = Step { running, version, is_leaving, has_failed };
+    let change = VersionChange { running, version, is_leaving, has_failed };
     let range = Range::parse(&release.chart.as_ref()?.source.version).ok()?;
-    step.objection(&range)
+    change
+        .objection(&range)
         .map(|why| format!("Release {} has chosen version {version}, {why}", release.meta.name))
 }
 
 /// A change of a workload's version, or its installation.
-struct Step<'a> {
+struct VersionChange<'a> {
     running: Option<&'a str>,
     version: &'a str,
     /// Whether the running version or revision is withdrawn.
@@ -183,7 +183,7 @@ struct Step<'a> {
     has_failed: bool,
 }
 
-impl Step<'_> {
+impl VersionChange<'_> {
     fn objection(&self, range: &Range) -> Option<String> {
         let is_asked_for = match self.running {
             // The range may have been edited since the version was chosen, and then asks for neither.
@@ -225,8 +225,8 @@ mod tests {
             ("1.3.0", "1.2.0", false, true, Some("was withdrawn")),
             ("1.3.0", "1.2.0", false, false, None),
         ] {
-            let step = Step { running: Some("1.1.0"), version, is_leaving, has_failed };
-            match (step.objection(&Range::parse(range).unwrap()), expected) {
+            let change = VersionChange { running: Some("1.1.0"), version, is_leaving, has_failed };
+            match (change.objection(&Range::parse(range).unwrap()), expected) {
                 (Some(said), Some(part)) => assert!(said.contains(part), "{said}"),
                 (found, expected) => assert_eq!(found.as_deref(), expected, "{range} {version}"),
             }

@@ -26,7 +26,7 @@ use crate::table::IndexKey;
 use crate::target::base::acceptance::Acceptance;
 use crate::target::base::owned::Owned;
 use crate::target::base::view::View;
-use crate::target::past::record::Record;
+use crate::target::past::Past;
 
 /// A binding with its Release and ComponentVersion.
 #[derive(Clone)]
@@ -131,20 +131,20 @@ impl Releases {
     }
 }
 
-pub(crate) fn collect(view: &View<'_>, owned: &Owned, record: &Record) -> Releases {
+pub(crate) fn collect(view: &View<'_>, owned: &Owned, past: &Past) -> Releases {
     let key = IndexKey::Target(view.name().clone());
     let (visible, ungranted): (Vec<_>, Vec<_>) =
         view.cache.release_bindings.by(&key).cloned().partition(|binding| is_visible(view, binding));
     let (mut bound, mut lacking, mut baselines) = (Vec::new(), Vec::new(), Baselines::new());
     for binding in &visible {
-        match look_up(view, record, binding, &mut baselines) {
+        match look_up(view, past, binding, &mut baselines) {
             Ok(release) => bound.push(release),
             Err(lack) => lacking.push((&**binding, lack)),
         }
     }
-    let (accepted, mut filtered) = resolve(view, owned, record, &bound, &lacking);
+    let (accepted, mut filtered) = resolve(view, owned, past, &bound, &lacking);
     let rest = unaccepted::Rest { lacking: &lacking, filtered: &filtered, ungranted: &ungranted };
-    let unaccepted = unaccepted::collect(view, owned, record, &accepted, rest);
+    let unaccepted = unaccepted::collect(view, owned, past, &accepted, rest);
     filtered.retain(|filtered| !lacking.iter().any(|(binding, _)| binding.meta.name == filtered.binding));
     let unknown = lacking.iter().filter(|(binding, lack)| !lack.is_awaited(view, &binding.release));
     let unknown = unknown.map(|(binding, lack)| Acceptance::new(binding, lack.acceptance()));
@@ -190,7 +190,7 @@ fn is_visible(view: &View<'_>, binding: &CachedReleaseBinding) -> bool {
 /// is gone.
 fn look_up(
     view: &View<'_>,
-    record: &Record,
+    past: &Past,
     binding: &Arc<CachedReleaseBinding>,
     baselines: &mut Baselines,
 ) -> Result<BoundRelease, Lack> {
@@ -209,8 +209,7 @@ fn look_up(
             format!("Release {} has no version of its chart: its status says why", binding.release);
         return Err(Lack::Decision(sentence));
     }
-    let revision =
-        release.rollout.as_ref().map(|it| pick(view, record, release, it, baselines)).transpose()?;
+    let revision = release.rollout.as_ref().map(|it| pick(view, past, release, it, baselines)).transpose()?;
     let release = match &revision {
         Some(it) => Arc::new(CachedRelease { content: it.content.clone(), ..CachedRelease::clone(release) }),
         None => release.clone(),
@@ -238,9 +237,11 @@ fn look_up(
     let permit = limits::permit(view.cache, &binding.release, &release.content, &view.name().namespace);
     let grant = permit.clone().unwrap_or_default().cloned();
     let bound = BoundRelease { binding: binding.clone(), version, release, revision, grant };
-    // Only a Target without room leaves the stages, which changes its revision. So that must not depend on the revision.
+    // `Room` takes this Target out of the stages of the Release, and the rollout then picks another revision for it. So a conflict
+    // over a field of the revision must not give `Room`: the next revision could end the conflict, and the Target would go back and
+    // forth between the two.
     let is_limited = !matches!(permit, Ok(None));
-    match is_limited.then(|| rivals::trespass(view, record, &bound)).flatten() {
+    match is_limited.then(|| rivals::trespass(view, past, &bound)).flatten() {
         Some((rivals::HELM_RELEASE, why)) => Err(Lack::Permission(why)),
         Some((_, why)) => Err(Lack::Room(why)),
         None => permit.map(|_| bound).map_err(Lack::Permission),
@@ -250,16 +251,16 @@ fn look_up(
 /// Returns the revision of `release` for this Target, or what is missing.
 fn pick(
     view: &View<'_>,
-    record: &Record,
+    past: &Past,
     bound: &CachedRelease,
     of: &CachedRollout,
     baselines: &mut Baselines,
 ) -> Result<Arc<CachedRevision>, Lack> {
     let release = &bound.meta.name;
     let path = repository(view, release);
-    let has = record.entries().iter().find(|it| *it.repository == path).and_then(|it| it.revision.as_deref());
+    let has = past.entry_at(&path).and_then(|it| it.revision.as_deref());
     let name = of.pick(view.cache, release, view.target, has, view.now);
-    let baseline = baseline::of(view, record, bound, name.as_ref());
+    let baseline = baseline::of(view, past, bound, name.as_ref());
     let awaits_stages = baseline.awaits_stages;
     if baseline != Baseline::default() {
         baselines.insert(release.clone(), baseline);
@@ -284,11 +285,11 @@ fn pick(
 fn resolve(
     view: &View<'_>,
     owned: &Owned,
-    record: &Record,
+    past: &Past,
     bound: &[BoundRelease],
     lacking: &[(&CachedReleaseBinding, Lack)],
 ) -> (Vec<BoundRelease>, Vec<Filtered>) {
-    let installed = record.or(owned.installed()).map(|installed| {
+    let installed = past.pushed_entries().map(|installed| {
         installed.iter().map(|release| (&*release.repository, &*release.name)).collect::<BTreeSet<_>>()
     });
     let in_use = if installed.is_none() { owned.repositories_in_use(view) } else { BTreeSet::new() };
@@ -312,7 +313,7 @@ fn resolve(
         Some(Candidate {
             binding: &binding.meta.name,
             release: view.cache.releases.get(&binding.release)?,
-            unique_name: &record.entries().iter().find(|it| *it.repository == path && !it.is_dropped)?.name,
+            unique_name: &past.undropped().find(|it| *it.repository == path)?.name,
             is_running: true,
             created: binding.created,
             is_limited: limits::is_limited(view.cache, &binding.release.namespace, &view.name().namespace),

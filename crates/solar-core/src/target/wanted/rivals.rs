@@ -12,7 +12,7 @@ use crate::resolver;
 use crate::table::IndexKey;
 use crate::target::base::held::HoldReason;
 use crate::target::base::view::View;
-use crate::target::past::record::Record;
+use crate::target::past::Past;
 
 /// The only field of a revision through which a Release can take the place of another.
 pub(crate) const HELM_RELEASE: &str = "spec.helm.releaseName";
@@ -44,11 +44,7 @@ pub(crate) fn displaces(view: &View<'_>, one: &ObjectName, other: &ObjectName) -
 
 /// Returns the field through which `bound`, which has limits, would displace or adopt a workload of another namespace, and a
 /// sentence about it.
-pub(crate) fn trespass(
-    view: &View<'_>,
-    record: &Record,
-    bound: &BoundRelease,
-) -> Option<(&'static str, String)> {
+pub(crate) fn trespass(view: &View<'_>, past: &Past, bound: &BoundRelease) -> Option<(&'static str, String)> {
     let (name, content) = (&bound.release.meta.name, &bound.release.content);
     let mut wanted = Workload::new("", &content.target_namespace, "", &content.settings().helm);
     if content.has_chart && wanted.storage_namespace.is_empty() {
@@ -61,9 +57,9 @@ pub(crate) fn trespass(
         })
     };
     let own = repository(view, name);
-    let runs = record.entries().iter().any(|it| *it.repository == own && !it.is_dropped);
+    let runs = past.undropped().any(|it| *it.repository == own);
     // A cluster may still run a workload that the newest chart has dropped.
-    let entries = record.entries().iter().filter(|it| !(runs && it.is_dropped));
+    let entries = past.entries().iter().filter(|it| !(runs && it.presence.is_dropped()));
     let mut foreign =
         entries.map(|it| (it.release(), it)).filter(|(other, _)| other.namespace != name.namespace);
     let running = foreign.find_map(|(other, entry)| {
@@ -79,7 +75,7 @@ pub(crate) fn trespass(
         }
     });
     let kept = || {
-        let mut records = record.removed().iter().filter(|it| it.keep && has_helm_release(it.identity()));
+        let mut records = past.removed().iter().filter(|it| it.keep && has_helm_release(it.identity()));
         let other = records.find_map(|it| it.release().filter(|other| other.namespace != name.namespace))?;
         Some((other, HELM_RELEASE))
     };

@@ -18,7 +18,7 @@ use crate::resolver::{FilterReason, Filtered};
 use crate::target::base::held::Cause;
 use crate::target::base::owned::Owned;
 use crate::target::base::view::View;
-use crate::target::past::record::Record;
+use crate::target::past::Past;
 
 /// What a binding lacks, in one sentence.
 pub(crate) enum Lack {
@@ -53,7 +53,7 @@ impl Lack {
 
     /// Returns whether the next chart waits for it.
     pub(crate) fn is_awaited(&self, view: &View<'_>, release: &ObjectName) -> bool {
-        matches!(self, Self::Decision(_)) && view.patience(release).is_some()
+        matches!(self, Self::Decision(_)) && view.clock().patience(view.target, release).is_some()
     }
 }
 
@@ -138,22 +138,22 @@ pub(crate) struct Rest<'a> {
 pub(crate) fn collect(
     view: &View<'_>,
     owned: &Owned,
-    record: &Record,
+    past: &Past,
     accepted: &[BoundRelease],
     Rest { lacking, filtered, ungranted }: Rest<'_>,
 ) -> Vec<Unaccepted> {
     if lacking.is_empty() && filtered.is_empty() && ungranted.is_empty() {
         return Vec::new();
     }
-    // Without a record, every chart in use counts.
-    let installed = match &record.installation {
+    // If no earlier chart is known, every chart in use counts.
+    let installed = match past.installation() {
         Some(installation) => installation.releases.iter().map(|it| (*it.repository).into()).collect(),
         None => owned.repositories_in_use(view),
     };
     let is_installed = |release: &ObjectName| installed.contains(&*repository(view, release));
     // Its takeover was undone before a cluster could see it.
     let is_only_pending = |release: &ObjectName| {
-        let (path, pushed) = (repository(view, release), record.or(owned.installed()));
+        let (path, pushed) = (repository(view, release), past.pushed_entries());
         is_installed(release)
             && pushed.is_some_and(|entries| !entries.iter().any(|it| *it.repository == path))
     };

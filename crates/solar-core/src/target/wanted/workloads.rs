@@ -9,8 +9,9 @@ use super::{dependencies, namespace_labels};
 use crate::identity::Workload;
 use crate::object::ObjectName;
 use crate::resolver::FilterReason;
+use crate::target::base::cached::CachedTarget;
 use crate::target::base::view::View;
-use crate::target::past::record::Record;
+use crate::target::past::Past;
 
 /// The workloads of a Target.
 pub(crate) struct Workloads {
@@ -18,11 +19,11 @@ pub(crate) struct Workloads {
     pub(crate) assigned: Vec<(BoundRelease, Assigned)>,
     /// The accepted releases that are held back.
     pub(crate) held_back: BTreeMap<ObjectName, Hold>,
-    /// For each accepted release, the position of the entry in the record that it continues.
+    /// For each accepted release, the position of the entry that it continues.
     pub(crate) continued: Vec<Option<usize>>,
 }
 
-pub(crate) fn plan(view: &View<'_>, record: &Record, releases: &Releases) -> Workloads {
+pub(crate) fn plan(view: &View<'_>, past: &Past, releases: &Releases) -> Workloads {
     let accepted = &releases.accepted;
     let repositories: Vec<String> =
         accepted.iter().map(|bound| repository(view, &bound.release.meta.name)).collect();
@@ -41,23 +42,21 @@ pub(crate) fn plan(view: &View<'_>, record: &Record, releases: &Releases) -> Wor
     let reserved = releases.unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_)));
     let reserved: Vec<&str> = reserved.map(|it| &*it.repository).collect();
     let running = Running {
-        releases: record.entries(),
+        releases: past.entries(),
         reserved: &reserved,
-        removed: record.removed(),
+        removed: past.removed(),
         stated: &view.target.stated_identities,
     };
     let identities::Identities { assigned, continued } =
         identities::assign(running, &claims.collect::<Vec<_>>());
 
-    let mut held_back = displaced(record, releases, &continued);
+    let mut held_back = displaced(past, releases, &continued);
     for cycle in dependencies::cycles(accepted) {
         held_back.extend(cycle.iter().map(|release| (release.clone(), Hold::Cycle(cycle.clone()))));
     }
     let held = releases.unaccepted.iter().filter(|it| !matches!(it.standing, Standing::GivesWay(_)));
-    let held = held.filter_map(|it| {
-        Some((&it.release, record.entries().iter().find(|entry| *entry.repository == it.repository)?))
-    });
-    held_back.extend(namespace_labels::contradictions(accepted, &held.collect::<Vec<_>>(), record.entries()));
+    let held = held.filter_map(|it| Some((&it.release, past.entry_at(&it.repository)?)));
+    held_back.extend(namespace_labels::contradictions(accepted, &held.collect::<Vec<_>>(), past.entries()));
     let mut workloads = Workloads { assigned: Vec::new(), held_back, continued };
     for (bound, result) in accepted.iter().zip(assigned) {
         let release = &bound.release.meta.name;
@@ -71,22 +70,22 @@ pub(crate) fn plan(view: &View<'_>, record: &Record, releases: &Releases) -> Wor
 }
 
 /// Returns the hold for a bootstrap chart that would get another name.
-pub(crate) fn renamed(view: &View<'_>, record: &Record) -> Option<Hold> {
-    let (running, wanted) = (&record.installation.as_ref()?.chart, view.target.bootstrap_name());
+pub(crate) fn renamed(target: &CachedTarget, past: &Past) -> Option<Hold> {
+    let (running, wanted) = (&past.installation()?.chart, target.bootstrap_name());
     (**running != *wanted).then(|| Hold::BootstrapName { running: running.to_string(), wanted })
 }
 
 /// Returns a hold for each Release that has won the unique name of a running one, but continues another workload.
-fn displaced(
-    record: &Record,
-    releases: &Releases,
-    continued: &[Option<usize>],
-) -> BTreeMap<ObjectName, Hold> {
+fn displaced(past: &Past, releases: &Releases, continued: &[Option<usize>]) -> BTreeMap<ObjectName, Hold> {
     if releases.filtered.is_empty() {
         return BTreeMap::new();
     }
     let continued: BTreeSet<usize> = continued.iter().flatten().copied().collect();
-    let left = record.entries().iter().zip(0..).filter(|(it, at)| !it.is_dropped && !continued.contains(at));
+    let left = past
+        .entries()
+        .iter()
+        .zip(0..)
+        .filter(|(it, at)| !it.presence.is_dropped() && !continued.contains(at));
     let left: BTreeSet<&str> = left.map(|(entry, _)| &*entry.repository).collect();
     let losers = releases.unaccepted.iter().filter(|it| matches!(it.standing, Standing::GivesWay(_)));
     let holds = losers.filter(|loser| left.contains(&*loser.repository)).filter_map(|loser| {

@@ -1,4 +1,4 @@
-//! The bootstrap chart.
+//! The version and the progress of the bootstrap chart.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use solar_api as api;
 
-use super::next_chart::{NextChart, Wait};
 use crate::content;
 use crate::hash::PayloadHash;
 use crate::layout;
@@ -25,12 +24,14 @@ use crate::target::base::view::View;
 use crate::target::charts::chart::{self, Chart, ChartProgress, ChartState};
 use crate::target::charts::release_charts::{self, ReleaseCharts};
 use crate::target::charts::version::{self, Version};
-use crate::target::past::record::Record;
+use crate::target::next::next_chart::NextChart;
+use crate::target::next::wait::Wait;
+use crate::target::past::Past;
 use crate::target::wanted::releases::Releases;
 
 /// The state of the bootstrap chart.
 pub(crate) enum BootstrapState {
-    /// Earlier stages are not complete.
+    /// The Target needs no chart, has no Registry, or waits for its release charts.
     Unknown,
     /// The whole Target waits, for more than its charts.
     Waits(Wait),
@@ -91,6 +92,11 @@ impl BootstrapState {
             | Self::NoVersionLeft { .. }
             | Self::Oversized(_) => None,
         }
+    }
+
+    /// Returns whether the chart that the Target needs can be pulled.
+    pub(crate) fn is_pushed(&self) -> bool {
+        self.wanted().is_some_and(|it| matches!(it.state.progress, ChartProgress::Rendered { .. }))
     }
 
     /// Returns whether the chart has failed, and is not tried again until a user changes something.
@@ -204,7 +210,7 @@ impl Bootstrap {
     }
 }
 
-/// The results of the earlier stages, from which the chart is made.
+/// The earlier results of a decision, from which the chart is made.
 #[derive(Clone, Copy)]
 pub(crate) struct Parts<'a> {
     pub(crate) releases: &'a Releases,
@@ -217,7 +223,7 @@ pub(crate) fn plan(
     view: &View<'_>,
     owned: &Owned,
     registry: Option<&CachedRegistry>,
-    record: &Record,
+    past: &Past,
     parts: Parts<'_>,
 ) -> BootstrapState {
     let wait = parts.next.wait.as_ref();
@@ -227,7 +233,7 @@ pub(crate) fn plan(
     if let Some(excess) = view.target.excess {
         return BootstrapState::Oversized(excess);
     }
-    let with = |userdata| with_userdata(view, owned, registry, record, parts, userdata);
+    let with = |userdata| with_userdata(view, owned, registry, past, parts, userdata);
     let begun = view.memory.begun.userdata.filter(|begun| *begun != view.target.userdata).map(with);
     let begun =
         begun.filter(|begun| begun.wanted().is_some_and(|bootstrap| bootstrap.state.progress.is_begun()));
@@ -244,7 +250,7 @@ fn with_userdata(
     view: &View<'_>,
     owned: &Owned,
     registry: &CachedRegistry,
-    record: &Record,
+    past: &Past,
     parts: Parts<'_>,
     userdata: PayloadHash,
 ) -> BootstrapState {
@@ -258,7 +264,7 @@ fn with_userdata(
         up_to,
         cause: view.memory.history_failure.as_ref().map(|failed| failed.cause.clone()),
     };
-    let version = match version::of_input(view, owned, registry, &repository, input) {
+    let version = match version::of_input(view, owned, &past.provenance, registry, &repository, input) {
         Version::Is(version) => version,
         Version::Unknown => return unknown(0),
         Version::NoneLeft => {
@@ -267,10 +273,9 @@ fn with_userdata(
     };
     let mut skipped = Vec::new();
     let (version, state) = free_version(view, owned, registry, &repository, input, version, &mut skipped);
-    // The registry may have later charts than the backup from which the tasks were restored.
-    let may_be_outdated = state.create && record.is_restored && view.memory.history.is_none();
+    let may_be_outdated = state.create && past.provenance.must_read_registry();
     let is_given = view.memory.given == Some(AssignedVersion { version, input });
-    if (may_be_outdated || !record.precedes(version)) && !is_given {
+    if (may_be_outdated || !past.precedes(version)) && !is_given {
         return unknown(version - 1);
     }
     BootstrapState::Wanted(Box::new(Bootstrap {
@@ -280,7 +285,7 @@ fn with_userdata(
             removed: removed.clone(),
             held: absent.clone(),
             dropped: dropped.clone(),
-            earlier: record.installation.clone(),
+            earlier: past.installation().cloned(),
         }),
         name,
         // The guard in the chart takes the name of the Target from the end of this text.

@@ -1,0 +1,132 @@
+//! The bootstrap chart. This folder turns the cache into facts for the rules in `next/`, and makes a chart of their result.
+//!
+//! | file | contains |
+//! | --- | --- |
+//! | this one | the facts about each accepted Release |
+//! | `lookups` | the answers to what the rules ask about other objects |
+//! | `chart` | the version and the progress of the chart |
+
+pub(super) mod chart;
+mod lookups;
+
+use std::time::Duration;
+
+use solar_api::NoticedRestore;
+
+use self::lookups::Lookups;
+use crate::hash::PayloadHash;
+use crate::registry::CachedRegistry;
+use crate::render_task::InstalledRelease;
+use crate::rollout;
+use crate::target::base::held::Cause;
+use crate::target::base::plan::Question;
+use crate::target::base::timers::Timers;
+use crate::target::base::view::View;
+use crate::target::charts::release_charts::ReleaseCharts;
+use crate::target::next::facts::Facts;
+use crate::target::next::next_chart::{self, NextChart};
+use crate::target::next::slot::{self, AcceptedRelease};
+use crate::target::past::Past;
+use crate::target::wanted::baseline;
+use crate::target::wanted::identities::Hold;
+use crate::target::wanted::releases::{BoundRelease, Releases};
+use crate::target::wanted::target_values::{Checked, Checks};
+use crate::target::wanted::workloads::Workloads;
+
+/// The result of the rules, and what the actor has to do for it.
+pub(crate) struct Decided {
+    pub(crate) next: NextChart,
+    pub(crate) timers: Timers,
+    /// The restores for the status.
+    pub(crate) restores: Vec<NoticedRestore>,
+    /// What the actor must read before this decision counts.
+    pub(crate) question: Option<Question>,
+    /// The keys of the checks of values that this decision has used.
+    pub(crate) checked: Vec<PayloadHash>,
+}
+
+/// Gathers the facts, and applies the rules.
+pub(crate) fn decide(
+    view: &View<'_>,
+    registry: Option<&CachedRegistry>,
+    past: &Past,
+    releases: &Releases,
+    workloads: &Workloads,
+    charts: &ReleaseCharts,
+) -> Decided {
+    let (mut checks, mut timers) = (Checks::default(), Timers::default());
+    let lookups = Lookups::new(view, registry, releases, charts);
+    let mut accepted = Vec::new();
+    for (bound, &continues) in releases.accepted.iter().zip(&workloads.continued) {
+        let (release, content) = (&bound.release.meta.name, &bound.release.content);
+        let (last, chart) = (continues.map(|position| &past.entries()[position]), lookups.chart(release));
+        let values = content.per_cluster.as_ref().and_then(|it| it.wanted_from(release, view.target));
+        if let Some(left) = until_window(view, bound, last) {
+            timers.wake_after(left);
+        }
+        accepted.push(AcceptedRelease {
+            release,
+            unique_name: bound.unique_name(),
+            continues,
+            revision: bound.revision.as_ref().map(|it| rollout::id_in(&it.meta.name.name)),
+            depends_on: &content.settings().depends_on,
+            obstacle: obstacle(view, workloads, charts, bound, last),
+            chart: chart.map(|it| &it.state.progress),
+            identity: chart.map(|it| &*it.assigned.identity),
+            checked: values.as_ref().map_or(Checked::Usable, |wanted| checks.check(view, wanted, last)),
+            values,
+            probation: baseline::probation(view, past, bound),
+            has_limits: bound.grant.is_some(),
+            bound_since: bound.binding.created,
+            is_binding_edited: bound.binding.meta.generation != 1,
+        });
+    }
+    let facts = Facts {
+        target: view.target,
+        past,
+        slots: &slot::gather(&accepted, &releases.unaccepted, past.entries()),
+        unaccepted: &releases.unaccepted,
+        has_registry: registry.is_some(),
+        is_preview: view.memory.is_preview,
+        default_limit: view.options.max_uninstalls,
+        clock: view.clock(),
+        fleet: &lookups,
+    };
+    let next = next_chart::plan(&facts, &mut timers);
+    let restores = past.provenance.restores.next(view, next.is_settled, &mut timers);
+    let question = if checks.open.is_empty() {
+        next.needs_unwatched.then_some(Question::UnwatchedBindings)
+    } else {
+        Some(Question::Userdata(checks.open))
+    };
+    Decided { next, timers, restores, question, checked: checks.used }
+}
+
+/// Returns why an accepted Release can have no chart: because of its names, its pull secrets or its version.
+fn obstacle(
+    view: &View<'_>,
+    workloads: &Workloads,
+    charts: &ReleaseCharts,
+    bound: &BoundRelease,
+    last: Option<&InstalledRelease>,
+) -> Option<(Cause, String)> {
+    let release = &bound.release.meta.name;
+    if let Some(hold) = workloads.held_back.get(release) {
+        // A conflict with another Release may be the fault of that one.
+        let is_own = matches!(hold, Hold::Namespace { .. } | Hold::Chart { .. } | Hold::HelmRelease { .. });
+        return Some((if is_own { Cause::HeldBack } else { Cause::Contradicts }, hold.to_string()));
+    }
+    if let Some(lack) = charts.lacking.get(release) {
+        return Some(lack.clone());
+    }
+    let objection = baseline::objection(view, bound, last.filter(|it| !it.presence.is_dropped()))?;
+    Some((Cause::Contradicts, objection))
+}
+
+/// Returns when the window opens for which a revision of `bound` waits on this Target.
+fn until_window(view: &View<'_>, bound: &BoundRelease, last: Option<&InstalledRelease>) -> Option<Duration> {
+    let rollout = view.cache.releases.get(&bound.release.meta.name)?.rollout.as_ref()?;
+    let window =
+        rollout.missed_window(view.cache, view.target, last.and_then(|it| it.revision.as_deref()))?;
+    Some(window.opens(view.now)?.duration_since(view.now).unsigned_abs())
+}

@@ -1,0 +1,230 @@
+//! Whether this Target object has made its charts itself, or has found them after a restore or a rebuild.
+//!
+//! That matters because only the object that made a chart has seen which Releases were unbound afterwards. For any other, a
+//! missing binding may just not be restored yet. No single sign shows every kind of restore, so here are all of them:
+//!
+//! | sign | what it shows | answer |
+//! | --- | --- | --- |
+//! | 1. no task was created by this Target object | the tasks come from a backup | [`must_read_registry`](Provenance::must_read_registry), [`is_own`](Provenance::is_own) |
+//! | 2. a condition is older than the Target | the status comes from a backup | [`is_own`](Provenance::is_own) |
+//! | 3. the registry has a later chart than the tasks | the backup is outdated | [`is_ahead_of_tasks`](Provenance::is_ahead_of_tasks), [`found_version`](Provenance::found_version) |
+//! | 4. the status has a version that the actor has not assigned | a restored task came before the bindings, and was deleted | [`had_earlier_charts`](Provenance::had_earlier_charts) |
+//! | 5. the registry has charts | an earlier Target had this name | [`had_earlier_charts`](Provenance::had_earlier_charts) |
+//! | 6. an entry says `inherited` | an own chart has copied it from a found one | [`has_found`](Provenance::has_found) |
+//! | 7. a record of a removal says `inherited`, or is older than the Target | an earlier Target has removed that workload | [`predates`](Provenance::predates) |
+//! | 8. objects have the label of a restore | a restore has overwritten objects, which keep their uids | [`restores`](Provenance::restores) |
+
+use solar_api as api;
+
+use super::restores::Restores;
+use crate::layout;
+use crate::render_task::{CachedRenderTask, InstalledRelease, RemovedRelease};
+use crate::target::base::installation::{Installation, version_of};
+use crate::target::base::owned::Owned;
+use crate::target::base::view::View;
+
+/// What the actor knows about charts whose tasks are not in the cache.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Remembered {
+    #[default]
+    Nothing,
+    /// It has just created the task of this version.
+    Made(i64),
+    /// It has looked for earlier charts, and found this version, if any.
+    Found(Option<i64>),
+}
+
+/// Where the knowledge about the charts of a Target comes from. All numbers but `target_created` are bootstrap versions.
+#[derive(Debug, Default)]
+pub(crate) struct Provenance {
+    /// The newest chart whose content is known.
+    newest: Option<i64>,
+    /// The newest chart among the tasks.
+    of_tasks: Option<i64>,
+    /// The same among the tasks that this Target object has created.
+    of_original_tasks: Option<i64>,
+    remembered: Remembered,
+    /// The chart in `status.chartURL`, unless the status comes from a backup.
+    published: Option<i64>,
+    /// Whether the status has a version, although the actor has assigned none since it started.
+    has_unassigned_version: bool,
+    /// The highest version in the registry, which is 0 without charts. `None` until the actor has looked.
+    in_registry: Option<i64>,
+    /// When this Target object was created, in seconds since 1970.
+    target_created: i64,
+    pub(crate) restores: Restores,
+}
+
+/// Returns whether the Target object that owns a bootstrap `task` has also created it.
+pub(super) fn is_original(task: &CachedRenderTask) -> bool {
+    task.bootstrap.as_ref().is_some_and(|it| it.is_original)
+}
+
+/// Returns the version in `status.chartURL`, unless the `status` is older than its Target.
+fn published(status: &api::TargetStatus, target_created: i64) -> Option<i64> {
+    let is_from_backup =
+        status.conditions.iter().any(|it| it.last_transition_time.0.as_second() < target_created);
+    let url = status.chart_url.as_ref().filter(|_| !is_from_backup)?;
+    layout::parse_bootstrap_tag(url.rsplit(':').next()?)
+}
+
+impl Provenance {
+    /// Collects the signs. `installation` is all that is known about earlier charts, and `of_tasks` the newest among the tasks.
+    pub(super) fn of(
+        view: &View<'_>,
+        status: &api::TargetStatus,
+        owned: &Owned,
+        installation: Option<&Installation>,
+        of_tasks: Option<i64>,
+    ) -> Self {
+        let originals = owned.tasks.iter().filter(|task| is_original(task));
+        let entries = installation.map_or(&[][..], |it| &it.releases);
+        Self {
+            newest: installation.map(|it| it.version),
+            of_tasks,
+            of_original_tasks: originals.filter_map(|task| version_of(task)).max(),
+            remembered: match &view.memory.known {
+                None => Remembered::Nothing,
+                Some(known) if known.is_own => Remembered::Made(known.up_to),
+                Some(known) => Remembered::Found(known.installation.as_ref().map(|it| it.version)),
+            },
+            published: published(status, view.target.created),
+            has_unassigned_version: layout::assigned_version(status.bootstrap_version) > 0
+                && view.memory.given.is_none(),
+            in_registry: view.memory.history,
+            target_created: view.target.created,
+            restores: Restores::of(view, status, entries),
+        }
+    }
+
+    /// Returns whether this Target object has made the newest chart, or has decided about all its entries and then named it in the
+    /// status.
+    pub(crate) fn is_own(&self) -> bool {
+        let made = match self.remembered {
+            Remembered::Made(version) => Some(version),
+            Remembered::Nothing | Remembered::Found(_) => None,
+        };
+        let own_up_to = self.of_original_tasks.max(made).max(self.published).unwrap_or_default();
+        self.newest.is_some_and(|version| (1..=own_up_to).contains(&version))
+    }
+
+    /// Returns whether only restored tasks say what the cluster runs. The registry may have later charts than that backup.
+    pub(crate) fn must_read_registry(&self) -> bool {
+        let has_only_restored_tasks = self.of_tasks.is_some() && self.of_original_tasks.is_none();
+        has_only_restored_tasks && self.remembered == Remembered::Nothing && self.in_registry.is_none()
+    }
+
+    /// Returns the highest version in the registry, or `None` until the actor has looked.
+    pub(crate) fn in_registry(&self) -> Option<i64> {
+        self.in_registry
+    }
+
+    /// Returns whether the actor knows a later chart than the tasks have.
+    pub(super) fn is_ahead_of_tasks(&self) -> bool {
+        self.newest > self.of_tasks
+    }
+
+    /// Returns the version of the chart that a look-up has found; 0 if there is none.
+    pub(crate) fn found_version(&self) -> i64 {
+        match self.remembered {
+            Remembered::Found(version) => version.unwrap_or_default(),
+            Remembered::Nothing | Remembered::Made(_) => 0,
+        }
+    }
+
+    /// Returns whether a cluster may run charts of a Target whose status names none.
+    pub(crate) fn had_earlier_charts(&self) -> bool {
+        self.has_unassigned_version || self.in_registry.is_some_and(|highest| highest > 0)
+    }
+
+    /// Returns whether `entry` is as this Target object has found it in the chart of another one.
+    pub(crate) fn has_found(&self, entry: &InstalledRelease) -> bool {
+        !self.is_own() || entry.entry().inherited
+    }
+
+    /// Returns whether the removal of `entry` had begun before this Target object found it.
+    pub(crate) fn has_found_leaving(&self, entry: &InstalledRelease) -> bool {
+        entry.presence.has_begun_removal() && self.has_found(entry)
+    }
+
+    /// Returns whether a removal began under an earlier Target object.
+    pub(crate) fn predates(&self, removal: &RemovedRelease) -> bool {
+        removal.inherited || removal.time.is_some_and(|time| time < self.target_created)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Reads signs such as `tasks=3`.
+    fn signs(words: &str) -> Provenance {
+        let find = |name: &str| {
+            words.split(' ').find_map(|it| it.strip_prefix(name)?.strip_prefix('=')?.parse().ok())
+        };
+        let remembered = match (find("made"), find("found")) {
+            (Some(version), _) => Remembered::Made(version),
+            (_, Some(version)) => Remembered::Found(Some(version)),
+            _ if words.contains("found-nothing") => Remembered::Found(None),
+            _ => Remembered::Nothing,
+        };
+        Provenance {
+            newest: find("tasks").max(find("made")).max(find("found")),
+            of_tasks: find("tasks"),
+            of_original_tasks: find("original"),
+            remembered,
+            published: find("published"),
+            has_unassigned_version: words.contains("unassigned"),
+            in_registry: find("registry"),
+            ..Provenance::default()
+        }
+    }
+
+    #[test]
+    fn the_signs_together_tell_an_ordinary_day_from_a_restore_and_a_rebuild() {
+        for (event, words, expected) in [
+            ("a new Target", "", ""),
+            ("a new Target that has looked", "registry=0 found-nothing", ""),
+            ("its first task is not in the cache yet", "registry=0 made=1", "own ahead"),
+            ("an ordinary day", "tasks=3 original=3 published=3", "own"),
+            ("a restart", "tasks=3 original=3 published=3 unassigned", "own earlier"),
+            ("its tasks were deleted", "published=3 found=3", "own ahead found=3"),
+            ("restored tasks", "tasks=3", "read"),
+            ("restored tasks, published again", "tasks=3 published=3", "own read"),
+            ("restored tasks, and nothing later", "tasks=3 registry=3 found=3", "earlier found=3"),
+            ("restored tasks, and the look-up is forgotten", "tasks=3 registry=3", "earlier"),
+            ("an outdated backup", "tasks=3 registry=5 found=5", "ahead earlier found=5"),
+            ("a snapshot, which keeps the uids", "tasks=3 original=3 published=3 found=5", "ahead found=5"),
+            ("the first chart after a restore", "tasks=3 made=6", "own ahead"),
+            ("a restored task that was deleted again", "unassigned", "earlier"),
+            ("a rebuild from git", "registry=5 found=5", "ahead earlier found=5"),
+            ("a renamed Target, whose versions begin again", "registry=0 found=0", "ahead"),
+        ] {
+            let it = signs(words);
+            let found = format!("found={}", it.found_version());
+            let answers = [
+                (it.is_own(), "own"),
+                (it.must_read_registry(), "read"),
+                (it.is_ahead_of_tasks(), "ahead"),
+                (it.had_earlier_charts(), "earlier"),
+                (it.found_version() > 0, &found),
+            ];
+            let answers: Vec<_> =
+                answers.into_iter().filter_map(|(is_so, word)| is_so.then_some(word)).collect();
+            assert_eq!(answers.join(" "), expected, "{event}");
+        }
+    }
+
+    #[test]
+    fn a_status_that_is_older_than_its_target_has_published_nothing() {
+        let ready = json!({
+            "type": "Ready", "status": "True", "reason": "Ready", "message": "", "lastTransitionTime": "1970-01-01T00:01:40Z",
+        });
+        let status =
+            json!({ "chartURL": "oci://r.example:5000/edge/bootstrap-a:v0.0.3", "conditions": [ready] });
+        let status = serde_json::from_value(status).unwrap();
+        assert_eq!([99, 100, 101].map(|created| published(&status, created)), [Some(3), Some(3), None]);
+    }
+}

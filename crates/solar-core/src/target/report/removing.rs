@@ -1,0 +1,80 @@
+//! The condition `Removing`.
+
+use solar_api as api;
+use solar_api::conditions::removing::{
+    AWAITING_CONFIRMATION, AWAITING_DEPENDENTS, AWAITING_REPORT, INVALID_CONFIRMATION, TYPE,
+};
+use solar_api::names::CONFIRM_REMOVAL_ANNOTATION;
+
+use crate::condition::{self, Wanted};
+use crate::target::base::cached::confirmation;
+use crate::target::base::view::View;
+use crate::target::next::next_chart::NextChart;
+use crate::target::next::removal::Removals;
+use crate::target::past::Past;
+
+/// Returns the reason and the message of `Removing`. A confirmation ends all waits, so the message names every
+/// handover: a workload is lost if one is confirmed in error.
+fn describe(view: &View<'_>, removals: &Removals, newest: i64) -> Option<(&'static str, String)> {
+    let target = view.name();
+    let confirm = format!(
+        "kubectl annotate target {} -n {} --overwrite {CONFIRM_REMOVAL_ANNOTATION}={}",
+        target.name,
+        target.namespace,
+        confirmation(&view.target.meta.uid, newest)
+    );
+    let kept = format!(
+        "Unbound releases have deletionPolicy Keep, so these HelmReleases must be suspended on the cluster first: {}",
+        removals.handovers.join(", ")
+    );
+    let waits = removals
+        .dependencies
+        .iter()
+        .map(|(name, dependents)| format!("{name} is removed after {dependents}"));
+    let order = format!("The unbound release {}", waits.collect::<Vec<_>>().join("; "));
+    let (reason, message) = match (removals.handovers.is_empty(), view.has_report()) {
+        (true, _) if removals.dependencies.is_empty() => return None,
+        (true, false) => (AWAITING_DEPENDENTS, order),
+        (true, true) => {
+            (AWAITING_DEPENDENTS, format!("{order}. To go on without a report of that: {confirm}"))
+        }
+        (false, true) => (
+            AWAITING_REPORT,
+            format!("{kept}. No report shows that yet. If you see it there yourself: {confirm}"),
+        ),
+        (false, false) => (
+            AWAITING_CONFIRMATION,
+            format!("{kept}. The Target has no report, so check that, and run: {confirm}"),
+        ),
+    };
+    if view.target.has_wrong_confirmation {
+        let wrong =
+            format!("The annotation {CONFIRM_REMOVAL_ANNOTATION} has a wrong value, and confirms nothing");
+        return Some((reason, format!("{wrong}. {message}")));
+    }
+    Some((reason, message))
+}
+
+/// Sets the condition `Removing`, or removes it. A wait for `confirm-removal` comes before a wait for the cluster.
+pub(crate) fn set(view: &View<'_>, past: &Past, next: &NextChart, status: &mut api::TargetStatus) {
+    let unreadable = view.target.confirmations.iter().find(|(_, content)| content.is_none()).map(|(key, _)| {
+        let message = format!(
+            "The annotation {key} confirms nothing: remove it, and run `solar-controller confirm-removal` instead"
+        );
+        (INVALID_CONFIRMATION, message)
+    });
+    let mut unconfirmed: Vec<_> =
+        next.holds.iter().filter(|it| it.cause.reason().awaits_confirmation()).collect();
+    unconfirmed.sort_by_key(|held| (held.cause.reason(), &held.release));
+    let unconfirmed = unconfirmed.first().map(|first| {
+        let others = if unconfirmed.len() > 1 { ". status.held lists further workloads" } else { "" };
+        (first.cause.reason().as_str(), format!("{}{others}", first.message))
+    });
+    let Some((reason, message)) =
+        unreadable.or(unconfirmed).or_else(|| describe(view, &next.removals, past.version()))
+    else {
+        return status.conditions.retain(|condition| condition.type_ != TYPE);
+    };
+    let wanted = Wanted::yes(TYPE, reason, message);
+    condition::set(&mut status.conditions, &wanted, view.target.meta.generation, view.now);
+}
