@@ -17,7 +17,7 @@ use solar_core::{condition, host, layout};
 
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
 use crate::cli::agent::manifests::agent_manifests;
-use crate::cli::connect::{ConnectArgs, Connection, TargetArgs, explain};
+use crate::cli::connection::{ConnectArgs, Connection, TargetArgs, explain};
 use crate::cli::mirror::Mirror;
 use crate::cli::trust;
 

@@ -11,7 +11,7 @@ use solar_core::target::{CachedTarget, Confirmation, HoldReason};
 use solar_explain::escape;
 use solar_fleet::Source;
 
-use super::connect::{self, ConnectArgs};
+use super::connection::{self, ConnectArgs};
 use crate::adapters::kubernetes::Problem;
 use crate::terminal::{Terminal, counted};
 
@@ -55,7 +55,7 @@ impl ConfirmRemovalArgs {
     /// Returns the Release and the Targets. `default` is the namespace of the context.
     fn names(&self, default: &str) -> Result<(Option<ObjectName>, Vec<ObjectName>), String> {
         let name = |kind: &str, text: &str, flag: Option<&str>| {
-            let (namespace, name) = connect::reference(kind, text, flag)?;
+            let (namespace, name) = connection::reference(kind, text, flag)?;
             let name = ObjectName::new(namespace.or(self.namespace.as_deref()).unwrap_or(default), name);
             if name.is_possible() { Ok(name) } else { Err(format!("no {kind} can be named `{name}`")) }
         };

@@ -14,7 +14,7 @@ use tokio::time::{Instant, timeout};
 use url::Url;
 
 use crate::adapters::kubernetes::{Cluster, Problem, certificates};
-use crate::cli::connect::{self, ConnectArgs};
+use crate::cli::connection::{self, ConnectArgs};
 use crate::cli::flags::more_than_zero;
 use crate::http::pages::VERSION_HEADER;
 use crate::terminal::{self, Output, Terminal};
@@ -218,7 +218,7 @@ fn address(text: &str) -> Result<Url, String> {
 /// # Errors
 /// Returns one sentence if there is no such page, or no controller at the address.
 pub fn run(args: &DebugArgs) -> Result<(), String> {
-    connect::runtime()?.block_on(async {
+    connection::runtime()?.block_on(async {
         let client = args.client().await?;
         let mut terminal = Terminal::of_stdout();
         let mut began = Instant::now();

@@ -8,7 +8,7 @@ use solar_core::object::ObjectName;
 use solar_core::registry::CachedRegistry;
 
 use super::bootstrap;
-use super::connect::{Connection, reference};
+use super::connection::{Connection, reference};
 
 /// The Registry of a site.
 pub(super) struct Mirror(pub CachedRegistry);

@@ -6,7 +6,7 @@ pub mod build;
 pub mod completions;
 pub mod confirm_removal;
 pub mod connect;
-pub mod connect_cluster;
+pub mod connection;
 pub mod crds;
 pub mod debug;
 #[cfg(feature = "dev")]
@@ -50,7 +50,7 @@ use self::bootstrap::BootstrapArgs;
 use self::build::BuildArgs;
 use self::completions::CompletionsArgs;
 use self::confirm_removal::ConfirmRemovalArgs;
-use self::connect_cluster::ConnectClusterArgs;
+use self::connect::ConnectClusterArgs;
 use self::crds::CrdsArgs;
 use self::debug::DebugArgs;
 use self::docs::DocsArgs;
@@ -202,7 +202,7 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Rollout(command) => return rollout::run(&command),
         Command::ConfirmRemoval(args) => return checked(args.check(), || confirm_removal::run(&args)),
         Command::Connect(args) => {
-            return checked(args.target.reference().map(drop), || connect_cluster::run(&args));
+            return checked(args.target.reference().map(drop), || connect::run(&args));
         }
         Command::Bootstrap(args) => {
             return checked(args.target.reference().map(drop), || bootstrap::run(&args));

@@ -11,7 +11,7 @@ use krm::Upstream;
 use solar_core::escape;
 
 use super::package::{check_output, tell, write_files};
-use super::{connect, say};
+use super::{connection, say};
 use crate::adapters::cpu::Cpu;
 use crate::adapters::git::Downloader;
 
@@ -91,7 +91,7 @@ pub(super) fn get(args: &GetArgs) -> Result<(), String> {
         let (client, allowance) = (&Client::new(options)?, &Allowance::default());
         Downloader { client, login: login.as_ref(), cpu: Cpu::Threads, allowance }.download(&source).await
     };
-    let fetched = connect::runtime()?.block_on(download).map_err(|error| error.to_string())?;
+    let fetched = connection::runtime()?.block_on(download).map_err(|error| error.to_string())?;
     check_output(&folder, Path::new("-"))?;
 
     let refuse = |error| format!("cannot write {}: {error}", folder.display());

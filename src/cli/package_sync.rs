@@ -26,7 +26,7 @@ use solar_core::package_revision::{
 };
 
 use crate::adapters::kubernetes::Problem;
-use crate::cli::connect::{self, ConnectArgs, Connection};
+use crate::cli::connection::{self, ConnectArgs, Connection};
 use crate::cli::package::{Folder, tell, warn_of_errors, write_files};
 use crate::cli::{flags, say};
 
@@ -151,7 +151,7 @@ fn listed(paths: &BTreeSet<&str>) -> String {
 impl ClusterArgs {
     /// Returns the name in `[NAMESPACE/]NAME`, and these flags with its namespace.
     fn resolve(&self, text: &str) -> Result<(String, Self), String> {
-        let (namespace, name) = connect::reference("packagerevision", text, self.namespace.as_deref())?;
+        let (namespace, name) = connection::reference("packagerevision", text, self.namespace.as_deref())?;
         if !ObjectName::new(namespace.unwrap_or("default"), name).is_possible() {
             let shown = namespace.map_or_else(|| name.to_owned(), |namespace| format!("{namespace}/{name}"));
             return Err(format!("no PackageRevision can be named `{shown}`"));

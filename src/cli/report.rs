@@ -10,7 +10,7 @@ use solar_api::{ChartState, Health, HealthState, TargetReport, TargetReportSpec}
 use solar_core::layout;
 use solar_report::Workloads;
 
-use super::connect::{ConnectArgs, TargetArgs, explain, namespace_name};
+use super::connection::{ConnectArgs, TargetArgs, explain, namespace_name};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Problem;
 use crate::agent::{flux, patience};

@@ -18,7 +18,7 @@ use solar_core::object::ObjectName;
 
 use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
 use crate::agent::token::{self, NAME, Token};
-use crate::cli::connect::{ConnectArgs, Connection, TargetArgs, namespace_name};
+use crate::cli::connection::{ConnectArgs, Connection, TargetArgs, namespace_name};
 use crate::cli::{bootstrap, say, warn};
 use crate::terminal::duration;
 

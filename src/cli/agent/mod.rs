@@ -9,7 +9,7 @@ use std::sync::Arc;
 use clap::Args;
 use futures::FutureExt as _;
 
-use super::connect::{self, ConnectArgs, TargetArgs};
+use super::connection::{self, ConnectArgs, TargetArgs};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Cluster;
 use crate::agent::{Agent, Connect, token};
@@ -26,7 +26,7 @@ pub struct AgentArgs {
     #[arg(long, value_name = "FILE")]
     pub management_kubeconfig: PathBuf,
     /// Namespace on the target cluster with the objects of Flux
-    #[arg(long, default_value = "flux-system", value_parser = connect::namespace_name, value_name = "NAME")]
+    #[arg(long, default_value = "flux-system", value_parser = connection::namespace_name, value_name = "NAME")]
     pub flux_namespace: String,
     /// Do not ask Flux to fetch new versions at once
     #[arg(long)]
@@ -66,7 +66,7 @@ pub fn run(args: &AgentArgs) -> Result<(), String> {
         seed: clock.wall_exact().subsec_nanosecond().unsigned_abs().into(),
         clock,
     };
-    connect::runtime()?.block_on(async {
+    connection::runtime()?.block_on(async {
         let mut signals = Signals::listen().map_err(|error| format!("cannot start: {error}"))?;
         (agent.cluster)().await?;
         (agent.management)()

@@ -13,7 +13,7 @@ use solar_core::{condition, layout};
 
 use super::doubts::Doubts;
 use super::wanted::{Role, Wanted};
-use crate::cli::connect::{Connection, explain};
+use crate::cli::connection::{Connection, explain};
 use crate::cli::mirror::Mirror;
 use crate::cli::{bootstrap, trust};
 

@@ -9,7 +9,7 @@ use solar_fleet::Source;
 
 use super::delivery::{self, Delivery, Workload};
 use super::doubts::Doubts;
-use crate::cli::connect::Connection;
+use crate::cli::connection::Connection;
 
 const KIND: &str = "TargetReport";
 /// For each workload, the most failing Targets whose revision is looked up.

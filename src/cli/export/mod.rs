@@ -29,7 +29,7 @@ use self::find::Search;
 use self::platform::Platform;
 use self::source::{ImageSource, Source};
 use self::wanted::Wanted;
-use super::connect::{ConnectArgs, TargetArgs};
+use super::connection::{ConnectArgs, TargetArgs};
 use super::input;
 use super::transfer::{self, Label, Reason, RegistryArgs, size};
 use crate::adapters::clock::Clock;

@@ -7,7 +7,7 @@ use clap::{ArgGroup, Args, ValueEnum};
 use solar_core::hostname::Hostname;
 
 use crate::cli::build::{self, FolderArgs};
-use crate::cli::connect::ConnectArgs;
+use crate::cli::connection::ConnectArgs;
 use crate::cli::transfer::RegistryArgs;
 
 /// Flags of `plan`.

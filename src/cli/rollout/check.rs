@@ -14,7 +14,7 @@ use solar_fleet::Authors;
 
 use super::{ReleaseArgs, order};
 use crate::adapters::kubernetes::Problem;
-use crate::cli::{connect, warn};
+use crate::cli::{connection, warn};
 
 /// Flags of `rollout check`.
 #[derive(Debug, Args)]
@@ -42,7 +42,7 @@ pub struct CheckArgs {
     #[arg(long, value_name = "HASH")]
     pub scope: Option<String>,
     /// The namespace in which the check counts, if several ask for it
-    #[arg(long, value_parser = connect::namespace_name, value_name = "NAME")]
+    #[arg(long, value_parser = connection::namespace_name, value_name = "NAME")]
     pub check_namespace: Option<String>,
     /// What was found, in at most 1024 characters
     #[arg(short, long, value_name = "TEXT")]

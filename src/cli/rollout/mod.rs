@@ -27,7 +27,7 @@ pub(super) use self::diff::compared;
 pub(super) use self::history::Role;
 use self::order::Edit;
 pub(super) use self::order::Order;
-use super::connect::{self, ConnectArgs};
+use super::connection::{self, ConnectArgs};
 use super::plan::RenderArgs;
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
@@ -54,7 +54,7 @@ pub enum RolloutCommand {
     /// List the rollouts that are not complete
     List {
         /// Only the Releases of this namespace; all by default
-        #[arg(short, long, value_parser = connect::namespace_name, value_name = "NAME")]
+        #[arg(short, long, value_parser = connection::namespace_name, value_name = "NAME")]
         namespace: Option<String>,
         /// Format of the output
         #[arg(short, long, value_enum, default_value_t, value_name = "FORMAT")]
@@ -175,7 +175,7 @@ impl RolloutCommand {
 
 impl ReleaseArgs {
     fn name(&self, default: &str) -> Result<ObjectName, String> {
-        let (namespace, name) = connect::reference("release", &self.release, self.namespace.as_deref())?;
+        let (namespace, name) = connection::reference("release", &self.release, self.namespace.as_deref())?;
         let name = ObjectName::new(namespace.unwrap_or(default), name);
         if name.is_possible() { Ok(name) } else { Err(format!("no Release can be named `{name}`")) }
     }

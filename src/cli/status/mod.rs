@@ -18,7 +18,7 @@ use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, escape, relea
 use solar_fleet::Source;
 
 use crate::adapters::clock::Clock;
-use crate::cli::connect::{self, ConnectArgs, Connection};
+use crate::cli::connection::{self, ConnectArgs, Connection};
 use crate::terminal::{Output, Terminal};
 
 /// How often the output may change with `--watch`.
@@ -86,7 +86,7 @@ async fn read(
     clock: &Clock,
 ) -> Result<(String, Summary), String> {
     let namespace = args.namespace.as_deref().filter(|name| !name.is_empty());
-    namespace.map(connect::namespace_name).transpose().map_err(|why| format!("--namespace: {why}"))?;
+    namespace.map(connection::namespace_name).transpose().map_err(|why| format!("--namespace: {why}"))?;
     let source = Source::new(client.clone(), namespace);
     // The tasks and artifacts are many, so they are only read for the Targets that are explained.
     let kinds = [&["Target", "TargetReport", "ComponentVersion", "ReferenceGrant"][..], &OBSTACLES].concat();
@@ -189,7 +189,7 @@ fn refused(gap: &Gap, namespace: Option<&str>, url: &str) -> String {
         Gap::Forbidden(why) if namespace.is_none() => {
             format!("you may not list the Targets of all namespaces: {why}; choose one with --namespace")
         }
-        Gap::Unreachable(why) => connect::unreachable(url, why),
+        Gap::Unreachable(why) => connection::unreachable(url, why),
         gap => format!("cannot read Targets: {}", gap.describe("Target")),
     }
 }

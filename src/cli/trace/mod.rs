@@ -15,7 +15,7 @@ use tokio::time::Instant;
 
 use crate::actors::kinds;
 use crate::adapters::clock::Clock;
-use crate::cli::connect::{self, ConnectArgs, Connection};
+use crate::cli::connection::{self, ConnectArgs, Connection};
 use crate::terminal::{self, Color, Output, Terminal};
 
 /// The kinds that can be traced.
@@ -75,7 +75,7 @@ impl TraceArgs {
             _ => return Err("name one object, such as target/fleet/edge-1".to_owned()),
         };
         let kind = parse_kind(kind)?;
-        let namespace = connect::namespace(namespace, self.namespace.as_deref())?;
+        let namespace = connection::namespace(namespace, self.namespace.as_deref())?;
         if !ObjectName::new(namespace.unwrap_or("default"), name).is_possible() {
             let shown = [namespace.unwrap_or_default(), name].join("/");
             return Err(format!(

@@ -25,7 +25,7 @@ use clap::Args;
 pub use self::pages::document;
 use self::readers::Readers;
 pub(super) use self::server::{Audience, serve};
-use super::connect::{self, ConnectArgs, Connection};
+use super::connection::{self, ConnectArgs, Connection};
 use super::say;
 use crate::adapters::kubernetes::Cluster;
 use crate::http::address::{ListenAddress, listen};
@@ -44,7 +44,7 @@ pub struct UiArgs {
     #[arg(long)]
     pub allow_actions: bool,
     /// Only the objects of this namespace; all by default
-    #[arg(short, long, value_parser = connect::namespace_name, value_name = "NAME")]
+    #[arg(short, long, value_parser = connection::namespace_name, value_name = "NAME")]
     pub namespace: Option<String>,
     /// Which cluster.
     #[command(flatten)]

@@ -13,7 +13,7 @@ use solar_explain::{Explanation, Gap, Snapshot, escape};
 
 use super::filter::Filter;
 use super::grid::{Cell, INSTALLED};
-use crate::cli::{as_typed, connect};
+use crate::cli::{as_typed, connection};
 use crate::terminal::{age, grouped};
 
 /// The longest message on a page, in bytes.
@@ -122,7 +122,7 @@ fn describe(gap: &Gap, snapshot: &Snapshot, cluster: &str) -> String {
         (Gap::Forbidden(_), None) => {
             "you may not list and watch them in all namespaces: choose one with --namespace".to_owned()
         }
-        (Gap::Unreachable(why), _) => format!("{}. {restart}", connect::unreachable(cluster, why)),
+        (Gap::Unreachable(why), _) => format!("{}. {restart}", connection::unreachable(cluster, why)),
         (gap, _) => format!("{}. {restart}", gap.describe("them")),
     }
 }

@@ -26,7 +26,7 @@ use solar_explain::escape;
 use self::cluster::TargetCluster;
 use super::agent::account::{AccessArgs, Account, yaml};
 use super::bootstrap::{self, BootstrapArgs};
-use super::connect::{ConnectArgs, Connection, TargetArgs, explain, namespace_name};
+use super::connection::{ConnectArgs, Connection, TargetArgs, explain, namespace_name};
 use super::{say, trust, warn};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
