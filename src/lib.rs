@@ -43,4 +43,3 @@ pub mod manual;
 pub mod messages;
 pub mod runtime;
 pub mod telemetry;
-pub mod terminal;

@@ -5,8 +5,8 @@ use std::fs;
 use std::path::Path;
 
 /// The modules of the root package. Each may only use those before it.
-const LAYERS: [&str; 10] =
-    ["terminal", "manual", "adapters", "agent", "messages", "actors", "telemetry", "runtime", "http", "cli"];
+const LAYERS: [&str; 9] =
+    ["manual", "adapters", "agent", "messages", "actors", "telemetry", "runtime", "http", "cli"];
 
 #[test]
 fn no_module_uses_a_higher_layer() {
@@ -44,9 +44,14 @@ fn no_folder_of_the_target_uses_a_higher_one() {
     }
 }
 
+/// The crates with the code behind the commands of `src/cli`.
+const COMMAND_CRATES: [&str; 3] =
+    ["crates/solar-command/src", "crates/solar-page/src", "crates/solar-transfer/src"];
+
 #[test]
 fn commands_read_the_fleet_through_solar_fleet() {
-    for (file, text) in sources("src/cli").iter().filter(|(file, _)| !file.starts_with("src/cli/dev/")) {
+    let files = ["src/cli"].into_iter().chain(COMMAND_CRATES).flat_map(sources);
+    for (file, text) in files.filter(|(file, _)| !file.starts_with("src/cli/dev/")) {
         for call in ["watcher(", "continue_token"] {
             assert!(!text.contains(call), "{file} has `{call}`: use solar_fleet::Source");
         }
@@ -65,7 +70,7 @@ fn the_list_of_files_for_a_new_kind_is_complete() {
     }
     let kinds: Vec<String> = solar_api::crds().into_iter().map(|crd| crd.spec.names.kind).collect();
     let mut needed = BTreeSet::new();
-    for source in ["src", "crates/solar-api/src", "crates/solar-core/src"] {
+    for source in ["src", "crates/solar-api/src", "crates/solar-core/src"].into_iter().chain(COMMAND_CRATES) {
         for (file, text) in sources(source) {
             let code = text.lines().filter(|line| !line.trim_start().starts_with("//"));
             let code: String = code.flat_map(|line| line.split('"').step_by(2).chain([" "])).collect();

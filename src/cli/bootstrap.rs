@@ -8,17 +8,19 @@ use kube::{Api, Client, ResourceExt as _};
 use oci_registry::Address;
 use solar_api::conditions::{ready, target_resolved};
 use solar_api::{ReferenceGrant, Registry, RegistryBinding, Target};
+use solar_command::certificates::stale_certificates;
+use solar_command::cluster::{Connection, get};
 use solar_core::object::ObjectName;
 use solar_core::pull_access::PullAccess;
 use solar_core::reference_grant::CachedGrant;
 use solar_core::registry::CachedRegistry;
 use solar_core::registry_binding::{CachedRegistryBinding, Targets};
 use solar_core::{condition, host, layout};
+use solar_transfer::Mirror;
 
-use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
+use crate::adapters::kubernetes::Problem;
 use crate::cli::agent::manifests::agent_manifests;
-use crate::cli::connection::{ConnectArgs, Connection, TargetArgs, explain};
-use crate::cli::mirror::Mirror;
+use crate::cli::connection::{ConnectArgs, TargetArgs, reference};
 use crate::cli::trust;
 
 /// Flags of `bootstrap`.
@@ -285,23 +287,23 @@ pub(super) async fn objects(
     if stored.spec.signing_secret_ref.is_none() {
         trust::check_not_hidden(&connection.client, target).await?;
     }
-    if let Some(stale) = trust::stale_certificates(&connection.client, &stored, name, target).await {
+    if let Some(stale) = stale_certificates(&connection.client, &stored, name, target).await {
         crate::cli::warn(&solar_explain::escape::line(&format!("warning: {stale}")));
     }
     let registry = CachedRegistry::from(&stored);
     let repository = registry.repository(&layout::bootstrap_repository(name));
     let url = flux_url(&registry, &repository);
-    let (registry, source, bound, values) =
-        match Mirror::read(connection, name, target, args.mirror.as_deref()).await? {
-            None => {
-                (registry, url.clone(), further_registries(connection, name, target).await, String::new())
-            }
-            Some(site) => {
-                let (source, values) = (site.url(&registry, &repository), site.values());
-                // The cluster pulls from nowhere else, and verifies the original signatures.
-                (CachedRegistry { signing: registry.signing, ..site.0 }, source, Vec::new(), values)
-            }
-        };
+    let mirror = args.mirror.as_deref().map(|text| reference("registry", text, None)).transpose()?;
+    let mirror =
+        mirror.map(|(namespace, mirror)| ObjectName::new(namespace.unwrap_or(&name.namespace), mirror));
+    let (registry, source, bound, values) = match Mirror::read(connection, name, target, mirror).await? {
+        None => (registry, url.clone(), further_registries(connection, name, target).await, String::new()),
+        Some(site) => {
+            let (source, values) = (site.url(&registry, &repository), site.values());
+            // The cluster pulls from nowhere else, and verifies the original signatures.
+            (CachedRegistry { signing: registry.signing, ..site.0 }, source, Vec::new(), values)
+        }
+    };
     let secrets = pull_secrets(bound.iter().chain([&registry]));
     let needs = bound.iter().chain([&registry]).flat_map(further_objects).collect();
     let flux = manifests((name, target), &source, &registry, &secrets, needs, args) + &values;
@@ -310,14 +312,6 @@ pub(super) async fn objects(
     let further = options.flat_map(|it| [&it.cert_secret_name, &it.proxy_secret_name]).flatten();
     let secrets = secrets.keys().map(|it| (*it).to_owned()).chain(further.map(ToString::to_string)).collect();
     Ok(Objects { yaml, url, registry: stored, secrets })
-}
-
-pub(super) async fn get<K: Namespaced>(connection: &Connection, name: &ObjectName) -> Result<K, String> {
-    let kind = kind_name::<K>();
-    let api: Api<K> = Api::namespaced(connection.client.clone(), &name.namespace);
-    let found = if name.is_possible() { api.get_opt(&name.name).await } else { Ok(None) };
-    let found = found.map_err(|error| explain(&format!("{kind} {name}"), &connection.url, &error.into()))?;
-    found.ok_or_else(|| format!("{kind} {name} does not exist in the cluster {}", connection.url))
 }
 
 /// Like [`bound_registries`], but only warns if they cannot be read.

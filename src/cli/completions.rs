@@ -4,9 +4,9 @@ use std::ffi::OsString;
 
 use clap::{Args, CommandFactory as _, ValueEnum};
 use clap_complete::env::{self, CompleteEnv, EnvCompleter};
+use solar_command::terminal::Terminal;
 
 use super::{Cli, PROGRAM, is_called};
-use crate::terminal::Terminal;
 
 /// The file name under which kubectl calls a program to complete `kubectl solar`.
 const FOR_KUBECTL: &str = "kubectl_complete-solar";

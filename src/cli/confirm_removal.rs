@@ -5,6 +5,7 @@ use kube::api::{Patch, PatchParams};
 use kube::{Api, Client};
 use serde_json::json;
 use solar_api::Target;
+use solar_command::terminal::{Terminal, counted};
 use solar_core::layout;
 use solar_core::object::ObjectName;
 use solar_core::target::{CachedTarget, Confirmation, HoldReason};
@@ -13,7 +14,6 @@ use solar_fleet::Source;
 
 use super::connection::{self, ConnectArgs};
 use crate::adapters::kubernetes::Problem;
-use crate::terminal::{Terminal, counted};
 
 /// Flags of `confirm-removal`.
 #[derive(Debug, Args)]

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use kube::Client;
+use solar_command::cluster::Connection;
 use solar_core::object::ObjectName;
 use tokio::runtime::{self, Runtime};
 
-use crate::adapters::kubernetes::{Cluster, ConnectError, Problem};
+use crate::adapters::kubernetes::{Cluster, ConnectError};
 
 /// Which cluster.
 #[derive(Clone, Debug, Default, Args)]
@@ -70,16 +70,6 @@ impl TargetArgs {
     }
 }
 
-/// A cluster, with a runtime for requests to it.
-pub(crate) struct Connection {
-    pub runtime: Runtime,
-    pub client: Client,
-    /// The namespace of the context.
-    pub namespace: String,
-    /// Address of the API server.
-    pub url: String,
-}
-
 impl ConnectArgs {
     /// Reads the kubeconfig. Sends no request yet.
     pub(crate) fn open(&self) -> Result<Connection, String> {
@@ -98,20 +88,6 @@ impl ConnectArgs {
 pub(crate) fn runtime() -> Result<Runtime, String> {
     let runtime = runtime::Builder::new_current_thread().enable_all().build();
     runtime.map_err(|error| format!("cannot start: {error}"))
-}
-
-/// Explains why `what` could not be read from the API server at `url`.
-pub(crate) fn explain(what: &str, url: &str, problem: &Problem) -> String {
-    match problem {
-        Problem::Unreachable(why) => unreachable(url, why),
-        Problem::TimedOut(_) => format!("the API server {url} does not respond: {problem}"),
-        problem => format!("cannot read {what}: {problem}"),
-    }
-}
-
-/// Says that the API server at `url` cannot be reached.
-pub(super) fn unreachable(url: &str, why: &str) -> String {
-    format!("the API server {url} cannot be reached: {why}; check the cluster, --kubeconfig and --context")
 }
 
 /// Returns the namespace of an object from its name on the command line and from --namespace.

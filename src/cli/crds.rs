@@ -50,13 +50,3 @@ pub fn run(args: &CrdsArgs) -> Result<(), String> {
     }
     Ok(())
 }
-
-/// Says what to do if the CRD of `K` is outdated, so that the API server hides fields of its objects.
-pub(super) async fn outdated_crd<K: kube::Resource<DynamicType = ()>>(
-    client: &kube::Client,
-) -> Option<String> {
-    let subject = format!("CRD {}.{}", K::plural(&()), K::group(&()));
-    let notices = solar_fleet::outdated_crds(client).await;
-    let notice = notices.into_iter().find(|notice| notice.subject == subject)?;
-    Some(format!("{subject}: {}. Apply the CRDs of this version", notice.message))
-}

@@ -9,6 +9,7 @@ use clap::Args;
 use http::StatusCode;
 use kube::client::Body;
 use kube::{Client, Config};
+use solar_command::terminal::{self, Output, Terminal};
 use solar_explain::advice::CHECK_CONTROLLER;
 use tokio::time::{Instant, timeout};
 use url::Url;
@@ -17,7 +18,6 @@ use crate::adapters::kubernetes::{Cluster, Problem, certificates};
 use crate::cli::connection::{self, ConnectArgs};
 use crate::cli::flags::more_than_zero;
 use crate::http::pages::VERSION_HEADER;
-use crate::terminal::{self, Output, Terminal};
 
 /// Time limit for a page, besides the time that `--window` takes.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -247,7 +247,7 @@ mod tests {
 
     use super::until_connected;
     use crate::cli::{Cli, Command};
-    use crate::terminal::Terminal;
+    use solar_command::terminal::Terminal;
 
     #[tokio::test]
     async fn a_refused_connection_is_tried_again_until_somebody_listens() {

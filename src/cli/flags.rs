@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use clap::builder::PossibleValue;
 use clap::{Args, ValueEnum};
+use solar_command::terminal::duration;
 use solar_core::labels;
 use solar_core::object::is_domain_name;
 use solar_core::share::Share;
@@ -18,7 +19,6 @@ use crate::http::address::ListenAddress;
 use crate::http::endpoints::{Port, Settings};
 use crate::http::tls::CertificateFiles;
 use crate::telemetry::LogFormat;
-use crate::terminal::duration;
 
 /// The controllers that produce charts: none of them works without the other two.
 const CHARTS: [&str; 3] = ["Target", "RenderTask", "RenderArtifact"];

@@ -11,7 +11,6 @@ pub mod crds;
 pub mod debug;
 #[cfg(feature = "dev")]
 pub mod dev;
-mod diff;
 pub mod docs;
 pub mod election;
 pub mod export;
@@ -19,30 +18,29 @@ pub mod flags;
 pub mod function_runner;
 mod help;
 pub mod import;
-mod mirror;
 pub mod package;
 mod package_get;
 pub mod package_sync;
 pub mod plan;
 pub mod reference;
+mod registries;
 pub mod render;
 pub mod report;
 pub mod rollout;
 pub mod run;
 pub mod status;
 pub mod trace;
-mod transfer;
 mod trust;
 pub mod ui;
 
 use std::fmt::Display;
-use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{Arg, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use solar_build::input;
-use solar_explain::escape;
+use solar_command::program::{PROGRAM, as_typed, is_called, program_name};
+use solar_command::terminal::{say, warn};
 
 use self::agent::AgentArgs;
 use self::agent::account::AccountArgs;
@@ -66,12 +64,6 @@ use self::run::RunArgs;
 use self::status::StatusArgs;
 use self::trace::TraceArgs;
 use self::ui::UiArgs;
-use crate::terminal::Terminal;
-
-/// Name of the program.
-const PROGRAM: &str = "solar-controller";
-/// File name with which the program is a plugin of kubectl.
-const PLUGIN: &str = "kubectl-solar";
 
 /// Renders bound releases into Helm charts in an OCI registry.
 #[derive(Debug, Parser)]
@@ -160,24 +152,6 @@ pub fn parse() -> Cli {
     Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit())
 }
 
-/// Returns how a user calls this program: `kubectl solar` if it runs as a plugin.
-pub(crate) fn program_name() -> &'static str {
-    if is_called(PLUGIN) { "kubectl solar" } else { PROGRAM }
-}
-
-/// Returns a command of the advice with the name under which this program was started.
-fn as_typed(command: &str) -> String {
-    command
-        .strip_prefix("solar-controller ")
-        .map_or_else(|| command.to_owned(), |rest| format!("{} {rest}", program_name()))
-}
-
-/// Returns whether this process was started under the file name `name`.
-fn is_called(name: &str) -> bool {
-    let path = std::env::args_os().next().unwrap_or_default();
-    Path::new(&path).file_stem().is_some_and(|stem| stem == name)
-}
-
 /// Runs the command of `cli`; prints an error to standard error.
 pub fn run(cli: Cli) -> ExitCode {
     // The TLS provider of the whole process. Nothing else installs one.
@@ -244,14 +218,4 @@ fn checked<E: Display>(flags: Result<(), String>, run: impl FnOnce() -> Result<(
             ExitCode::from(2)
         }
     }
-}
-
-/// Prints a text without colours, which may contain foreign text.
-pub(crate) fn say(text: &str) {
-    Terminal::print(&escape::lines(text));
-}
-
-/// Like [`say`], to standard error.
-pub(crate) fn warn(text: &str) {
-    eprintln!("{}", escape::lines(text));
 }

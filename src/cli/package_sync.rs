@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use solar_api::conditions::package_revision::{READY, RENDERED};
 use solar_api::{Lifecycle, PackageRevision, PackageRevisionResources};
+use solar_command::cluster::Connection;
 use solar_core::condition::{self, Status};
 use solar_core::hash::sha256_hex;
 use solar_core::object::ObjectName;
@@ -26,7 +27,7 @@ use solar_core::package_revision::{
 };
 
 use crate::adapters::kubernetes::Problem;
-use crate::cli::connection::{self, ConnectArgs, Connection};
+use crate::cli::connection::{self, ConnectArgs};
 use crate::cli::package::{Folder, tell, warn_of_errors, write_files};
 use crate::cli::{flags, say};
 
@@ -159,26 +160,29 @@ impl ClusterArgs {
         Ok((name.to_owned(), Self { connect: self.connect.clone(), namespace: namespace.map(str::to_owned) }))
     }
 
-    fn open(&self) -> Result<Connection, String> {
+    fn open(&self) -> Result<Packages, String> {
         let connection = self.connect.open()?;
-        Ok(match &self.namespace {
+        Ok(Packages(match &self.namespace {
             Some(namespace) => Connection { namespace: namespace.clone(), ..connection },
             None => connection,
-        })
+        }))
     }
 }
 
-impl Connection {
+/// The packages in the namespace of a connection.
+struct Packages(Connection);
+
+impl Packages {
     fn contents(&self) -> Api<PackageRevisionResources> {
-        Api::namespaced(self.client.clone(), &self.namespace)
+        Api::namespaced(self.0.client.clone(), &self.0.namespace)
     }
 
     fn wait<T>(&self, request: impl Future<Output = Result<T, kube::Error>>) -> Result<T, Problem> {
-        self.runtime.block_on(request).map_err(Problem::from)
+        self.0.runtime.block_on(request).map_err(Problem::from)
     }
 
     fn revisions(&self) -> Api<PackageRevision> {
-        Api::namespaced(self.client.clone(), &self.namespace)
+        Api::namespaced(self.0.client.clone(), &self.0.namespace)
     }
 
     fn revision(&self, name: &str) -> Result<PackageRevision, String> {
@@ -213,7 +217,7 @@ impl Connection {
             tokio::time::timeout(args.timeout, await_condition(self.contents(), &args.name, ended)).await
         };
         let name = &args.name;
-        match self.runtime.block_on(wait) {
+        match self.0.runtime.block_on(wait) {
             Ok(Ok(now)) => rendered(pushed, now.as_ref())
                 .unwrap_or(Ok(String::new()))
                 .map_err(|cause| format!("PackageRevision `{name}` is not rendered: {cause}")),
@@ -223,7 +227,7 @@ impl Connection {
     }
 
     fn explain(&self, verb: &str, name: &str, problem: &Problem) -> String {
-        let shown = format!("PackageRevision `{name}` in namespace `{}`", self.namespace);
+        let shown = format!("PackageRevision `{name}` in namespace `{}`", self.0.namespace);
         match problem {
             Problem::NotFound => {
                 format!("{shown} not found: create it, or correct the name, --namespace or --context")
@@ -244,9 +248,9 @@ impl Connection {
 pub fn pull(args: &PullArgs) -> Result<(), String> {
     let (name, cluster) = args.cluster.resolve(&args.name)?;
     let args = &PullArgs { name, cluster, folder: args.folder.clone() };
-    let connection = args.cluster.open()?;
-    let Some(content) = connection.content(&args.name)? else {
-        let revision = connection.revision(&args.name)?;
+    let packages = args.cluster.open()?;
+    let Some(content) = packages.content(&args.name)? else {
+        let revision = packages.revision(&args.name)?;
         let next = match cause(&revision) {
             Some(cause) => format!("; its condition Ready says: {cause}"),
             None => ": wait for its source, or push some".to_owned(),
@@ -333,8 +337,8 @@ pub fn push(args: &PushArgs) -> Result<(), String> {
     for link in &folder.others {
         tell(&format!("warning: {} is a link or a special file, and is not pushed", link.display()));
     }
-    let connection = args.cluster.open()?;
-    let revision = connection.revision(&args.name)?;
+    let packages = args.cluster.open()?;
+    let revision = packages.revision(&args.name)?;
     if revision.status.as_ref().is_some_and(|status| status.revision.is_some()) {
         return Err(format!(
             "PackageRevision `{0}` is published, and its files cannot be changed: create another one with `copyFrom: {{name: \
@@ -349,9 +353,9 @@ pub fn push(args: &PushArgs) -> Result<(), String> {
             revision.spec.lifecycle.as_str()
         ));
     }
-    connection.check_workspace(&revision)?;
+    packages.check_workspace(&revision)?;
     let upload =
-        Upload { args, connection: &connection, revision: &revision, base: base.as_ref(), files: &files };
+        Upload { args, packages: &packages, revision: &revision, base: base.as_ref(), files: &files };
     let (after, changed) = upload.send()?;
     Base::new(&after, &files).write(&folder)?;
     say(&match &*changed {
@@ -362,7 +366,7 @@ pub fn push(args: &PushArgs) -> Result<(), String> {
         }
     });
     if args.wait {
-        warn_of_errors(&connection.wait_until_rendered(&after, args)?);
+        warn_of_errors(&packages.wait_until_rendered(&after, args)?);
         say(&format!("PackageRevision `{}` is rendered: pull it to see the result", args.name));
     }
     Ok(())
@@ -406,7 +410,7 @@ fn not_in_time(name: &str, timeout: Duration, revision: Option<&PackageRevision>
 /// Files that are written to the cluster.
 struct Upload<'u> {
     args: &'u PushArgs,
-    connection: &'u Connection,
+    packages: &'u Packages,
     revision: &'u PackageRevision,
     base: Option<&'u Base>,
     files: &'u Files,
@@ -415,11 +419,11 @@ struct Upload<'u> {
 impl Upload<'_> {
     /// Writes the files. Returns the object and the names of the changed files.
     fn send(&self) -> Result<(PackageRevisionResources, String), String> {
-        let Self { args, connection, revision, files, .. } = self;
-        let contents = connection.contents();
+        let Self { args, packages, revision, files, .. } = self;
+        let contents = packages.contents();
         let mut attempt = 1;
         loop {
-            let before = connection.content(&args.name)?;
+            let before = packages.content(&args.name)?;
             let old = before.as_ref().map(|content| hashes(&content.spec.resources)).unwrap_or_default();
             let new = hashes(files);
             let changed = listed(&changed(&new, &[&old]));
@@ -434,18 +438,18 @@ impl Upload<'_> {
                         },
                         "spec": { "resources": files_patch(&content.spec.resources, files) },
                     }));
-                    connection.wait(contents.patch(&args.name, &PatchParams::default(), &patch))
+                    packages.wait(contents.patch(&args.name, &PatchParams::default(), &patch))
                 }
                 None => {
                     let content = new_content(revision, (*files).clone());
-                    connection.wait(contents.create(&PostParams::default(), &content))
+                    packages.wait(contents.create(&PostParams::default(), &content))
                 }
             };
             match written {
                 Ok(content) => return Ok((content, changed)),
                 // Most often the controller has just written the status of a rendering.
                 Err(Problem::Conflict | Problem::AlreadyExists) if attempt < MAX_ATTEMPTS => attempt += 1,
-                Err(problem) => return Err(connection.explain("write", &args.name, &problem)),
+                Err(problem) => return Err(packages.explain("write", &args.name, &problem)),
             }
         }
     }

@@ -7,14 +7,15 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::json;
 use solar_api::{ChartState, Health, HealthState, TargetReport, TargetReportSpec};
+use solar_command::cluster::explain;
+use solar_command::terminal::duration;
 use solar_core::layout;
 use solar_report::Workloads;
 
-use super::connection::{ConnectArgs, TargetArgs, explain, namespace_name};
+use super::connection::{ConnectArgs, TargetArgs, namespace_name};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::Problem;
 use crate::agent::{flux, patience};
-use crate::terminal::duration;
 
 /// The pause between two looks at the cluster.
 const PAUSE: Duration = Duration::from_secs(3);

@@ -6,17 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use http::header::AUTHORIZATION;
 use http::{HeaderMap, Method};
 use http_server::StatusCode;
-use k8s_openapi::api::authentication::v1::{TokenReview, TokenReviewSpec, UserInfo};
-use k8s_openapi::api::authorization::v1::{
-    NonResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec,
-};
-use kube::api::PostParams;
-use kube::{Api, Client};
+use k8s_openapi::api::authorization::v1::{NonResourceAttributes, SubjectAccessReviewSpec};
+use kube::Client;
 use lru::LruCache;
 use sha2::{Digest as _, Sha256};
+use solar_command::access::{bearer_token, describe, is_allowed, user_of};
 use tokio::runtime::Handle;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
@@ -164,46 +160,10 @@ impl AccessReviewer {
     }
 }
 
-/// Returns the user of `token`, or `None` if the API server does not accept it.
-pub(crate) async fn user_of(client: &Client, token: &str) -> Result<Option<UserInfo>, kube::Error> {
-    let spec = TokenReviewSpec { token: token.to_owned(), ..TokenReviewSpec::default() };
-    let review = TokenReview { spec, ..TokenReview::default() };
-    let status =
-        Api::all(client.clone()).create(&PostParams::default(), &review).await?.status.unwrap_or_default();
-    Ok(status.user.filter(|_| status.authenticated == Some(true)))
-}
-
-/// Returns whether `user` may do what the attributes of `request` say.
-pub(crate) async fn is_allowed(
-    client: &Client,
-    user: &UserInfo,
-    request: SubjectAccessReviewSpec,
-) -> Result<bool, kube::Error> {
-    let UserInfo { username, groups, uid, extra } = user.clone();
-    let spec = SubjectAccessReviewSpec { user: username, groups, uid, extra, ..request };
-    let review = SubjectAccessReview { spec, ..Default::default() };
-    let reviewed = Api::all(client.clone()).create(&PostParams::default(), &review).await?;
-    Ok(reviewed.status.is_some_and(|status| status.allowed))
-}
-
 fn key(token: &str, verb: &str, path: &str) -> Key {
     // Neither a verb nor a path contains a line break.
     let hash = Sha256::new().chain_update(verb).chain_update("\n").chain_update(path);
     hash.chain_update("\n").chain_update(token).finalize().into()
-}
-
-/// Describes a failed review. A response that cannot be parsed may contain the token.
-pub(crate) fn describe(problem: Problem) -> String {
-    match problem {
-        Problem::Unreadable(_) => "the response cannot be parsed".to_owned(),
-        other => other.to_string(),
-    }
-}
-
-/// Returns the token of an `Authorization: Bearer` header.
-pub(crate) fn bearer_token(headers: &HeaderMap) -> Option<&str> {
-    let (scheme, token) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    Some(token.trim()).filter(|token| scheme.eq_ignore_ascii_case("bearer") && !token.is_empty())
 }
 
 fn refusal(access: &Access, verb: &str, path: &str) -> Option<Page> {
@@ -347,21 +307,6 @@ mod tests {
             reviewer.check(&number.to_string(), "get", "/metrics").await;
         }
         assert_eq!(reviewer.results().len(), MAX_RESULTS);
-    }
-
-    #[test]
-    fn the_token_comes_from_the_authorization_header() {
-        for (header, expected) in [
-            ("Bearer abc", Some("abc")),
-            ("bearer  abc ", Some("abc")),
-            ("Bearer ", None),
-            ("Bearer", None),
-            ("Basic abc", None),
-        ] {
-            let headers = HeaderMap::from_iter([(AUTHORIZATION, header.parse().unwrap())]);
-            assert_eq!(bearer_token(&headers), expected, "{header}");
-        }
-        assert_eq!(bearer_token(&HeaderMap::new()), None);
     }
 
     #[test]

@@ -1,12 +1,9 @@
 //! Serves text pages over HTTP.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use http::HeaderMap;
 use http::request::Parts;
-use http::uri::Authority;
 use http_server::{Limits, Method, Request, Response, StatusCode, header};
 use tokio::net::TcpListener;
 
@@ -19,9 +16,6 @@ const LIMITS: Limits =
 
 /// Pages contain their style, and nothing else is loaded or run.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'";
-
-/// The style that the debug pages share with those of `ui`.
-pub const STYLE: &str = include_str!("style.css");
 
 /// A header of all pages, with the version of this program. Other HTTP servers do not send it.
 pub const VERSION_HEADER: &str = "solar-controller-version";
@@ -100,38 +94,5 @@ pub async fn serve<F>(
             let wrap = |stream| certificate.acceptor().accept(stream);
             http_server::serve_wrapped(listener, LIMITS, wrap, connect, forever).await;
         }
-    }
-}
-
-/// Returns whether a request was sent to an IP address or to localhost. A website could otherwise let its own name point
-/// to a loopback address, and read the pages in the browser of a user.
-pub fn names_this_machine(headers: &HeaderMap) -> bool {
-    let Some(host) = headers.get(header::HOST) else { return true };
-    let host = host.to_str().ok().and_then(|host| host.parse::<Authority>().ok());
-    host.is_some_and(|host| {
-        let name = host.host().trim_matches(['[', ']']);
-        name == "localhost" || name.parse::<IpAddr>().is_ok()
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_website_cannot_read_the_pages_through_its_own_name() {
-        for (host, expected) in [
-            ("localhost:8082", true),
-            ("127.0.0.1:8082", true),
-            ("[::1]:8082", true),
-            ("10.0.0.7", true),
-            ("evil.example.com:8082", false),
-            ("localhost.example.com", false),
-            ("", false),
-        ] {
-            let headers = HeaderMap::from_iter([(header::HOST, host.parse().unwrap())]);
-            assert_eq!(names_this_machine(&headers), expected, "{host}");
-        }
-        assert!(names_this_machine(&HeaderMap::new()));
     }
 }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
 use solar_controller::actors::app::Options;
 use solar_controller::cli::dev::{clusters, examples};
-use solar_controller::cli::{Cli, Command, status, trace, ui};
+use solar_controller::cli::{Cli, Command, status, trace};
 use solar_controller::http::debug::Debug;
 use solar_explain::OBSTACLES;
 use solar_fleet::Source;
@@ -95,9 +95,10 @@ async fn verdict(sim: &Simulation, traced: &str) -> Option<(String, String)> {
         let status = run(sim, &["status"]).await;
         assert_eq!(status["advice"][subject]["fix"], fix, "{subject}: {status:#}");
         let source = std::sync::Arc::new(Source::new(sim.client.clone(), None));
-        source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
+        source.list(&solar_page::kinds().collect::<Vec<_>>(), |_, _| ()).await;
         let path = traced.strip_prefix("target/").map_or("/".to_owned(), |name| format!("/targets/{name}"));
-        let (_, page) = ui::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await;
+        let (_, page) =
+            solar_page::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await;
         let page = page.replace("<code>", "`").replace("</code>", "`");
         assert!(page.contains(subject) && page.contains(&fix), "{subject}: {fix} {page}");
     }
@@ -339,9 +340,9 @@ fn a_workload_is_unhealthy_or_its_health_is_not_reported() {
         let advice = &status["advice"]["TargetReport fleet/lab"];
         assert_eq!(advice["docs"], "solar-controller docs troubleshoot#a-workload-is-unhealthy");
         let source = std::sync::Arc::new(Source::new(sim.client.clone(), None));
-        source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
+        source.list(&solar_page::kinds().collect::<Vec<_>>(), |_, _| ()).await;
         let page = async |path: &str| {
-            ui::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await.1
+            solar_page::document(&source, "", &path.parse().unwrap(), sim.running.app.clock.wall()).await.1
         };
         let (grid, crash) = (page("/").await, "simulated: every workload crashes");
         assert!(
@@ -625,8 +626,8 @@ fn the_page_of_a_release_counts_only_the_targets_with_its_new_values() {
         // Within one namespace, the Registry of the Targets is not known.
         for namespace in [None, Some("fleet")] {
             let source = std::sync::Arc::new(Source::new(sim.client.clone(), namespace));
-            source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
-            let (_, page) = ui::document(
+            source.list(&solar_page::kinds().collect::<Vec<_>>(), |_, _| ()).await;
+            let (_, page) = solar_page::document(
                 &source,
                 "",
                 &"/releases/fleet/web-next".parse().unwrap(),
@@ -637,9 +638,9 @@ fn the_page_of_a_release_counts_only_the_targets_with_its_new_values() {
         }
         let page = || async {
             let source = std::sync::Arc::new(Source::new(sim.client.clone(), Some("fleet")));
-            source.list(&ui::kinds().collect::<Vec<_>>(), |_, _| ()).await;
+            source.list(&solar_page::kinds().collect::<Vec<_>>(), |_, _| ()).await;
             let (path, now) = ("/releases/fleet/web-stable".parse().unwrap(), sim.running.app.clock.wall());
-            ui::document(&source, "", &path, now).await.1
+            solar_page::document(&source, "", &path, now).await.1
         };
         assert!(page().await.contains(">2 installed<"), "{}", page().await);
         // The Targets stay ready, because they cannot write their status.

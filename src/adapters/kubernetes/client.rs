@@ -49,17 +49,3 @@ pub fn metadata_only(client: Client) -> Client {
     };
     Client::new(service_fn(ask), namespace)
 }
-
-/// Returns a client that sends `token` through `anonymous`, a client without credentials. Returns `None` if no header can
-/// have the token.
-pub fn with_token(anonymous: Client, token: &str) -> Option<Client> {
-    let mut authorization = HeaderValue::from_str(&format!("Bearer {token}")).ok()?;
-    authorization.set_sensitive(true);
-    let namespace = anonymous.default_namespace().to_owned();
-    let send = move |mut request: Request<Body>| {
-        request.headers_mut().insert(http::header::AUTHORIZATION, authorization.clone());
-        let client = anonymous.clone();
-        async move { client.send(request).await }
-    };
-    Some(Client::new(service_fn(send), namespace))
-}

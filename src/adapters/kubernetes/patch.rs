@@ -2,6 +2,7 @@
 
 use kube::api::Patch;
 use serde_json::{Map, Value, json};
+use solar_command::cluster::json_patch;
 
 /// Returns the JSON merge patch that turns `old` into `new`; `None` if they are equal.
 pub fn merge_difference(old: &Value, new: &Value) -> Option<Value> {
@@ -49,15 +50,6 @@ pub fn remove_finalizer(
     }
     operations.push(json!({ "op": "replace", "path": "/metadata/finalizers", "value": kept }));
     json_patch(Value::Array(operations))
-}
-
-/// Returns a JSON patch with these operations.
-pub fn json_patch(operations: Value) -> Patch<Value> {
-    match serde_json::from_value(operations) {
-        Ok(patch) => Patch::Json(patch),
-        // This cannot happen, because all operations are literals. The server would refuse an empty patch.
-        Err(_) => Patch::Json(json_patch::Patch(Vec::new())),
-    }
 }
 
 #[cfg(test)]

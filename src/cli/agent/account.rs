@@ -13,14 +13,15 @@ use kube::api::{Api, DeleteParams, Patch, PatchParams, PostParams};
 use oci_registry::pem;
 use serde_json::{Value, json};
 use solar_api::{GROUP, Target, TargetReport, TargetReportSpec};
+use solar_command::cluster::{Connection, get};
+use solar_command::terminal::duration;
 use solar_core::fit::fit;
 use solar_core::object::ObjectName;
 
 use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
 use crate::agent::token::{self, NAME, Token};
-use crate::cli::connection::{ConnectArgs, Connection, TargetArgs, namespace_name};
-use crate::cli::{bootstrap, say, warn};
-use crate::terminal::duration;
+use crate::cli::connection::{ConnectArgs, TargetArgs, namespace_name};
+use crate::cli::{say, warn};
 
 /// The longest name of an object.
 const MAX_NAME: usize = 253;
@@ -112,7 +113,7 @@ pub fn run(args: &AccountArgs) -> Result<(), String> {
             return account.revoke().await;
         }
         let address = args.access.address(&args.connect).await?;
-        bootstrap::get::<Target>(&connection, &target).await?;
+        get::<Target>(&connection, &target).await?;
         account.create().await?;
         let token = if args.access.permanent {
             account.permanent_token().await?

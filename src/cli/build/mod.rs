@@ -15,14 +15,15 @@ use clap::builder::TypedValueParser;
 use clap::error::ErrorKind;
 use solar_build::output::{self, Folder};
 use solar_build::{Commit, Object, Options, Outcome, Sources};
+use solar_command::terminal::{counted, duration, warning};
 use solar_core::hostname::Hostname;
 use solar_explain::escape;
+use solar_transfer::{Progress, Threads};
 use tokio_util::sync::CancellationToken;
 
 pub(super) use self::interruption::interruptible;
-use super::transfer::{Progress, RegistryArgs, Threads, warning};
+use super::registries::RegistryArgs;
 use super::warn;
-use crate::terminal::{counted, duration};
 
 /// Flags of `build`.
 #[derive(Debug, Args)]

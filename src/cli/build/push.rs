@@ -7,9 +7,8 @@ use oci_registry::{Artifact, Endpoint, OciError, Reference, RegistryClient};
 use solar_build::{Chart, Object, Package};
 use solar_core::hostname::Hostname;
 use solar_render::limits::MAX_CHART;
+use solar_transfer::{Progress, Registries};
 use tokio_util::sync::CancellationToken;
-
-use crate::cli::transfer::{Progress, Registries};
 
 /// What has become of a chart.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -52,7 +51,7 @@ pub(super) fn all(
 }
 
 fn explain(registries: &Registries, error: &OciError) -> String {
-    if crate::cli::transfer::lacks_tls(error) {
+    if solar_transfer::lacks_tls(error) {
         return format!("{error}. If the registry has no TLS, add --plain-http");
     }
     registries.explain(error)

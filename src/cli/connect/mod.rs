@@ -18,6 +18,8 @@ use kube::api::{Api, ListParams, Patch, PatchParams, PostParams};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 use solar_api::{ObjectReference, Registry, Target, TargetReport, TargetSpec};
+use solar_command::cluster::{Connection, explain, get};
+use solar_command::terminal::duration;
 use solar_core::object::ObjectName;
 use solar_core::target::CachedTarget;
 use solar_core::target_report::{CachedReport, standing};
@@ -26,13 +28,12 @@ use solar_explain::escape;
 use self::cluster::TargetCluster;
 use super::agent::account::{AccessArgs, Account, yaml};
 use super::bootstrap::{self, BootstrapArgs};
-use super::connection::{ConnectArgs, Connection, TargetArgs, explain, namespace_name};
+use super::connection::{ConnectArgs, TargetArgs, namespace_name};
 use super::{say, trust, warn};
 use crate::adapters::clock::Clock;
 use crate::adapters::kubernetes::{Cluster, Namespaced, Problem, kind_name};
 use crate::agent::flux;
 use crate::agent::token::{self, NAME, Token};
-use crate::terminal::duration;
 
 const DOCKER_CONFIG: &str = ".dockerconfigjson";
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -289,7 +290,7 @@ impl Job<'_> {
     async fn pull_secrets(&self, registries: &[Registry]) -> Result<BTreeMap<String, Value>, String> {
         let mut copies = BTreeMap::new();
         for name in &self.args.pull_secret {
-            let secret: Secret = bootstrap::get(self.management, &self.name.sibling(name.as_str())).await?;
+            let secret: Secret = get(self.management, &self.name.sibling(name.as_str())).await?;
             let data = secret.data.unwrap_or_default();
             let config = data.get(DOCKER_CONFIG).and_then(|it| serde_json::from_slice::<Value>(&it.0).ok());
             let config = config.ok_or_else(|| {
@@ -408,7 +409,7 @@ impl Job<'_> {
     async fn trust_secret(&self) -> Result<Value, String> {
         let deadline = self.clock.elapsed().saturating_add(self.args.timeout.min(CERTIFICATES_WITHIN));
         loop {
-            let target: Target = bootstrap::get(self.management, self.name).await?;
+            let target: Target = get(self.management, self.name).await?;
             match trust::secret(&target, self.cluster.namespace) {
                 Err(_) if self.clock.elapsed() < deadline => tokio::time::sleep(POLL_INTERVAL).await,
                 secret => return secret,

@@ -28,8 +28,8 @@ use crate::http::address::{ListenAddress, listen};
 use crate::http::endpoints::{Endpoints, Serving};
 use crate::runtime::signals::Signals;
 use crate::runtime::{Failure, threads};
-use crate::terminal::duration;
 use object_actors::{Died, Spawner, TaskHandle};
+use solar_command::terminal::duration;
 
 /// Flags of `dev`.
 #[derive(Clone, Debug, Args)]
@@ -205,7 +205,14 @@ impl Stack {
         let clusters = spawner.spawn("simulated clusters", clusters);
         let ui = spawner.spawn(
             "ui",
-            ui::serve(ui_listener, server.client_for("ui", "default"), api_url, None, ui::Audience::Operator),
+            solar_page::serve(
+                ui_listener,
+                server.client_for("ui", "default"),
+                api_url,
+                None,
+                solar_page::Audience::Operator,
+                || Clock::machine().wall(),
+            ),
         );
         marks.push(("controller", Instant::now()));
         let (expected, versions) = if args.no_examples {

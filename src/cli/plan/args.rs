@@ -8,7 +8,7 @@ use solar_core::hostname::Hostname;
 
 use crate::cli::build::{self, FolderArgs};
 use crate::cli::connection::ConnectArgs;
-use crate::cli::transfer::RegistryArgs;
+use crate::cli::registries::RegistryArgs;
 
 /// Flags of `plan`.
 #[derive(Debug, Args)]

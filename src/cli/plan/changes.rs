@@ -6,13 +6,13 @@ use std::rc::Rc;
 use serde::Serialize;
 use serde_json::Value;
 use solar_api::FirstInstall;
+use solar_command::diff::{Difference, Settings, differences};
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, CachedRollout, Stages};
 use solar_core::target::CachedTarget;
 
 use super::workloads::Workload;
 use super::world::{Outcome, TargetOutcome};
-use crate::cli::diff::{Difference, Settings, differences};
 
 /// What happens to a workload, in the order in which it is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -18,6 +18,7 @@ use std::process::ExitCode;
 
 use kube::Client;
 use solar_build::Sources;
+use solar_command::terminal::Terminal;
 use solar_explain::{Notice, escape};
 
 pub use self::args::{Finding, Format, PlanArgs, RenderArgs};
@@ -27,7 +28,6 @@ use self::report::Report;
 use self::world::{Mistake, World};
 use super::warn;
 use crate::adapters::clock::Clock;
-use crate::terminal::Terminal;
 
 /// The exit code for an error. 1 means that something would change, as for `kubectl diff`.
 const FAILED: u8 = 2;

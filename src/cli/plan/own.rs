@@ -9,6 +9,8 @@ use kube::Client;
 use serde::Serialize;
 use serde_json::{Value, json};
 use solar_api::Release;
+use solar_command::diff::{self, Difference, Settings};
+use solar_command::terminal::{Terminal, counted};
 use solar_core::cache::Cache;
 use solar_core::delivery::Content;
 use solar_core::object::ObjectName;
@@ -20,8 +22,6 @@ use solar_fleet::{Raw, Source};
 use super::apply::apply;
 use super::manifests::Manifest;
 use super::{Format, Plan, PlanArgs};
-use crate::cli::diff::{self, Difference, Settings};
-use crate::terminal::{Terminal, counted};
 
 /// The most Targets that a line names.
 const MAX_NAMED: usize = 5;

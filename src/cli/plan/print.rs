@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use serde::Serialize;
+use solar_command::terminal::{Color, Terminal, counted, grouped};
 use solar_explain::escape;
 
 use super::changes::{Action, Change, Groups};
-use crate::terminal::{Color, Terminal, counted, grouped};
 
 /// Numbers of workloads. A Target that is blocked as a whole counts as one.
 #[derive(Serialize)]

@@ -2,13 +2,13 @@
 
 use clap::ValueEnum as _;
 use serde_json::json;
+use solar_command::terminal::{Terminal, counted};
 use solar_explain::escape;
 use solar_review::markdown::{self, Block};
 use solar_review::{Review, text};
 
 use super::changes::{Action, Change, Groups};
 use super::{Finding, Format, Plan, PlanArgs, print, render};
-use crate::terminal::{Terminal, counted};
 
 pub(super) const NO_DELETIONS: &str =
     "against a cluster, `plan` does not see deleted files. Compare with a commit to see them: --from-git";
@@ -143,7 +143,7 @@ fn beside_objects(groups: Groups, review: &Review) -> Groups {
         // The objects show what this hash stands for.
         change.diff.retain(|it| it.path != "resources");
         if review.may_have_secrets(&change.release) {
-            change.diff.iter_mut().for_each(crate::cli::diff::Difference::hide);
+            change.diff.iter_mut().for_each(solar_command::diff::Difference::hide);
         }
         joined.entry(change).or_default().extend(targets);
     }

@@ -8,43 +8,22 @@ use serde::Serialize;
 use serde_json::json;
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
 use solar_api::{CheckRecord, ReleaseRevision, RolloutStatus};
+use solar_command::rollout::{Role, Subject};
+use solar_command::terminal::{Cell, Output, Terminal, age, table};
 use solar_core::condition::{MAX_NOTE, fit_text};
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_fleet::Authors;
 
-use super::{Subject, as_json};
-use crate::terminal::{Cell, Output, Terminal, age, table};
+use super::as_json;
 
-/// What a revision is to its rollout.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-pub(in crate::cli) enum Role {
-    Stable,
-    Withdrawn,
-    New,
-    Previous,
-    Earlier,
-}
-
-impl Role {
-    pub fn of(state: &RolloutStatus, id: &str) -> Self {
-        match id {
-            _ if id == state.stable => Self::Stable,
-            _ if rollout::withdrawal(state, id).is_some() => Self::Withdrawn,
-            _ if id == state.revision => Self::New,
-            _ if Some(id) == state.previous.as_deref() => Self::Previous,
-            _ => Self::Earlier,
-        }
-    }
-
-    fn word(self) -> &'static str {
-        match self {
-            Self::Stable => "stable",
-            Self::Withdrawn => "withdrawn",
-            Self::New => "rolling out",
-            Self::Previous => "previous",
-            Self::Earlier => "",
-        }
+fn word(role: Role) -> &'static str {
+    match role {
+        Role::Stable => "stable",
+        Role::Withdrawn => "withdrawn",
+        Role::New => "rolling out",
+        Role::Previous => "previous",
+        Role::Earlier => "",
     }
 }
 
@@ -139,50 +118,43 @@ impl<'a> Entry<'a> {
     }
 }
 
-impl Subject<'_> {
-    pub(super) async fn history(&self, now: Timestamp, output: Output) -> Result<String, String> {
-        let records = self.release.status.as_ref().map_or(&[][..], |status| &status.checks);
-        let authors = if records.is_empty() { Authors::default() } else { Authors::read(self.client).await };
-        let checks =
-            records.iter().map(|record| Checked { record, author_is_verified: authors.is_verified(record) });
-        let checks: Vec<_> = checks.collect();
-        let results =
-            results(&checks, now) + &authors.warning().filter(|_| !checks.is_empty()).unwrap_or_default();
-        if !solar_core::rollout::has_rollout(&self.release) {
-            return Ok(if output == Output::Json {
-                as_json(&[json!({ "checks": checks })])
-            } else {
-                results
-            });
-        }
-        let selector = format!("spec.releaseRef.name={}", self.name.name);
-        let mut revisions = self.list::<ReleaseRevision>(&self.name.namespace, &selector).await?;
-        revisions.sort_by_key(kube::ResourceExt::creation_timestamp);
-        let state = self.state()?;
-        let entries: Vec<_> = revisions.iter().map(|it| Entry::of(it, state, &checks)).collect();
-        if output == Output::Json {
-            return Ok(as_json(&entries));
-        }
-        let version = if self.release.spec.chart.is_some() { "VERSION" } else { "COMPONENTVERSION" };
-        let mut rows = vec![["REVISION", "ROLE", version, "AGE", "TARGETS", "CHANGE-CAUSE"].map(Cell::from)];
-        let repositories: BTreeSet<_> =
-            entries.iter().filter_map(|it| it.source.as_ref()?.repository).collect();
-        for it in entries {
-            let age = it.created.map(|time| age(time, now)).unwrap_or_default();
-            let targets = match it.pending {
-                0 => it.targets.to_string(),
-                pending => format!("{} (+{pending} pending)", it.targets),
-            };
-            let causes = it.source.map(|source| source.summary()).into_iter().chain(it.change_cause);
-            let (version, cause) =
-                (it.version.unwrap_or(it.component_version), causes.collect::<Vec<_>>().join("; "));
-            rows.push([it.revision, it.role.word(), version, &age, &targets, &cause].map(Cell::from));
-        }
-        let mut revisions = table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() });
-        if !repositories.is_empty() {
-            let all = escape::line(&Vec::from_iter(repositories).join(", "));
-            revisions = format!("{}\nThe commits are from {all}\n", revisions.trim_end());
-        }
-        Ok(if checks.is_empty() { revisions } else { format!("{revisions}\n{results}") })
+pub(super) async fn text(subject: &Subject<'_>, now: Timestamp, output: Output) -> Result<String, String> {
+    let records = subject.release.status.as_ref().map_or(&[][..], |status| &status.checks);
+    let authors = if records.is_empty() { Authors::default() } else { Authors::read(subject.client).await };
+    let checks =
+        records.iter().map(|record| Checked { record, author_is_verified: authors.is_verified(record) });
+    let checks: Vec<_> = checks.collect();
+    let results =
+        results(&checks, now) + &authors.warning().filter(|_| !checks.is_empty()).unwrap_or_default();
+    if !solar_core::rollout::has_rollout(&subject.release) {
+        return Ok(if output == Output::Json { as_json(&[json!({ "checks": checks })]) } else { results });
     }
+    let selector = format!("spec.releaseRef.name={}", subject.name.name);
+    let mut revisions = subject.list::<ReleaseRevision>(&subject.name.namespace, &selector).await?;
+    revisions.sort_by_key(kube::ResourceExt::creation_timestamp);
+    let state = subject.state()?;
+    let entries: Vec<_> = revisions.iter().map(|it| Entry::of(it, state, &checks)).collect();
+    if output == Output::Json {
+        return Ok(as_json(&entries));
+    }
+    let version = if subject.release.spec.chart.is_some() { "VERSION" } else { "COMPONENTVERSION" };
+    let mut rows = vec![["REVISION", "ROLE", version, "AGE", "TARGETS", "CHANGE-CAUSE"].map(Cell::from)];
+    let repositories: BTreeSet<_> = entries.iter().filter_map(|it| it.source.as_ref()?.repository).collect();
+    for it in entries {
+        let age = it.created.map(|time| age(time, now)).unwrap_or_default();
+        let targets = match it.pending {
+            0 => it.targets.to_string(),
+            pending => format!("{} (+{pending} pending)", it.targets),
+        };
+        let causes = it.source.map(|source| source.summary()).into_iter().chain(it.change_cause);
+        let (version, cause) =
+            (it.version.unwrap_or(it.component_version), causes.collect::<Vec<_>>().join("; "));
+        rows.push([it.revision, word(it.role), version, &age, &targets, &cause].map(Cell::from));
+    }
+    let mut revisions = table(&rows, Terminal { has_colors: false, ..Terminal::of_stdout() });
+    if !repositories.is_empty() {
+        let all = escape::line(&Vec::from_iter(repositories).join(", "));
+        revisions = format!("{}\nThe commits are from {all}\n", revisions.trim_end());
+    }
+    Ok(if checks.is_empty() { revisions } else { format!("{revisions}\n{results}") })
 }

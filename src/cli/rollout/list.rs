@@ -3,13 +3,14 @@
 use kube::Client;
 use serde::Serialize;
 use solar_api::{CheckReference, Release, RolloutStatus};
+use solar_command::rollout::current_condition;
+use solar_command::terminal::{Cell, Output, Terminal, table};
 use solar_core::object::Meta;
 use solar_explain::fleet::NOT_RECONCILED;
 use solar_fleet::{Raw, Source};
 
-use super::{as_json, current_condition};
+use super::as_json;
 use crate::cli::warn;
-use crate::terminal::{Cell, Output, Terminal, table};
 
 /// A rollout in JSON.
 #[derive(Serialize)]

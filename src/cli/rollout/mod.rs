@@ -1,37 +1,24 @@
 //! `solar-controller rollout`: follows and steers the staged rollout of a Release.
 
-pub(in crate::cli) mod check;
+mod check;
 mod diff;
 mod history;
 mod list;
-mod order;
-mod skip;
 mod status;
-mod undo;
 
 use std::process::ExitCode;
 use std::time::Duration;
 
 use clap::{ArgAction, Args, Subcommand};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::Client;
-use kube::api::{Api, ListParams};
-use solar_api::conditions::{rolled_out, summary};
-use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RolloutStatus};
-use solar_core::condition;
+use solar_command::rollout::{Order, Subject};
+use solar_command::terminal::{Output, Terminal, duration};
 use solar_core::object::ObjectName;
-use solar_core::rollout::{self, CachedRollout};
 
 use self::check::CheckArgs;
-pub(super) use self::diff::compared;
-pub(super) use self::history::Role;
-use self::order::Edit;
-pub(super) use self::order::Order;
 use super::connection::{self, ConnectArgs};
 use super::plan::RenderArgs;
 use crate::adapters::clock::Clock;
-use crate::adapters::kubernetes::{Namespaced, Problem, kind_name};
-use crate::terminal::{Output, Terminal, duration};
 
 /// What to do with a rollout.
 #[derive(Debug, Subcommand)]
@@ -224,12 +211,13 @@ pub async fn execute_with(
             list::open(client, namespace.as_deref(), *output).await?
         }
         RolloutCommand::History { release, output } => {
-            subject(release).await?.history(clock.wall(), *output).await?
+            history::text(&subject(release).await?, clock.wall(), *output).await?
         }
         RolloutCommand::Diff { release, from, to, rendering, timeout, output } => {
             let ids = [from.as_deref(), to.as_deref()];
             let (text, errors) =
-                subject(release).await?.diff(ids, (rendering, *timeout), *output, clock.wall()).await?;
+                diff::text(&subject(release).await?, ids, (rendering, *timeout), *output, clock.wall())
+                    .await?;
             print(text.trim_end());
             return if errors.is_empty() { Ok(0) } else { Err(errors.join("\nerror: ")) };
         }
@@ -253,106 +241,4 @@ pub async fn execute_with(
 /// Returns the output of `-o json`.
 fn as_json(value: &impl serde::Serialize) -> String {
     solar_explain::escape::lines(&format!("{:#}", serde_json::json!(value)))
-}
-
-/// Reads the revision `id` of `release`.
-pub(super) async fn stored(
-    client: &Client,
-    release: &ObjectName,
-    id: &str,
-) -> Result<ReleaseRevisionSpec, String> {
-    let name = rollout::name(release, id);
-    if !name.is_possible() || rollout::id_in(&name.name) != id {
-        return Err(format!("no revision can be named `{id}`"));
-    }
-    let revision = get::<ReleaseRevision>(client, &name).await;
-    Ok(revision.map_err(|why| format!("{why}; `rollout history` lists the revisions"))?.spec)
-}
-
-async fn get<K: Namespaced>(client: &Client, name: &ObjectName) -> Result<K, String> {
-    let (kind, api) = (kind_name::<K>(), Api::<K>::namespaced(client.clone(), &name.namespace));
-    api.get(&name.name).await.map_err(|error| match Problem::from(error) {
-        Problem::NotFound => format!("{kind} {name} does not exist"),
-        problem => format!("cannot read {kind} {name}: {problem}"),
-    })
-}
-
-async fn staged(client: &Client, name: &ObjectName) -> Result<Release, String> {
-    let release = get::<Release>(client, name).await?;
-    // A ReferenceGrant can give it checks.
-    let has_checks =
-        release.status.as_ref().is_some_and(|it| !it.checks.is_empty() || !it.open_checks.is_empty());
-    if !rollout::has_rollout(&release) && !has_checks {
-        let plain =
-            || format!("Release {name} has no spec.rollout, so its changes reach all Targets at once");
-        let hidden = super::crds::outdated_crd::<Release>(client).await;
-        return Err(hidden.map_or_else(plain, |why| format!("Release {name} shows no spec.rollout. {why}")));
-    }
-    if release.metadata.deletion_timestamp.is_some() {
-        return Err(format!(
-            "Release {name} is being deleted, so its rollout has ended: its condition DeletionBlocked says what keeps it"
-        ));
-    }
-    Ok(release)
-}
-
-/// Returns the condition `RolledOut`, if it describes the current spec.
-fn current_condition(release: &Release) -> Option<&Condition> {
-    // Without stages, only checks keep a change from its Targets.
-    let type_ = if rollout::has_rollout(release) { rolled_out::TYPE } else { summary::READY };
-    let found = condition::find(&release.status.as_ref()?.conditions, type_);
-    found.filter(|found| found.observed_generation == release.metadata.generation)
-}
-
-/// A Release with `spec.rollout`, or with checks.
-pub(super) struct Subject<'a> {
-    client: &'a Client,
-    name: ObjectName,
-    release: Release,
-}
-
-impl<'a> Subject<'a> {
-    pub(super) async fn read(client: &'a Client, name: ObjectName) -> Result<Self, String> {
-        Ok(Self { release: staged(client, &name).await?, client, name })
-    }
-
-    fn state(&self) -> Result<&RolloutStatus, String> {
-        let state = self.release.status.as_ref().and_then(|status| status.rollout.as_ref());
-        state.ok_or_else(|| format!("Release {} has no revision yet: `rollout status` says why", self.name))
-    }
-
-    fn condition(&self) -> Option<&Condition> {
-        current_condition(&self.release)
-    }
-
-    /// Returns whether the ComponentVersion has an edit that the status lacks. It does not change the Release's generation.
-    async fn has_unseen_edit(&self) -> bool {
-        self.wanted().await.is_some_and(|id| self.state().is_ok_and(|state| state.revision != id))
-    }
-
-    /// Returns the revision of the spec, if its ComponentVersion can be read.
-    async fn wanted(&self) -> Option<String> {
-        let name = &self.name;
-        let version = solar_core::release::CachedRelease::from(&self.release).content.component_version;
-        let spec = &solar_api::ReleaseSpec {
-            component_version_ref: version.reference_from(&name.namespace),
-            ..self.release.spec.clone()
-        };
-        let version = get::<ComponentVersion>(self.client, &version).await.ok()?;
-        Some(rollout::id_of_spec(&name.namespace, &ReleaseRevisionSpec::of(&name.name, spec, &version.spec)))
-    }
-
-    /// Returns whether the controller has yet to handle an undo or a resume. These need not change the generation either.
-    fn has_unseen_request(&self) -> bool {
-        let request = CachedRollout::of(&self.release).and_then(|it| it.request);
-        request.is_some_and(|it| self.state().is_ok_and(|state| state.last_request != Some(it.id)))
-    }
-
-    async fn list<K: Namespaced>(&self, namespace: &str, fields: &str) -> Result<Vec<K>, String> {
-        let api = Api::<K>::namespaced(self.client.clone(), namespace);
-        let listed = api.list(&ListParams::default().fields(fields)).await;
-        Ok(listed
-            .map_err(|error| format!("cannot list {}s: {}", kind_name::<K>(), Problem::from(error)))?
-            .items)
-    }
 }

@@ -6,14 +6,15 @@ use std::time::Duration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api::StageStatus;
 use solar_api::conditions::{STALLED, deliverable, rolled_out};
+use solar_command::rollout::{Subject, staged};
+use solar_command::terminal::{Cell, Color, Output, Terminal, counted, table};
 use solar_core::condition;
 use solar_explain::escape;
 use solar_fleet::Source;
 use tokio::time::Instant;
 
+use super::as_json;
 use super::list::Progress;
-use super::{Subject, as_json, staged};
-use crate::terminal::{Cell, Color, Output, Terminal, counted, table};
 
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Width of a progress bar.

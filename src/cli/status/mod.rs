@@ -10,6 +10,8 @@ use std::time::Duration;
 use clap::Args;
 use jiff::Timestamp;
 use kube::Client;
+use solar_command::cluster::{Connection, unreachable};
+use solar_command::terminal::{Output, Terminal};
 use solar_core::reference_grant::limits;
 use solar_core::release::ReleaseState;
 use solar_core::target_report::trust;
@@ -18,8 +20,7 @@ use solar_explain::{Explanation, Gap, OBSTACLES, Object, Snapshot, escape, relea
 use solar_fleet::Source;
 
 use crate::adapters::clock::Clock;
-use crate::cli::connection::{self, ConnectArgs, Connection};
-use crate::terminal::{Output, Terminal};
+use crate::cli::connection::{self, ConnectArgs};
 
 /// How often the output may change with `--watch`.
 const REDRAW: Duration = Duration::from_secs(1);
@@ -189,7 +190,7 @@ fn refused(gap: &Gap, namespace: Option<&str>, url: &str) -> String {
         Gap::Forbidden(why) if namespace.is_none() => {
             format!("you may not list the Targets of all namespaces: {why}; choose one with --namespace")
         }
-        Gap::Unreachable(why) => connection::unreachable(url, why),
+        Gap::Unreachable(why) => unreachable(url, why),
         gap => format!("cannot read Targets: {}", gap.describe("Target")),
     }
 }

@@ -3,13 +3,13 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use solar_command::terminal::{Cell, Color, Terminal, age, counted, grouped, table};
 use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::escape;
 use solar_explain::fleet::{Group, NOT_RECONCILED, Namespace, Phase, SampledCause, Summary};
 use solar_explain::releases::{Behind, Elsewhere, Held};
 
 use crate::cli::{as_typed, program_name};
-use crate::terminal::{Cell, Color, Terminal, age, counted, grouped, table};
 
 /// Maximum number of ready namespaces that are listed, unless all are requested.
 const MAX_READY: usize = 10;

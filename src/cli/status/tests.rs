@@ -1,11 +1,11 @@
 //! The summary of fleets without a cluster.
 
 use jiff::Timestamp;
+use solar_command::terminal::Terminal;
 use solar_core::object::ObjectName;
 use solar_explain::fleet::{Fleet, NOT_RECONCILED, Phase, SampledCause, State, Summary, summary};
 
 use super::{needs_attention, print};
-use crate::terminal::Terminal;
 
 /// A Target without its spec.
 type Bare = kube::core::Object<kube::core::NotUsed, solar_api::TargetStatus>;

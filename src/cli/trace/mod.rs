@@ -8,6 +8,8 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use kube::Client;
+use solar_command::cluster::Connection;
+use solar_command::terminal::{self, Color, Output, Terminal};
 use solar_core::object::ObjectName;
 use solar_explain::{Object, Tree, escape};
 use solar_fleet::Source;
@@ -15,8 +17,7 @@ use tokio::time::Instant;
 
 use crate::actors::kinds;
 use crate::adapters::clock::Clock;
-use crate::cli::connection::{self, ConnectArgs, Connection};
-use crate::terminal::{self, Color, Output, Terminal};
+use crate::cli::connection::{self, ConnectArgs};
 
 /// The kinds that can be traced.
 const KINDS: [&str; 11] = [

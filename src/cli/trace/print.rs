@@ -2,11 +2,11 @@
 
 use jiff::Timestamp;
 use serde_json::json;
+use solar_command::terminal::{Cell, Color, Terminal, age, table};
 use solar_explain::advice::{self, Advice};
 use solar_explain::{Finding, Node, Tree, escape};
 
 use crate::cli::as_typed;
-use crate::terminal::{Cell, Color, Terminal, age, table};
 
 /// Marks the cause in the tree.
 const MARKER: &str = "=>";

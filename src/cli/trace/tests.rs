@@ -2,13 +2,13 @@
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use solar_command::terminal::Terminal;
 use solar_core::object::ObjectName;
 use solar_explain::advice::CHECK_CONTROLLER;
 use solar_explain::{Gap, Object, Query, Snapshot, Tree};
 use solar_fleet::Raw;
 
 use super::{KINDS, parse_kind, print};
-use crate::terminal::Terminal;
 
 const READY: [&str; 4] = ["Ready", "True", "Ready", ""];
 const RENDERED: [&str; 4] = ["JobSucceeded", "True", "JobSucceeded", ""];

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use futures::future::{join_all, join4};
 use metrics_exporter_prometheus::PrometheusHandle;
+use solar_command::terminal::Terminal;
 use tokio::time::timeout;
 
 use super::actors::ActorsPage;
@@ -17,7 +18,6 @@ use crate::adapters::kubernetes::Problem;
 use crate::http::health::update_gauges;
 use crate::runtime::threads::in_runtime;
 use crate::telemetry::recent::RECENT_LINES;
-use crate::terminal::Terminal;
 
 /// The maximum number of objects whose stories are included.
 const STORIES: usize = 20;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use solar_command::terminal;
 use solar_core::actor::{ActorKey, ActorKind};
 
 use super::actors::PASSIVATED;
 use crate::actors::kinds;
-use crate::terminal;
 
 /// Default number of rows in a response.
 const ROWS: usize = 50;

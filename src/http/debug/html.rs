@@ -1,9 +1,9 @@
 //! Prints a page as HTML that needs neither other files nor scripts.
 
 use maud::{DOCTYPE, Markup, PreEscaped, html};
+use solar_page::STYLE;
 
 use super::page::{Block, Document, Mark, Value};
-use crate::http::pages::STYLE;
 
 /// Returns the page as HTML. `path` is its path with the query.
 pub fn print(page: &Document, path: &str) -> String {

@@ -38,6 +38,8 @@ use http::{HeaderMap, Uri, header};
 use http_server::StatusCode;
 use metrics_exporter_prometheus::PrometheusHandle;
 use serde::Serialize;
+use solar_command::access::names_this_machine;
+use solar_command::terminal::Terminal;
 use solar_explain::{Object, Unwritten, escape};
 use tokio::net::TcpListener;
 
@@ -49,14 +51,13 @@ use self::parts::Parts;
 use self::rates::Rate;
 use self::story::{Story, Subject};
 use self::times::Times;
-use super::pages::{self, Page, Protection, names_this_machine};
+use super::pages::{self, Page, Protection};
 use crate::actors::app::App;
 use crate::actors::root::Running;
 use crate::adapters::cpu::Panicked;
 use crate::adapters::kubernetes::SharedCache;
 use crate::manual;
 use crate::runtime::threads::serve_apart;
-use crate::terminal::Terminal;
 
 /// The version of the JSON format. It increases when a field is removed or changes its meaning.
 const VERSION: u32 = 1;

@@ -1,7 +1,8 @@
 //! Prints a page as plain text.
 
+use solar_command::terminal::{Color, Terminal};
+
 use super::page::{Block, Document, Mark, Value};
-use crate::terminal::{Color, Terminal};
 
 /// The widest column that others are aligned to. A longer value shifts the rest of its line.
 const WIDEST: usize = 60;

@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use object_actors::Snapshot;
 use serde::Serialize;
+use solar_command::terminal::counted;
 use solar_core::actor::{ActorKey, ActorKind};
 use solar_core::object::ObjectName;
 use solar_core::render_task::{CachedRenderTask, RENDER_TASK};
@@ -16,7 +17,6 @@ use super::times::Times;
 use crate::actors::kinds;
 use crate::actors::render_pool::JobState;
 use crate::messages::render_pool::JobStep;
-use crate::terminal::counted;
 
 /// The longest chain of RenderTasks that wait for each other.
 const MAX_TASKS: usize = 3;

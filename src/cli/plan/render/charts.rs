@@ -12,9 +12,8 @@ use solar_build::{Object, Package};
 use solar_core::discovery::Range;
 use solar_core::host::{self, shown};
 use solar_review::{Address, Chart, Charts, NoChart};
+use solar_transfer::{Registries, TRANSFERS, lacks_tls};
 use url::Url;
-
-use crate::cli::transfer::{self, Registries, TRANSFERS};
 
 /// The charts that this run has built, by their versions, which name their contents.
 #[derive(Default)]
@@ -153,7 +152,7 @@ impl Fetcher<'_> {
     }
 
     fn unreadable(&self, error: &OciError) -> NoChart {
-        NoChart::Unreadable(if transfer::lacks_tls(error) {
+        NoChart::Unreadable(if lacks_tls(error) {
             format!("its registry cannot be read: {error}. If it has no TLS, add --plain-http")
         } else {
             format!("its registry cannot be read: {}", self.registries.explain(error))

@@ -9,12 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use solar_api::names::SOURCE_FOLDER_ANNOTATION;
+use solar_command::terminal::{Color, Terminal};
 use solar_core::object::ObjectName;
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_review::helm::Helm;
 use solar_review::text::{self, Line, Tone};
 use solar_review::{Job, Options, Resident, Review, Stage};
+use solar_transfer::{Progress, Threads};
 
 pub(super) use self::charts::{Access, Built};
 pub(in crate::cli) use self::revisions::of_revisions;
@@ -23,8 +25,6 @@ use super::changes::{Action, Groups};
 use super::workloads::Workload;
 use super::world::{Outcome, TargetOutcome};
 use crate::cli::build::interruptible;
-use crate::cli::transfer::{Progress, Threads};
-use crate::terminal::{Color, Terminal};
 
 /// The workloads of each Target, which its jobs share.
 struct Residents<'a> {

@@ -1,0 +1,11 @@
+//! What the commands of `solar-controller` share with `solar-page` and `solar-transfer`.
+//!
+//! This crate is internal, so its items can change with any release.
+
+pub mod access;
+pub mod certificates;
+pub mod cluster;
+pub mod diff;
+pub mod program;
+pub mod rollout;
+pub mod terminal;

@@ -1,0 +1,192 @@
+//! What a person tells a rollout to do. The command line and the page prepare the same edits.
+
+use jiff::Timestamp;
+use k8s_openapi::api::authentication::v1::SelfSubjectReview;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
+use kube::api::{Api, Patch, PatchParams, PostParams};
+use kube::{Client, ResourceExt as _};
+use serde_json::{Value, json};
+use solar_api::names::ROLLOUT_REQUEST_ANNOTATION;
+use solar_api::{Release, RolloutStatus, StageApproval};
+use solar_core::rollout::{self, Action, Request};
+use solar_fleet::Problem;
+
+use super::Subject;
+use crate::cluster::json_patch;
+
+/// What a person wants.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Order {
+    /// Let the revision enter a stage.
+    Approve {
+        /// By default the one that waits.
+        stage: Option<String>,
+    },
+    /// Keep the change from further Targets.
+    Pause,
+    /// Continue a paused rollout, or try a withdrawn revision again.
+    Resume,
+    /// Let the revision go on without some Targets.
+    Skip {
+        /// Each as `NAMESPACE/NAME`, or as `NAME` in the namespace of the Release.
+        targets: Vec<String>,
+    },
+    /// Withdraw the revision, and set the Release back.
+    Undo {
+        /// The revision to return to; by default the stable one or, after a complete rollout, the one before.
+        to: Option<String>,
+        /// Whether all Targets get it at once, without stages.
+        now: bool,
+    },
+}
+
+/// A change of a Release that has not been sent yet.
+pub struct Edit {
+    /// The new values by JSON pointer.
+    fields: Vec<(&'static str, Value)>,
+    /// What is true afterwards.
+    pub effect: String,
+    /// The revision that an undo returns to.
+    pub destination: Option<String>,
+}
+
+impl Edit {
+    pub(super) fn new(fields: impl IntoIterator<Item = (&'static str, Value)>, effect: String) -> Self {
+        Self { fields: fields.into_iter().collect(), effect, destination: None }
+    }
+
+    pub(super) fn returning_to(self, revision: &str) -> Self {
+        Self { destination: Some(revision.to_owned()), ..self }
+    }
+}
+
+/// Returns the name under which the API server knows `client`, if it tells that.
+pub(super) async fn user(client: &Client) -> Option<String> {
+    let review =
+        Api::all(client.clone()).create(&PostParams::default(), &SelfSubjectReview::default()).await.ok()?;
+    review.status?.user_info?.username
+}
+
+impl Subject<'_> {
+    /// Returns how the revision stands. The same order has another effect once that changes.
+    pub fn standing(&self) -> &'static str {
+        match self.state() {
+            Ok(state) if rollout::withdrawal(state, &state.revision).is_some() => "withdrawn",
+            Ok(state) if state.revision == state.stable => "stable",
+            _ => "open",
+        }
+    }
+
+    /// Returns the edit for `order`, unless another revision than `expected` is being rolled out.
+    pub async fn prepare(
+        &self,
+        order: &Order,
+        expected: Option<&str>,
+        time: Timestamp,
+    ) -> Result<Edit, String> {
+        let name = &self.name;
+        if !rollout::has_rollout(&self.release) {
+            return Err(format!("Release {name} has no spec.rollout, so only `rollout check` steers it"));
+        }
+        if self.release.spec.rollout.is_none() {
+            return Err(format!(
+                "Release {name} has no spec.rollout, but remembers a withdrawal: change the Release, or add spec.rollout again"
+            ));
+        }
+        if let Some(expected) = expected {
+            let revision = &self.state()?.revision;
+            if revision != expected {
+                return Err(format!("Release {name} rolls out revision {revision}, not {expected}"));
+            }
+            // Approvals and skips name their revision. The others would act on an edit that the status still lacks.
+            let acts_on_spec = !matches!(order, Order::Approve { .. } | Order::Skip { .. });
+            let is_current =
+                |wanted: Option<String>| wanted.map_or(self.condition().is_some(), |id| id == expected);
+            if acts_on_spec && !is_current(self.wanted().await) {
+                return Err(format!("Release {name} was edited since revision {expected}"));
+            }
+        }
+        match order {
+            Order::Approve { stage } => self.approve(stage.as_deref(), time).await,
+            Order::Pause => Ok(Edit::new(
+                [("/spec/rollout/paused", true.into())],
+                format!("The rollout of Release {name} is paused."),
+            )),
+            Order::Resume => Ok(self.resume().await),
+            Order::Skip { targets } => self.skip(targets, time).await,
+            Order::Undo { to, now } => self.undo(to.as_deref(), *now).await,
+        }
+    }
+
+    /// Sends `edit`. It fails if the spec has changed since it was read.
+    pub async fn apply(&self, edit: &Edit) -> Result<(), Problem> {
+        if edit.fields.is_empty() {
+            return Ok(());
+        }
+        let test = json!({ "op": "test", "path": "/metadata/generation", "value": self.release.metadata.generation });
+        let edits =
+            edit.fields.iter().map(|(path, value)| json!({ "op": "add", "path": path, "value": value }));
+        let patch: Patch<Value> = json_patch([test].into_iter().chain(edits).collect());
+        let api = Api::<Release>::namespaced(self.client.clone(), &self.name.namespace);
+        let params =
+            PatchParams { field_manager: Some("solar-rollout".to_owned()), ..PatchParams::default() };
+        api.patch(&self.name.name, &params, &patch).await.map(drop).map_err(Problem::from)
+    }
+
+    /// Says why an edit was not applied.
+    pub fn refusal(&self, problem: &Problem) -> String {
+        format!("cannot change Release {}: {problem}", self.name)
+    }
+
+    /// Returns the field that asks the controller for `action`. It is an annotation, so no manager of the spec removes it.
+    pub(super) fn request(&self, action: Action, revision: &str, to: Option<&str>) -> (&'static str, Value) {
+        let id = self.release.resource_version().unwrap_or_default();
+        let request =
+            json!(Request { id, revision: revision.to_owned(), action, to: to.map(Into::into) }).to_string();
+        match self.release.metadata.annotations {
+            Some(_) => ("/metadata/annotations/solar.opendefense.cloud~1rollout-request", request.into()),
+            None => ("/metadata/annotations", json!({ ROLLOUT_REQUEST_ANNOTATION: request })),
+        }
+    }
+
+    async fn resume(&self) -> Edit {
+        let wanted = self.wanted().await;
+        let withdrawn = self
+            .state()
+            .ok()
+            .and_then(|state| rollout::withdrawal(state, wanted.as_ref().unwrap_or(&state.revision)));
+        if withdrawn.is_none() && self.release.spec.rollout.as_ref().is_some_and(|it| !it.paused) {
+            return Edit::new([], format!("The rollout of Release {} is not paused.", self.name));
+        }
+        let request = withdrawn.map(|it| self.request(Action::Resume, &it.revision, None));
+        let again = withdrawn
+            .map(|it| format!(" The withdrawn revision {} starts again at the first stage.", it.revision));
+        let effect = format!("The rollout of Release {} is resumed.{}", self.name, again.unwrap_or_default());
+        Edit::new([("/spec/rollout/paused", false.into())].into_iter().chain(request), effect)
+    }
+
+    async fn approve(&self, stage: Option<&str>, now: Timestamp) -> Result<Edit, String> {
+        let RolloutStatus { revision, awaits_approval, .. } = self.state()?;
+        let stage = stage.or(awaits_approval.as_deref());
+        let stage =
+            stage.ok_or("no stage waits for an approval: name one with --stage to approve it in advance")?;
+        let mut spec = self.release.spec.rollout.clone().unwrap_or_default();
+        if spec.stages.iter().all(|known| known.name != stage) {
+            return Err(format!("Release {} has no stage {stage}", self.name));
+        }
+        spec.approvals.retain(|approval| approval.revision == *revision);
+        // The first approval stays on record.
+        if spec.approvals.iter().all(|approval| approval.stage != stage) {
+            let (time, by) = (Some(Time(now)), user(self.client).await);
+            spec.approvals.push(StageApproval {
+                revision: revision.clone(),
+                stage: stage.to_owned(),
+                time,
+                by,
+            });
+        }
+        let when = if spec.paused { " once the rollout is resumed" } else { "" };
+        let effect = format!("Revision {revision} may enter stage {stage}{when}.");
+        Ok(Edit::new([("/spec/rollout/approvals", json!(spec.approvals))], effect))
+    }
+}

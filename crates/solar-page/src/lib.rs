@@ -1,0 +1,35 @@
+//! The page of `solar-controller ui`: the fleet in a browser.
+//!
+//! `solar-fleet` follows the objects, `readers` decides who sees which of them, `grid` and `filter` select from them, and the
+//! other modules print pages. Causes and advice come from `solar-explain`, as for `status` and `trace`.
+//!
+//! This crate is internal, so its items can change with any release.
+
+mod action;
+mod catalog;
+mod checks;
+mod filter;
+mod fleet;
+mod grid;
+mod memo;
+mod pages;
+mod parts;
+mod question;
+mod readers;
+mod release;
+mod revisions;
+mod server;
+mod target;
+mod timeline;
+
+pub use self::pages::document;
+pub use self::readers::Readers;
+pub use self::server::{Audience, serve};
+
+/// The style that the debug pages share with those of `ui`.
+pub const STYLE: &str = include_str!("style.css");
+
+/// Returns the kinds that the pages show.
+pub fn kinds() -> impl Iterator<Item = &'static str> {
+    ["Component", "Profile"].into_iter().chain(solar_fleet::DELIVERIES.iter().copied())
+}

@@ -1,0 +1,304 @@
+//! The frame of the pages, and the parts that they share. `maud` escapes all text.
+
+use std::collections::BTreeMap;
+
+use http::{StatusCode, Uri};
+use jiff::Timestamp;
+use maud::{DOCTYPE, Markup, html};
+use solar_command::cluster::unreachable;
+use solar_command::program::as_typed;
+use solar_command::terminal::{age, grouped};
+use solar_core::condition::fit_text;
+use solar_core::object::ObjectName;
+use solar_explain::advice::{self, Advice};
+use solar_explain::fleet::{Counts, Phase, State};
+use solar_explain::{Explanation, Gap, Snapshot, escape};
+
+use super::filter::Filter;
+use super::grid::{Cell, INSTALLED};
+
+/// The longest message on a page, in bytes.
+const MAX_MESSAGE: usize = 600;
+
+/// A page without its frame.
+pub(super) struct Page {
+    pub status: StatusCode,
+    /// Whether it keeps itself up to date. A question must not change while the reader answers it.
+    pub is_live: bool,
+    pub title: String,
+    pub body: Markup,
+}
+
+impl Page {
+    pub fn new(title: impl Into<String>, body: Markup) -> Self {
+        Self { status: StatusCode::OK, is_live: true, title: title.into(), body }
+    }
+
+    pub fn missing(title: &str, why: &str) -> Self {
+        Self {
+            status: StatusCode::NOT_FOUND,
+            ..Self::new(title, headline(Phase::Idle, title, html! { (text(why)) }))
+        }
+    }
+}
+
+/// Returns the whole document for the page at `uri`. `cluster` is the address of the API server.
+pub(super) fn frame(
+    page: &Page,
+    uri: &Uri,
+    user: Option<&str>,
+    snapshot: &Snapshot,
+    cluster: &str,
+) -> Markup {
+    let (path, filter) = (uri.path(), &Filter::of(uri));
+    html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (page.title) " · solar-controller" }
+                link rel="stylesheet" href="/style.css";
+                link rel="icon" href="/icon.svg";
+                @if page.is_live { script src="/live.js" defer {} }
+            }
+            body {
+                a.skip href="#main" { "Skip to the content" }
+                nav aria-label="Pages" {
+                    b { "solar-controller" }
+                    @for (href, name) in [("/", "Fleet"), ("/releases", "Releases"), ("/catalog", "Catalog")] {
+                        a href=(href) aria-current=[(href == path).then_some("page")] { (name) }
+                    }
+                    span.cluster { (text(user.unwrap_or(cluster))) @if let Some(namespace) = &snapshot.namespace { " · " (namespace) } }
+                }
+                p #lost .note.failed role="alert" hidden { "The connection is lost, so this page is out of date. It keeps trying. " @if user.is_some() { "Reload it to log in again." } @else { "Is solar-controller still running?" } }
+                main #main { div.notes { (notes(filter, snapshot, cluster)) } (page.body) }
+            }
+        }
+    }
+}
+
+/// Returns a note for each kind that is missing or out of date, and for each warning.
+fn notes(filter: &Filter, snapshot: &Snapshot, cluster: &str) -> Markup {
+    let mut kinds: BTreeMap<Option<String>, Vec<&str>> = BTreeMap::new();
+    let hidden: Vec<_> = super::kinds().filter(|kind| !snapshot.shows(kind, None)).collect();
+    for kind in super::kinds().filter(|kind| !hidden.contains(kind)) {
+        match snapshot.listing(kind) {
+            Some(Ok(())) => {}
+            None => kinds.entry(None).or_default().push(kind),
+            Some(Err(gap)) => kinds.entry(Some(describe(gap, snapshot, cluster))).or_default().push(kind),
+        }
+    }
+    let unreadable = &snapshot.cache.unreadable;
+    let unreadable =
+        super::kinds().filter_map(|kind| unreadable.sentence(kind, unreadable.names(kind).next()?));
+    html! {
+        @for (why, kinds) in kinds {
+            @let kinds = if kinds.len() == super::kinds().count() { "everything".to_owned() } else { kinds.join(", ") };
+            @if let Some(why) = why {
+                p.note.failed role="status" { b { "Missing or out of date: " (kinds) ". " } "Cause: " (text(&why)) "." }
+            } @else {
+                p.note.updating role="status" { "Still loading: " (kinds) "." }
+            }
+        }
+        @if !hidden.is_empty() {
+            @let kinds = if hidden.len() == super::kinds().count() { "everything".to_owned() } else { hidden.join(", ") };
+            p.note.idle role="status" { b { "Not shown: " (kinds) ". " } "You may not list them in any namespace with objects." }
+        }
+        @for warning in snapshot.warnings().into_iter().chain(unreadable) {
+            p.note.failed role="status" { b { "Warning: " } (text(&warning)) }
+        }
+        @for problem in &filter.problems {
+            p.note.failed role="status" { b { "This filter was not understood, and has no effect: " } (text(problem)) }
+        }
+    }
+}
+
+/// Returns a text without the kind, so that kinds with the same problem share a note.
+fn describe(gap: &Gap, snapshot: &Snapshot, cluster: &str) -> String {
+    let restart = "After a change of the kubeconfig, start this command again";
+    match (gap, &snapshot.namespace) {
+        (Gap::Undefined, _) => "the CRD is not installed: apply crds/, or correct --context".to_owned(),
+        (Gap::Forbidden(_), Some(_)) => "you may not list and watch them in this namespace".to_owned(),
+        (Gap::Forbidden(_), None) => {
+            "you may not list and watch them in all namespaces: choose one with --namespace".to_owned()
+        }
+        (Gap::Unreachable(why), _) => format!("{}. {restart}", unreachable(cluster, why)),
+        (gap, _) => format!("{}. {restart}", gap.describe("them")),
+    }
+}
+
+/// Returns foreign text as one line of limited length, without invisible characters.
+pub(super) fn text(foreign: &str) -> String {
+    escape::line(&fit_text(foreign, MAX_MESSAGE))
+}
+
+/// Like [`text`], with what is between backticks as code, and with relative times.
+pub(super) fn prose(foreign: &str, now: Timestamp) -> Markup {
+    let line = text(foreign);
+    let pieces: Vec<_> = line.split('`').collect();
+    let words = |piece: &str| {
+        html! { @for word in piece.split_inclusive(' ') {
+            @let bare = word.trim_end_matches([' ', ',', '.', ';', ':']);
+            @if let Ok(at) = bare.parse() { (time(at, now)) (word[bare.len()..]) } @else { (word) }
+        } }
+    };
+    html! { @for (at, piece) in pieces.iter().enumerate() {
+        @if at % 2 == 0 { (words(piece)) } @else if at + 1 < pieces.len() { code { (piece) } } @else { "`" (words(piece)) }
+    } }
+}
+
+/// A time relative to `now`. The exact one is its tooltip.
+pub(super) fn time(at: Timestamp, now: Timestamp) -> Markup {
+    html! { time datetime=(at) title=(at) { @if at > now { (age(now, at)) " from now" } @else { (age(at, now)) " ago" } } }
+}
+
+/// Returns the name of a phase in addresses and styles.
+pub(super) fn slug(phase: Phase) -> &'static str {
+    match phase {
+        Phase::Failed => "failed",
+        Phase::Silent => "silent",
+        Phase::Updating => "updating",
+        Phase::Idle => "idle",
+        Phase::Ready => "ready",
+    }
+}
+
+pub(super) fn headline(phase: Phase, title: &str, below: Markup) -> Markup {
+    html! { header class=(slug(phase)) { h1 { (text(title)) } p { (below) } } }
+}
+
+/// A state as a color, a symbol and a word.
+pub(super) fn badge(phase: Phase, word: &str) -> Markup {
+    html! { span class={ "state " (slug(phase)) } { (text(word)) } }
+}
+
+/// The state of a Target. Without a report, it must not look as if its workloads ran.
+pub(super) fn state(state: &State) -> Markup {
+    if state.is_unconfirmed() {
+        badge(Phase::Idle, "Ready, no report")
+    } else {
+        badge(state.phase, &state.reason)
+    }
+}
+
+/// A link to the page of an object. `section` is `targets` or `releases`.
+pub(super) fn link(section: &str, name: &ObjectName) -> Markup {
+    html! { a href=(href(section, name)) title=(text(&name.to_string())) { span.soft { (text(&name.namespace)) "/" } (text(&name.name)) } }
+}
+
+pub(super) fn href(section: &str, name: &ObjectName) -> String {
+    let [namespace, name] = [&name.namespace, &name.name]
+        .map(|it| form_urlencoded::byte_serialize(it.as_bytes()).collect::<String>());
+    format!("/{section}/{namespace}/{name}")
+}
+
+/// Links to the first `most` of `count` Targets.
+pub(super) fn some_targets<'a>(
+    names: impl IntoIterator<Item = &'a ObjectName>,
+    count: usize,
+    most: usize,
+) -> Markup {
+    html! {
+        span.names {
+            @for name in names.into_iter().take(most) { (link("targets", name)) " " }
+            @if count > most { span.soft { "and " (grouped(count - most)) " more" } }
+        }
+    }
+}
+
+/// The installed version with its state. The word is only left to screen readers if all is well.
+pub(super) fn cell(cell: &Cell) -> Markup {
+    html! {
+        span class={ "state " (slug(cell.phase)) } {
+            @if let Some(version) = &cell.version { b { (text(&fit_text(version, 40))) } " " }
+            span.unseen[cell.word == INSTALLED && cell.version.is_some()] { (cell.word) }
+        }
+    }
+}
+
+/// A bar with a part for each phase. The rest up to `total` stays empty.
+pub(super) fn bar(counts: &Counts, total: usize) -> Markup {
+    let mut end = 0;
+    let parts = counts.iter().rev().filter(|(_, count)| *count > 0).map(|(phase, count)| {
+        end += count;
+        (phase, end - count, count)
+    });
+    html! {
+        svg.bar viewBox={ "0 0 " (total.max(1)) " 1" } preserveAspectRatio="none" aria-hidden="true" {
+            @for (phase, start, count) in parts { rect class=(slug(phase)) x=(start) width=(count) height="1" {} }
+        }
+    }
+}
+
+/// The numbers of a bar, in words.
+pub(super) fn legend(counts: &Counts, word: fn(Phase) -> &'static str) -> Markup {
+    html! {
+        span.names {
+            @for (phase, count) in counts.iter().rev().filter(|(_, count)| *count > 0) {
+                (badge(phase, &format!("{} {}", grouped(count), word(phase)))) " "
+            }
+        }
+    }
+}
+
+/// A cause with its message, what to do, a command to copy, and the page of the manual.
+pub(super) fn cause(explanation: &Explanation, message: &str, now: Timestamp) -> Markup {
+    let Advice { fix, command, docs } = advice::of(explanation);
+    let (first, subject) = (explanation.path[0].object.to_string(), explanation.subject());
+    html! {
+        section class=(slug(explanation.phase())) {
+            h3 { "Cause: " (text(&subject)) }
+            dl {
+                dt { "Message" } dd { (prose(message, now)) }
+                @if first != subject { dt { "Affects" } dd { (text(&first)) } }
+                dt { "Advice" } dd { (prose(&fix, now)) " " code { (text(&as_typed(&command))) } }
+                dt { "Manual" } dd { code { (docs) } }
+            }
+        }
+    }
+}
+
+pub(super) fn pager(filter: &Filter, (page, pages): (usize, usize)) -> Markup {
+    html! {
+        @if pages > 1 {
+            p.names {
+                @if page > 1 { a href=(filter.link("page", &(page - 1).to_string())) rel="prev" { "Previous" } }
+                span.soft { "Page " (grouped(page)) " of " (grouped(pages)) }
+                @if page < pages { a href=(filter.link("page", &(page + 1).to_string())) rel="next" { "Next" } }
+            }
+        }
+    }
+}
+
+/// A field of a filter form, which suggests the first of `options`.
+pub(super) fn field(
+    filter: &Filter,
+    name: &str,
+    label: &str,
+    hint: &str,
+    options: impl IntoIterator<Item = String>,
+) -> Markup {
+    html! {
+        label {
+            (label)
+            input type="search" name=(name) value=[filter.get(name)] placeholder=(hint) list={ "of-" (name) } autocomplete="off";
+            datalist id={ "of-" (name) } { @for option in options.into_iter().take(100) { option value=(option) {} } }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn a_message_gets_code_and_relative_times_but_no_other_markup() {
+        let time = r#"<time datetime="1970-01-01T00:05:00Z" title="1970-01-01T00:05:00Z">5m from now</time>"#;
+        for (message, expected) in [
+            ("run `a <b>` now", "run <code>a &lt;b&gt;</code> now".to_owned()),
+            ("a ` <i>", "a ` &lt;i&gt;".to_owned()),
+            ("until 1970-01-01T00:05:00Z, or", format!("until {time}, or")),
+        ] {
+            assert_eq!(super::prose(message, jiff::Timestamp::UNIX_EPOCH).into_string(), expected);
+        }
+    }
+}

@@ -1,0 +1,257 @@
+//! The list of Releases, and the page of one.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use maud::{Markup, html};
+use solar_api::conditions::{self, rolled_out};
+use solar_api::{RolloutPhase, StageStatus};
+use solar_command::program::as_typed;
+use solar_command::rollout::Order;
+use solar_command::terminal::{counted, grouped};
+use solar_core::condition;
+use solar_core::object::ObjectName;
+use solar_core::release::CachedRelease;
+use solar_core::rollout::{id_in, installed, target_name};
+use solar_core::table::IndexKey;
+use solar_explain::advice::{self, Advice};
+use solar_explain::fleet::{Counts, Phase};
+use solar_explain::{Explanation, Object, Snapshot};
+
+use super::filter::Filter;
+use super::grid::{ACCEPTED, Cell, Grid};
+use super::memo::Memo;
+use super::parts::{self, Page, badge, field, link, text};
+use super::readers::Grade;
+use super::{action, revisions, timeline};
+
+const ROWS: usize = 50;
+/// The most lines of versions, and the most Targets in each.
+const VERSIONS: usize = 30;
+const TARGETS: usize = 12;
+
+fn rollout(release: &CachedRelease) -> Option<Condition> {
+    condition::find(&release.status.get().conditions, rolled_out::TYPE).cloned()
+}
+
+pub(super) fn is_rolling(release: &CachedRelease) -> bool {
+    rollout(release).is_some_and(|it| it.status != "True")
+}
+
+fn phase_of(rollout: &Condition) -> Phase {
+    Phase::of("Release", rollout)
+}
+
+/// What a rollout waits for, and a bar for each stage. If its failure `is_told` elsewhere on the page, one word is enough.
+pub(super) fn progress(release: &CachedRelease, is_told: bool, now: Timestamp) -> Markup {
+    let stages = release.status.get().rollout.map(|it| it.stages).unwrap_or_default();
+    let revision = release.rollout_state().map(|it| it.revision.as_str());
+    html! {
+        @if let Some(rollout) = rollout(release).filter(|it| is_told && phase_of(it).is_broken()) {
+            p { b { (badge(phase_of(&rollout), &rollout.reason)) } }
+        } @else if let Some(rollout) = rollout(release) {
+            p { b { (badge(phase_of(&rollout), &rollout.reason)) } br; (parts::prose(&rollout.message, now)) }
+            @if phase_of(&rollout).is_broken() || phase_of(&rollout) == Phase::Idle {
+                @let Advice { fix, command, .. } = advice::rollout_of(&release.meta.name, &rollout.reason, revision);
+                p { (parts::prose(&fix, now)) " " code { (text(&as_typed(&command))) } }
+            }
+        }
+        div.stages { @for stage in &stages { (self::stage(stage)) } }
+    }
+}
+
+pub(super) fn stage(stage: &StageStatus) -> Markup {
+    let StageStatus { name, total, done, pending, failed, silent } = stage;
+    let count = |number: &i32| usize::try_from(*number).unwrap_or_default();
+    let mut counts = Counts::default();
+    for (phase, number) in [(Phase::Updating, pending), (Phase::Failed, failed), (Phase::Silent, silent)] {
+        counts[phase] = count(number);
+    }
+    let word = |phase| if phase == Phase::Updating { "pending" } else { parts::slug(phase) };
+    let legend = parts::legend(&counts, word);
+    counts[Phase::Ready] = count(done);
+    html! { b { (text(name)) } (parts::bar(&counts, count(total))) span { (grouped(count(done))) " of " (grouped(count(total))) " done " (legend) } }
+}
+
+/// The words for the cells of a Release.
+fn word(phase: Phase) -> &'static str {
+    match phase {
+        Phase::Ready => "installed",
+        Phase::Updating => "not yet",
+        Phase::Idle => "other",
+        Phase::Failed => "failed or blocked",
+        Phase::Silent => "silent",
+    }
+}
+
+pub(super) fn list(snapshot: &Snapshot, memo: &mut Memo, filter: &Filter, now: Timestamp) -> Page {
+    let releases = snapshot.cache.releases.iter().filter(|it| {
+        filter.get("name").is_none_or(|name| it.meta.name.to_string().contains(&name.to_lowercase()))
+    });
+    let mut releases: Vec<_> = releases.collect();
+    releases.sort_by_cached_key(|it| (!is_rolling(it), it.meta.name.clone()));
+    let (page, title) = (filter.page(releases.len(), ROWS), counted(releases.len(), "Release"));
+    let shown: Vec<_> = releases.into_iter().skip((page.0 - 1) * ROWS).take(ROWS).collect();
+    let grid = Grid::new(snapshot, now);
+    let mut by_release: BTreeMap<_, _> = shown.iter().map(|it| (&it.meta.name, Counts::default())).collect();
+    for target in snapshot.cache.targets.names() {
+        for (release, cell) in &memo.row(&grid, target).0 {
+            by_release.get_mut(release).into_iter().for_each(|counts| counts.add(cell.phase));
+        }
+    }
+    let body = html! {
+        (parts::headline(Phase::Idle, &title, html! { "Open rollouts come first." }))
+        form role="search" { (field(filter, "name", "Name", "contains", [])) button { "Apply" } }
+        div.table { table.wide.groups {
+            thead { tr { th { "Release" } th { "Wants" } th colspan="2" { "Targets" } th { "Rollout" } } }
+            tbody { @for release in &shown {
+                @let name = &release.meta.name;
+                @let counts = by_release.get(name).copied().unwrap_or_default();
+                tr {
+                    th scope="row" { (link("releases", name)) }
+                    td { (text(grid.wanted(name).unwrap_or("unknown"))) }
+                    td { (parts::bar(&counts, counts.total())) }
+                    td { @if counts.total() == 0 { span.soft { "none" } } (parts::legend(&counts, word)) }
+                    td { @if let Some(it) = rollout(release) { (badge(phase_of(&it), &it.reason)) } }
+                }
+            } }
+        } }
+        (parts::pager(filter, page))
+    };
+    Page::new("Releases", body)
+}
+
+pub(super) fn page(
+    snapshot: &Snapshot,
+    memo: &mut Memo,
+    name: &ObjectName,
+    filter: &Filter,
+    grade: Grade,
+    changes: &Markup,
+    now: Timestamp,
+) -> Page {
+    let title = format!("Release {name}");
+    let problem = snapshot.explain(&Object::new("Release", name)).filter(Explanation::is_broken);
+    let Some(release) = snapshot.cache.releases.get(name) else {
+        return Page::missing(
+            &title,
+            problem.as_ref().map_or("It does not exist, or you may not see it.", |it| &it.message),
+        );
+    };
+    let grid = Grid::new(snapshot, now);
+    let rows: Vec<_> = grid.targets_of(name).map(|it| (it, memo.row(&grid, it))).collect();
+    let bindings = snapshot.cache.release_bindings.by(&IndexKey::Release(name.clone()));
+    let unseen = bindings.filter(|it| !snapshot.shows("Target", Some(&it.target.namespace)));
+    let unseen: Vec<_> = unseen.map(|it| (&it.target, Cell::of_binding(it))).collect();
+    let cells = rows.iter().filter_map(|(it, row)| Some((*it, row.get(name)?)));
+    let cells: BTreeMap<_, _> = cells.chain(unseen.iter().map(|(it, cell)| (*it, cell))).collect();
+    let mut versions: BTreeMap<_, Vec<&ObjectName>> = BTreeMap::new();
+    for (target, cell) in &cells {
+        versions.entry((cell.phase, cell.word, cell.version.as_deref())).or_default().push(target);
+    }
+    let counts: Counts = cells.values().map(|it| it.phase).collect();
+    let phases = versions.keys().map(|(phase, ..)| *phase).chain(rollout(release).as_ref().map(phase_of));
+    let phase = phases.chain(problem.as_ref().map(|_| Phase::Failed)).min().unwrap_or(Phase::Idle);
+    let version = &release.content.component_version;
+    let component =
+        snapshot.cache.component_versions.get(version).map(|it| it.component.to_string()).unwrap_or_default();
+    let below = html! {
+        "Wants " a href={ "/catalog" (Filter::default().link("component", &component)) } { (text(&version.to_string())) }
+    };
+    let state = release.rollout.as_ref().and_then(|it| it.state.as_ref());
+    let stages = release.rollout.as_ref().and_then(|it| it.stages.as_ref().ok());
+    // No command steers a rollout without `spec.rollout`.
+    let grade = if grade == Grade::Acts && release.rollout.as_ref().is_some_and(|it| it.lacks_stages()) {
+        Grade::SeesValues
+    } else {
+        grade
+    };
+    let is_told =
+        problem.as_ref().zip(rollout(release)).is_some_and(|(problem, it)| problem.message == it.message);
+    let body = html! {
+        (parts::headline(phase, &title, below))
+        div { @if let Some(problem) = &problem { (parts::cause(problem, &problem.message, now)) } }
+        h2 { "Rollout" }
+        @if let Some(rollout) = &release.rollout {
+            div.panel { (progress(release, is_told, now)) @if grade == Grade::Acts { (action::buttons(name, rollout)) } }
+        } @else {
+            p.soft { "It has no stages, so a change goes to all Targets at once." }
+        }
+        div { (changes) }
+        div { @if let Some((stages, state)) = stages.zip(state) { (timeline::of(snapshot, name, stages, state, now)) } }
+        h2 { "What runs where" }
+        @if let Some(it) = condition::find(&release.status.get().conditions, conditions::installed::TYPE) { p { (parts::prose(&it.message, now)) } }
+        p.names { (parts::legend(&counts, word)) a href={ "/" (Filter::default().link("release", &name.to_string())) } { "Show " (counted(cells.len(), "Target")) " in the fleet" } }
+        div.table { table.wide {
+            thead { tr { th { "Installed version" } th { "State" } th { "Count" } th { "Targets" } } }
+            tbody { @for ((phase, word, version), targets) in versions.iter().take(VERSIONS) {
+                tr {
+                    th scope="row" { (text(version.unwrap_or(if unseen.iter().any(|(it, _)| targets.contains(it)) { "not shown" } else { "not reported" }))) } td { (badge(*phase, word)) } td { (grouped(targets.len())) }
+                    td {
+                        (parts::some_targets(targets.iter().copied(), targets.len(), TARGETS))
+                        @if let Some(message) = targets.iter().take(ROWS).find_map(|it| cells[it].message.as_ref()) { small { (text(message)) } }
+                    }
+                }
+            } }
+        } }
+        @if versions.len() > VERSIONS { p.soft { "And " (counted(versions.len() - VERSIONS, "other line")) "." } }
+        @if let Some(state) = state { (revisions::list(snapshot, name, state, grade, now)) (targets(snapshot, release, &cells, filter, grade)) }
+    };
+    Page::new(title, body)
+}
+
+/// Each Target with its stage and its revision, the worst first. That includes lost Targets that the rollout still waits for.
+fn targets(
+    snapshot: &Snapshot,
+    release: &CachedRelease,
+    cells: &BTreeMap<&ObjectName, &Cell>,
+    filter: &Filter,
+    grade: Grade,
+) -> Markup {
+    let name = &release.meta.name;
+    let rollout = release.rollout.as_ref();
+    let Some((stages, state)) = rollout.and_then(|it| it.stages.as_ref().ok().zip(it.state.as_ref())) else {
+        return html! {};
+    };
+    let remembered =
+        state.records.iter().flat_map(|it| it.failed.iter().chain(&it.targets)).map(|it| target_name(it, ""));
+    let lost: BTreeSet<_> = remembered
+        .filter(|it| !cells.contains_key(it) && snapshot.shows("Target", Some(&it.namespace)))
+        .collect();
+    let gone = Cell { phase: Phase::Idle, word: "No longer bound", version: None, message: None };
+    let mut rows: Vec<_> =
+        lost.iter().map(|it| (it, &gone)).chain(cells.iter().map(|(it, cell)| (*it, *cell))).collect();
+    rows.sort_by_key(|(it, cell)| (!lost.contains(it), cell.phase));
+    let page = filter.page(rows.len(), ROWS);
+    let is_skipped = |target: &ObjectName| {
+        stages
+            .skips
+            .iter()
+            .any(|it| it.revision == state.revision && target_name(&it.target, &name.namespace) == *target)
+    };
+    let may_skip = grade == Grade::Acts && state.phase != RolloutPhase::Complete;
+    html! {
+        h2 #targets { "Targets" }
+        div.table { table.wide {
+            thead { tr { th { "Target" } th { "Stage" } th { "Revision" } th colspan="2" { "State" } } }
+            tbody { @for (target, cell) in rows.iter().skip((page.0 - 1) * ROWS).take(ROWS) {
+                @let revision = installed(&snapshot.cache, name, target).and_then(|it| it.revision.as_deref()).map(|it| id_in(&it.name));
+                tr {
+                    th scope="row" { (link("targets", target)) }
+                    td { @if let Some(it) = snapshot.cache.targets.get(target) { (text(stages.name(stages.of(&it.labels)))) } }
+                    td { @if let Some(id) = revision { code { (text(id)) } " " (revisions::role(state, id)) } }
+                    td { (parts::cell(cell)) }
+                    td {
+                        @if is_skipped(target) {
+                            span.soft { "skipped" }
+                        } @else if may_skip && cell.phase != Phase::Ready && cell.word != ACCEPTED && (cell.phase != Phase::Updating || revision == Some(&state.revision)) {
+                            (action::button(name, &state.revision, &Order::Skip { targets: vec![target.to_string()] }))
+                        }
+                    }
+                }
+            } }
+        } }
+        (parts::pager(filter, page))
+    }
+}

@@ -1,0 +1,170 @@
+//! The revisions of a Release, and what they change.
+
+use std::num::NonZeroUsize;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use jiff::Timestamp;
+use kube::Client;
+use lru::LruCache;
+use maud::{Markup, html};
+use solar_api::RolloutStatus;
+use solar_command::diff::{self, Difference, Settings};
+use solar_command::rollout::{Order, Role, compared, stored};
+use solar_command::terminal::counted;
+use solar_core::condition::fit_text;
+use solar_core::object::ObjectName;
+use solar_core::rollout::{self, id_in};
+use solar_core::table::IndexKey;
+use solar_explain::fleet::Phase;
+use solar_explain::{Snapshot, escape};
+use solar_fleet::Source;
+
+use super::action;
+use super::filter::Filter;
+use super::parts::{self, badge, text};
+use super::readers::Grade;
+
+/// The most revisions whose contents are kept.
+const KEPT: NonZeroUsize = NonZeroUsize::new(16).unwrap();
+/// The most rows of a table.
+const ROWS: usize = 200;
+/// The longest value on a page, in bytes.
+const MAX_VALUE: usize = 2_000;
+
+/// Reads the contents of revisions, which the snapshot lacks. They never change.
+pub(super) struct Contents {
+    client: Client,
+    /// By uid.
+    kept: Mutex<LruCache<Box<str>, Arc<Settings>>>,
+}
+
+impl Contents {
+    pub fn new(client: Client) -> Self {
+        Self { client, kept: Mutex::new(LruCache::new(KEPT)) }
+    }
+
+    /// The difference of two revisions that `source` has, by default as in `rollout diff`.
+    pub async fn changes(
+        &self,
+        source: &Source,
+        name: &ObjectName,
+        from: Option<&str>,
+        to: Option<&str>,
+        grade: Grade,
+    ) -> Markup {
+        let rollout = source.snapshot().cache.releases.get(name).and_then(|it| it.rollout.clone());
+        let Some([from, to]) = rollout.as_ref().and_then(|it| compared(it.state.as_ref()?, from, to)) else {
+            return html! {};
+        };
+        let contents = [self.get(source, name, from).await, self.get(source, name, to).await];
+        let cause = source
+            .snapshot()
+            .cache
+            .revisions
+            .get(&rollout::name(name, to))
+            .and_then(|it| it.change_cause.clone());
+        html! {
+            h2 #changes { "What changes" }
+            p { "From " code { (text(from)) } " to " code { (text(to)) } @if let Some(cause) = cause { ": " (text(&cause)) } }
+            @match &contents {
+                [Ok(old), Ok(new)] => (differences(diff::differences(Some(old), new), grade)),
+                [Err(why), _] | [_, Err(why)] => p.note.failed { (text(why)) },
+            }
+        }
+    }
+
+    async fn get(&self, source: &Source, release: &ObjectName, id: &str) -> Result<Arc<Settings>, String> {
+        let uid =
+            source.snapshot().cache.revisions.get(&rollout::name(release, id)).map(|it| it.meta.uid.clone());
+        let uid = uid.ok_or_else(|| {
+            format!("Revision {id} does not exist, or you may not list ReleaseRevisions here.")
+        })?;
+        if let Some(settings) = self.kept().get(&uid) {
+            return Ok(settings.clone());
+        }
+        let settings =
+            Arc::new(diff::of_revision(&release.namespace, &stored(&self.client, release, id).await?));
+        self.kept().put(uid, settings.clone());
+        Ok(settings)
+    }
+
+    fn kept(&self) -> MutexGuard<'_, LruCache<Box<str>, Arc<Settings>>> {
+        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+fn differences(all: Vec<Difference>, grade: Grade) -> Markup {
+    let values: Vec<_> = all.iter().filter(|it| it.is_sensitive()).collect();
+    let mut overview: Vec<_> = all.iter().collect();
+    overview.sort_by_key(|it| it.is_sensitive());
+    html! {
+        @if all.is_empty() { p.soft { "Nothing changes." } } @else { (table(&overview, |it| !it.is_sensitive())) }
+        @if !values.is_empty() && grade != Grade::SeesNoValues {
+            details.values { summary { "Show " (counted(values.len(), "changed value")) } (table(&values, |_| true)) }
+        }
+    }
+}
+
+fn table(rows: &[&Difference], shows: fn(&Difference) -> bool) -> Markup {
+    let value = |value: &str| {
+        html! { (escape::line(&fit_text(value, MAX_VALUE))) @if value.len() > MAX_VALUE { small { "Shortened. " code { "rollout diff" } " prints all of it." } } }
+    };
+    html! {
+        div.table { table.diff {
+            thead { tr { th { "Setting" } th { "Before" } th { "After" } } }
+            tbody { @for it in rows.iter().take(ROWS) {
+                tr {
+                    th scope="row" { (text(&it.path)) }
+                    @if shows(it) {
+                        td { @if let Some(old) = &it.before { del { (value(old)) } } }
+                        td { @if let Some(new) = &it.after { ins { (value(new)) } } }
+                    } @else {
+                        td.soft colspan="2" { @if it.before.is_none() { "added" } @else if it.after.is_none() { "removed" } @else { "changed" } }
+                    }
+                }
+            } }
+        } }
+        @if rows.len() > ROWS { p.note.silent { "And " (counted(rows.len() - ROWS, "other change")) ". " code { "rollout diff" } " prints all." } }
+    }
+}
+
+/// A revision with its role.
+pub(super) fn role(state: &RolloutStatus, id: &str) -> Markup {
+    let role = Role::of(state, id);
+    let phase = match role {
+        Role::Stable => Phase::Ready,
+        Role::Withdrawn => Phase::Failed,
+        Role::New => Phase::Updating,
+        Role::Previous | Role::Earlier => Phase::Idle,
+    };
+    badge(phase, &format!("{role:?}"))
+}
+
+pub(super) fn list(
+    snapshot: &Snapshot,
+    release: &ObjectName,
+    state: &RolloutStatus,
+    grade: Grade,
+    now: Timestamp,
+) -> Markup {
+    let mut revisions: Vec<_> = snapshot.cache.revisions.by(&IndexKey::Release(release.clone())).collect();
+    revisions.sort_by_key(|it| std::cmp::Reverse(it.created));
+    html! {
+        h2 { "Revisions" }
+        div.table { table.wide {
+            thead { tr { th { "Revision" } th { "Role" } th { "ComponentVersion" } th { "Made" } th colspan="3" { "Cause" } } }
+            tbody { @for it in revisions.iter().take(ROWS) {
+                @let id = id_in(&it.meta.name.name);
+                tr {
+                    th scope="row" { code { (id) } } td { (role(state, id)) } td { (text(&it.version.meta.name.to_string())) }
+                    td { (parts::time(Timestamp::from_second(it.created).unwrap_or(now), now)) }
+                    td { (text(it.change_cause.as_deref().unwrap_or_default())) }
+                    td { @if id != state.revision { a href={ (Filter::default().link("from", id)) "#changes" } { "Changes since" } } }
+                    td { @if id != state.revision && grade == Grade::Acts {
+                        (action::button(release, &state.revision, &Order::Undo { to: Some(id.to_owned()), now: false }))
+                    } }
+                }
+            } }
+        } }
+    }
+}

@@ -1,0 +1,27 @@
+//! Connects a command to registries.
+
+use std::path::PathBuf;
+
+use clap::Args;
+use solar_transfer::{Registries, Threads};
+
+use crate::adapters::rng;
+
+/// How to reach registries.
+#[derive(Clone, Debug, Args)]
+pub struct RegistryArgs {
+    /// Credentials for registries in the format of Docker, with credential helpers; by default config.json in $DOCKER_CONFIG or ~/.docker
+    #[arg(long, value_name = "FILE")]
+    pub registry_config: Option<PathBuf>,
+    /// PEM file with a certificate authority to trust for registries, in addition to those of the system
+    #[arg(long, value_name = "FILE")]
+    pub registry_ca_file: Option<PathBuf>,
+}
+
+impl RegistryArgs {
+    /// Reads the files. Sends no request yet.
+    pub(super) fn open(&self, threads: Threads) -> Result<Registries, String> {
+        let jitter = rng::seeded(std::process::id().into(), "transfers");
+        Registries::open(self.registry_config.as_deref(), self.registry_ca_file.as_deref(), threads, jitter)
+    }
+}
