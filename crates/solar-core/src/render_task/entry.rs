@@ -17,6 +17,7 @@ const COUNTS_FOR: i64 = 3_600;
 
 /// How far the charts have come with removing a workload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
 pub enum Presence {
     /// The newest chart has it.
     Running,
@@ -38,15 +39,14 @@ impl Presence {
     pub fn has_begun_removal(self) -> bool {
         matches!(self, Self::Leaving | Self::DroppedAfterLeaving)
     }
-
-    /// Returns the presence once a later chart lacks the workload.
-    pub(crate) fn dropped(self) -> Self {
-        if self.has_begun_removal() { Self::DroppedAfterLeaving } else { Self::Dropped }
-    }
 }
 
 /// A release in a bootstrap chart.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[allow(
+    clippy::struct_excessive_bools,
+    reason = "`solar_fleet` exposes them, and they spare parsing the entry"
+)]
 pub struct InstalledRelease {
     /// Its unique name.
     pub name: Arc<str>,
@@ -58,8 +58,10 @@ pub struct InstalledRelease {
     pub incomplete: Option<Arc<str>>,
     /// Its revision, if the Release has a rollout.
     pub revision: Option<Arc<ObjectName>>,
-    /// Whether it stays or leaves.
-    pub presence: Presence,
+    /// Whether its removal has begun. Decisions read this and the next field as a [`presence`](Self::presence).
+    pub is_unbound: bool,
+    /// Whether a later chart lacks it.
+    pub is_dropped: bool,
     /// Whether Releases that depended on it were unbound.
     pub had_dependents: bool,
     /// Whether its values follow the Target's userdata.
@@ -92,12 +94,23 @@ impl InstalledRelease {
             identity: identity.to_string().into(),
             incomplete: identity.workload.is_none().then(|| release.tag.as_str().into()),
             revision: revision.map(|(namespace, name)| Arc::new(ObjectName::new(namespace, name))),
-            presence: if release.removal.is_some() { Presence::Leaving } else { Presence::Running },
+            is_unbound: release.removal.is_some(),
+            is_dropped: false,
             had_dependents: !release.former_dependents.is_empty(),
             reads_userdata: release.held_values.is_none()
                 && release.target_values.as_ref().is_some_and(values::reads_userdata),
             taken: None,
             entry: serde_json::to_string(release).unwrap_or_default().into(),
+        }
+    }
+
+    /// Returns whether it stays or leaves.
+    pub fn presence(&self) -> Presence {
+        match (self.is_dropped, self.is_unbound) {
+            (false, false) => Presence::Running,
+            (false, true) => Presence::Leaving,
+            (true, false) => Presence::Dropped,
+            (true, true) => Presence::DroppedAfterLeaving,
         }
     }
 
@@ -169,7 +182,7 @@ pub(crate) fn take_values(entries: &mut [InstalledRelease], userdata: &JsonObjec
     let hash = std::cell::LazyCell::new(|| PayloadHash::of_object(Some(userdata)));
     // Only such an entry has this key, unless it is in a value. Most entries need not be parsed.
     for release in
-        entries.iter_mut().filter(|it| !it.presence.is_dropped() && it.entry.contains("\"targetValues\""))
+        entries.iter_mut().filter(|it| !it.presence().is_dropped() && it.entry.contains("\"targetValues\""))
     {
         match values::of_entry(&release.entry(), userdata) {
             Ok(Some(values)) if release.reads_userdata => release.note_values(&values, Some(*hash)),

@@ -241,7 +241,7 @@ impl Roster {
         if bindings(cache, release, &name).next().is_none() {
             // It counts for its stage until the delay of the removal is over.
             let has_it = || {
-                rollout::installed(cache, release, &name).is_some_and(|it| !it.presence.has_begun_removal())
+                rollout::installed(cache, release, &name).is_some_and(|it| !it.presence().has_begun_removal())
             };
             let stages = stages.filter(|_| was_known && !target.meta.terminating && has_it());
             self.place(&name, stages.map(|stages| (stages.of(&target.labels), Position::Unbound)));

@@ -144,7 +144,7 @@ pub fn preview(
     }
 }
 
-/// Returns the record of a first bootstrap chart with these release charts. It has what later decisions read of its entries.
+/// Returns the installation of a first bootstrap chart with these release charts. It has what later decisions read of its entries.
 fn installation(target: &CachedTarget, charts: &[ReleaseChart]) -> Installation {
     let entry = |chart: &ReleaseChart| {
         let (coordinates, release) = (&chart.state.chart.coordinates, &chart.bound.release);

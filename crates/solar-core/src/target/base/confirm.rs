@@ -71,7 +71,7 @@ pub fn unwatched_bindings(
 }
 
 /// Looks for a ReleaseBinding of `target` that the plan did not consider, before a bootstrap chart drops the Releases in
-/// `dropped`. `is_empty`: it has no entry left. Then it also drops the workloads that no record shows.
+/// `dropped`. `is_empty`: it has no entry left. Then it also drops the workloads that no known chart shows.
 ///
 /// `found` and `watched` are as for [`unwatched_bindings`].
 pub fn still_bound(

@@ -46,7 +46,7 @@ pub(crate) enum Cause {
     Waits,
     /// It takes over the workload of an unbound Release, and the removal delay is not over.
     Succeeds,
-    /// It is unbound, and a workload that stays depends on it.
+    /// It would leave, but a workload that stays depends on it, or the Release to which it gives way is held.
     Needed,
     /// It is unbound, and a binding with an unknown unique name may be meant for it.
     MaybeBound,
@@ -54,11 +54,11 @@ pub(crate) enum Cause {
     StillBound,
     /// It is unbound, because another Target replaces this one.
     Replaced,
-    /// It is unbound or gives way, and a restore may be the cause.
+    /// It is unbound or gives way, and this Target has not seen a person do that: a restore may be the cause.
     UnbindingNotSeen,
     /// It is unbound, and the removal delay is not over.
     Delay,
-    /// It gives way to another Release, and the removal delay is not over.
+    /// It gives way to another Release, and waits for the removal delay or for another loser of that Release.
     GivesWay,
     /// Too many Targets would uninstall it.
     TooManyUninstalls,

@@ -1,4 +1,4 @@
-//! The record of what a cluster runs, according to the last bootstrap charts of its Target.
+//! What a cluster runs, according to the last bootstrap charts of its Target.
 //!
 //! Each bootstrap chart contains the identities of its workloads, and so does its RenderTask. The next chart copies them. If
 //! the task of the version before is missing, the chart is read from the registry.
@@ -29,7 +29,7 @@ pub struct Installation {
 }
 
 impl Installation {
-    /// Returns the record in the tasks of one Target: the last bootstrap chart that was pushed, and all later ones, which
+    /// Returns the installation in the tasks of one Target: the last bootstrap chart that was pushed, and all later ones, which
     /// may be pushed at any time.
     pub fn of_tasks(tasks: &[&CachedRenderTask]) -> Option<Self> {
         let mut bootstraps: Vec<_> = tasks.iter().filter_map(|task| Self::of_task(task)).collect();
@@ -44,7 +44,7 @@ impl Installation {
         Some(all)
     }
 
-    /// Returns the record in a bootstrap task, and whether its chart is pushed. Returns `None` if it will not be pushed: the
+    /// Returns the installation in a bootstrap task, and whether its chart is pushed. Returns `None` if it will not be pushed: the
     /// tag has another chart, or an earlier version of the controller has created the task without identities or values.
     pub(crate) fn of_task(task: &CachedRenderTask) -> Option<(Self, bool)> {
         let (version, conditions) = (version_of(task)?, task.status.get().conditions);
@@ -64,7 +64,7 @@ impl Installation {
         let known: BTreeSet<_> = self.releases.iter().flat_map(keys).collect();
         let is_new = |release: &InstalledRelease| !keys(release).iter().any(|key| known.contains(key));
         for mut release in earlier.releases.into_iter().filter(is_new) {
-            release.presence = release.presence.dropped();
+            release.is_dropped = true;
             self.releases.push(release);
         }
         self
@@ -76,18 +76,24 @@ impl Installation {
         self
     }
 
-    /// Returns the record with the higher version, or `self` if they have the same.
+    /// Returns the installation with the higher version, or `self` if they have the same.
     pub fn or_newer(self, other: Self) -> Self {
         if other.version > self.version { other } else { self }
     }
 
-    /// Returns the record for a Target that replaces the one with this record. Its versions begin again.
+    /// Returns the installation for a Target that replaces the one with this installation. Its versions begin again.
     pub fn for_successor(mut self) -> Self {
         self.version = 0;
         for record in Arc::make_mut(&mut self.removed) {
             record.after_version = 0;
         }
         self
+    }
+
+    /// The released name of [`Self::for_successor`].
+    #[doc(hidden)]
+    pub fn inherited(self) -> Self {
+        self.for_successor()
     }
 
     /// Returns whether all identities are complete.
@@ -121,9 +127,9 @@ pub(crate) fn version_of(task: &CachedRenderTask) -> Option<i64> {
 /// What an actor knows about bootstrap charts whose tasks are not in the cache.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Known {
-    /// No chart up to this version has workloads that are missing in the record.
+    /// No chart up to this version has workloads that are missing in `installation`.
     pub up_to: i64,
-    /// The record; `None` if there is no chart.
+    /// What the cluster runs; `None` if there is no chart.
     pub installation: Option<Arc<Installation>>,
     /// Whether the actor has made the newest chart itself, and not found it.
     pub is_own: bool,

@@ -33,7 +33,7 @@ pub struct TargetOptions {
     /// How long a release or a pull secret must be missing before the next charts do without it. A renamed binding is
     /// deleted and created again.
     pub removal_delay: Duration,
-    /// For how long after a restore all removals wait for a confirmation.
+    /// How long a restore lasts at least. A removal that begins meanwhile waits for a confirmation, however long that takes.
     pub restore_lasts: Duration,
     /// The limit for Releases without `spec.maxUninstalls`.
     pub max_uninstalls: Option<Share>,
@@ -125,9 +125,9 @@ pub enum Question {
     UnwatchedBindings,
 }
 
-/// Something that the current charts contain, and the next ones would not.
+/// What a timer of the Target waits for.
 ///
-/// It may only be missing for a moment, because a renamed binding is deleted and created again.
+/// Most of these may only be missing for a moment. For example, a renamed binding is deleted and created again.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Missing {
     /// The release with this unique name.
@@ -177,7 +177,7 @@ pub struct TargetPlan {
     pub acceptances: Vec<Acceptance>,
     /// The state of each bound Release, if the Target has a report or one of them has stages.
     pub deliveries: Vec<Delivery>,
-    /// What the current charts contain, and the next ones would not.
+    /// The timers that run. The actor forgets all others.
     pub missing: Vec<Missing>,
     /// The charts that later plans finish, even if their input changes.
     pub begun: Begun,

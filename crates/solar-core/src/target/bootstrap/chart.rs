@@ -238,7 +238,7 @@ pub(crate) fn plan(
     let begun =
         begun.filter(|begun| begun.wanted().is_some_and(|bootstrap| bootstrap.state.progress.is_begun()));
     match (begun.unwrap_or_else(|| with(view.target.userdata)), wait) {
-        // The earlier charts may end the wait.
+        // The earlier charts are looked up despite such a wait, because they may have the missing entries.
         (state @ BootstrapState::VersionUnknown { .. }, Some(Wait::Bindings | Wait::LastChart(_)))
         | (state, None) => state,
         (_, Some(wait)) => BootstrapState::Waits(wait.clone()),

@@ -119,7 +119,7 @@ fn obstacle(
     if let Some(lack) = charts.lacking.get(release) {
         return Some(lack.clone());
     }
-    let objection = baseline::objection(view, bound, last.filter(|it| !it.presence.is_dropped()))?;
+    let objection = baseline::objection(view, bound, last.filter(|it| !it.presence().is_dropped()))?;
     Some((Cause::Contradicts, objection))
 }
 

@@ -11,7 +11,7 @@ use crate::render_task::InstalledRelease;
 /// Returns whether a restore may be the reason why the workload of `entry` would leave. `winner` is the Release to which it gives
 /// way: a backup may bind a rival that was unbound since, just as it may lack a binding.
 pub(super) fn may_explain(facts: &Facts<'_>, entry: &InstalledRelease, winner: Option<&ObjectName>) -> bool {
-    if entry.presence.has_begun_removal() {
+    if entry.presence().has_begun_removal() {
         return false;
     }
     facts.past.provenance.has_found(entry)
@@ -85,7 +85,7 @@ fn was_removed_before_restore(facts: &Facts<'_>, release: &ObjectName) -> bool {
     let (past, path, unique_name) = (facts.past, facts.path(release), facts.fleet.unique_name(release));
     let has_name = |name: &str| unique_name.as_deref() == Some(name);
     let is_its_entry = |it: &&InstalledRelease| {
-        *it.repository == path || it.presence.has_begun_removal() && has_name(&it.name)
+        *it.repository == path || it.presence().has_begun_removal() && has_name(&it.name)
     };
     if let Some(entry) = past.entries().iter().filter(|it| !past.is_outdated(it)).find(is_its_entry) {
         return entry.entry().inherited || past.provenance.has_found_leaving(entry);

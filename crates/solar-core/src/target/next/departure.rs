@@ -26,7 +26,7 @@ enum Progress {
     /// A chart has begun it.
     Begun,
     /// A restore may have caused it, so only a person can release it.
-    Unseen,
+    MaybeRestored,
     /// The limit has stopped it, so only a person can release it.
     Stopped,
     /// It waits for the removal delay.
@@ -47,7 +47,7 @@ enum Gate {
     /// It stays because of the limit.
     TooMany,
     /// It stays because of a possible restore.
-    Unseen,
+    MaybeRestored,
     /// It stays until the delay is over.
     Delay,
 }
@@ -59,7 +59,7 @@ fn gate(obstacle: Option<Cause>, progress: Progress) -> Gate {
         (_, Progress::Confirmed) | (None, Progress::Begun) => Gate::Open,
         (_, Progress::Stopped) => Gate::TooMany,
         (Some(_), _) => Gate::Obstacle,
-        (None, Progress::Unseen) => Gate::Unseen,
+        (None, Progress::MaybeRestored) => Gate::MaybeRestored,
         (None, Progress::Delayed) => Gate::Delay,
         (None, Progress::Due) => Gate::LastChecks,
     }
@@ -103,7 +103,7 @@ pub(super) fn of_each<'a>(facts: &Facts<'a>, bound: &[Bound<'a>], timers: &mut T
             Gate::LastChecks => it.last_checks(facts, timers),
             Gate::Obstacle => it.obstacle.clone(),
             Gate::TooMany => Some(it.too_many()),
-            Gate::Unseen => Some(it.unseen(facts)),
+            Gate::MaybeRestored => Some(it.maybe_restored(facts)),
             Gate::Delay => Some(it.delayed()),
         };
     }
@@ -155,6 +155,9 @@ fn delay_left(waited: Duration, shortest: Duration, delay: Duration) -> Duration
 
 /// Holds each workload on which an unbound one depends that stays.
 fn keep_dependencies(facts: &Facts<'_>, all: &mut [Departure<'_>]) {
+    if all.is_empty() {
+        return;
+    }
     let taken = facts.taken_names();
     let mut staying: Vec<_> =
         all.iter().filter(|it| it.hold.is_some()).map(|it| (it.release, it.entry)).collect();
@@ -173,7 +176,8 @@ fn keep_dependencies(facts: &Facts<'_>, all: &mut [Departure<'_>]) {
 pub(super) fn await_winners(facts: &Facts<'_>, bound: &[Bound<'_>], all: &mut [Departure<'_>]) {
     let is_held = |winner: &&ObjectName| bound.iter().any(|it| it.release == *winner && it.is_held());
     for it in all.iter_mut().filter(|it| it.hold.is_none()) {
-        // `GivesWay` keeps its removal announced. With `Needed`, two workloads that give way to one Release would wait for each other.
+        // With `GivesWay`, the status still announces the removal, as `maxUninstalls` demands. `Needed` would withdraw that, and two
+        // workloads that give way to one Release would never both be ready to go.
         it.hold = it.winner.filter(is_held).map(|winner| (Cause::GivesWay, held_winner(winner)));
     }
     keep_dependencies(facts, all);
@@ -186,14 +190,14 @@ impl<'a> Departure<'a> {
             Binding::GivesWay(winner) => Some(winner),
             Binding::Absent => None,
         };
-        let (entry, release) = (slot.last.filter(|it| !it.presence.is_dropped())?, &slot.release);
+        let (entry, release) = (slot.last.filter(|it| !it.presence().is_dropped())?, &slot.release);
         let may_be_from_restore = backups::may_explain(facts, entry, winner);
         let progress = if facts.target.confirmation_of(&entry.identity).is_some() {
             Progress::Confirmed
-        } else if entry.presence.has_begun_removal() {
+        } else if entry.presence().has_begun_removal() {
             Progress::Begun
         } else if may_be_from_restore {
-            Progress::Unseen
+            Progress::MaybeRestored
         } else if facts.target.hold_of(release) == Some(HoldReason::TooManyUninstalls) {
             Progress::Stopped
         } else {
@@ -287,7 +291,7 @@ impl<'a> Departure<'a> {
         (Cause::TooManyUninstalls, message)
     }
 
-    fn unseen(&self, facts: &Facts<'_>) -> (Cause, String) {
+    fn maybe_restored(&self, facts: &Facts<'_>) -> (Cause, String) {
         let (release, name, remedy, confirm) =
             (self.release, &self.entry.name, self.remedy(), self.confirm_command());
         let (change, doubt) = match self.winner {

@@ -19,7 +19,7 @@ struct Staying<'a> {
 
 /// How a Release starts on a Target.
 #[derive(Clone, Copy, Debug)]
-enum Start {
+enum Arrival {
     /// It installs a new workload.
     Installs,
     /// It takes over the workload of another Release, which already runs beside the staying workload.
@@ -45,14 +45,14 @@ enum Conflict {
 }
 
 /// Returns whether the Release that starts waits until the workload that is `staying` is gone.
-fn must_wait(start: Start, conflict: Conflict, staying: Staying<'_>) -> bool {
-    match (start, conflict, staying.cause) {
-        (Start::Installs, Conflict::Excludes | Conflict::Displaces, _) => true,
-        (Start::Installs, Conflict::Unknown { may_displace, .. }, Some(Cause::UnbindingNotSeen)) => {
+fn must_wait(arrival: Arrival, conflict: Conflict, staying: Staying<'_>) -> bool {
+    match (arrival, conflict, staying.cause) {
+        (Arrival::Installs, Conflict::Excludes | Conflict::Displaces, _) => true,
+        (Arrival::Installs, Conflict::Unknown { may_displace, .. }, Some(Cause::UnbindingNotSeen)) => {
             may_displace
         }
-        (Start::Installs, Conflict::Unknown { has_waited, .. }, Some(Cause::Delay)) => has_waited,
-        (Start::TakesOver, Conflict::Displaces, _) => staying.may_be_from_restore,
+        (Arrival::Installs, Conflict::Unknown { has_waited, .. }, Some(Cause::Delay)) => has_waited,
+        (Arrival::TakesOver, Conflict::Displaces, _) => staying.may_be_from_restore,
         _ => false,
     }
 }
@@ -90,13 +90,13 @@ pub(super) fn hold_rivals(facts: &Facts<'_>, bound: &mut [Bound<'_>], departures
     }
     for it in bound.iter_mut().filter(|it| !it.is_held()) {
         let Some(new) = it.accepted() else { continue };
-        let start = match it.last {
-            None => Start::Installs,
-            Some(last) if last.release() != *it.release => Start::TakesOver,
+        let arrival = match it.last {
+            None => Arrival::Installs,
+            Some(last) if last.release() != *it.release => Arrival::TakesOver,
             Some(_) => continue,
         };
         if let Some(rival) =
-            staying.iter().find(|other| must_wait(start, conflict(facts, new, other.release), **other))
+            staying.iter().find(|other| must_wait(arrival, conflict(facts, new, other.release), **other))
         {
             it.outcome = Outcome::Hold(Cause::Waits, message(&facts.target.meta.name, it.release, *rival));
         }
@@ -117,8 +117,8 @@ fn message(target: &ObjectName, release: &ObjectName, rival: Staying<'_>) -> Str
 
 #[cfg(test)]
 mod tests {
+    use Arrival::{Installs, TakesOver};
     use Conflict::{Absent, Displaces, Excludes};
-    use Start::{Installs, TakesOver};
 
     use super::*;
 
@@ -127,7 +127,7 @@ mod tests {
         let unknown = |may_displace, has_waited| Conflict::Unknown { may_displace, has_waited };
         let (delay, unseen) = (Some(Cause::Delay), Some(Cause::UnbindingNotSeen));
         let release = &ObjectName::new("fleet", "db");
-        for (start, conflict, cause, may_be_from_restore, expected) in [
+        for (arrival, conflict, cause, may_be_from_restore, expected) in [
             (Installs, Absent, unseen, true, false),
             (Installs, Excludes, None, false, true),
             (Installs, Displaces, delay, false, true),
@@ -143,7 +143,11 @@ mod tests {
             (TakesOver, unknown(true, true), unseen, true, false),
         ] {
             let staying = Staying { release, cause, may_be_from_restore };
-            assert_eq!(must_wait(start, conflict, staying), expected, "{start:?} {conflict:?} {staying:?}");
+            assert_eq!(
+                must_wait(arrival, conflict, staying),
+                expected,
+                "{arrival:?} {conflict:?} {staying:?}"
+            );
         }
     }
 }

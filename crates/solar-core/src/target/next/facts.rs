@@ -22,7 +22,7 @@ pub(crate) struct Facts<'a> {
     pub(crate) past: &'a Past,
     /// The workloads that are bound, or that the cluster may run.
     pub(crate) slots: &'a [Slot<'a>],
-    /// All bound Releases that the Target does not accept, including those that give way and have no slot.
+    /// All bound Releases that the Target does not accept, including those that give way, which only have a slot if they have an entry.
     pub(crate) unaccepted: &'a [Unaccepted],
     /// Whether the Target has a Registry to push to.
     pub(crate) has_registry: bool,

@@ -62,7 +62,7 @@ fn of_departure(facts: &Facts<'_>, it: &Departure<'_>) -> Option<Held> {
 
 /// A removal counts by the status until the chart without the workload is pushed. From then on, the record in that chart counts.
 fn add_unpushed_removals(facts: &Facts<'_>, holds: &mut Vec<Held>) {
-    for entry in facts.unbound().filter(|it| it.presence.is_dropped()) {
+    for entry in facts.unbound().filter(|it| it.presence().is_dropped()) {
         let release = entry.release();
         let is_unconfirmed =
             facts.past.removed().iter().any(|it| it.is_unconfirmed() && *it.identity() == *entry.identity);

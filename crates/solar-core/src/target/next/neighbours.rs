@@ -5,13 +5,17 @@ use std::collections::BTreeMap;
 use super::facts::Facts;
 use super::outcome::{Bound, Outcome};
 use crate::object::ObjectName;
-use crate::render_task::Presence;
+use crate::render_task::{InstalledRelease, Presence};
 use crate::rollout;
 use crate::target::base::held::Cause;
 use crate::target::wanted::identities::Hold;
 
 /// Adds holds until no further one follows from them.
 pub(super) fn spread_holds(facts: &Facts<'_>, all: &mut [Bound<'_>]) {
+    let has_dependencies = |it: &Bound<'_>| it.accepted().is_some_and(|it| !it.depends_on.is_empty());
+    if !all.iter().any(|it| it.is_held() || has_dependencies(it)) {
+        return;
+    }
     loop {
         let neighbours = Neighbours::of(facts, all);
         let free = all.iter().enumerate().filter(|(_, it)| !it.is_held());
@@ -29,7 +33,10 @@ pub(super) fn spread_holds(facts: &Facts<'_>, all: &mut [Bound<'_>]) {
 /// The bound Releases of a Target.
 struct Neighbours<'a> {
     facts: &'a Facts<'a>,
-    all: &'a [Bound<'a>],
+    /// The entries that none of them continues.
+    unbound: Vec<&'a InstalledRelease>,
+    /// Whether the unique name of one of them is unknown.
+    has_unknown: bool,
     /// By unique name. An accepted Release wins a name.
     by_name: BTreeMap<&'a str, &'a Bound<'a>>,
     /// The held Releases, by the unique names of the entries that they keep.
@@ -41,7 +48,8 @@ impl<'a> Neighbours<'a> {
         let held = all.iter().filter(|it| it.is_held());
         Self {
             facts,
-            all,
+            unbound: facts.unbound().collect(),
+            has_unknown: all.iter().any(|it| it.may_mean_any().is_some()),
             by_name: all.iter().rev().filter_map(|it| Some((it.name?, it))).collect(),
             holders: held.filter_map(|it| Some((&*it.last?.name, it.release))).collect(),
         }
@@ -105,15 +113,15 @@ impl<'a> Neighbours<'a> {
 
     /// Returns the hold for `bound` if no bound Release has the unique name of its dependency.
     fn without_dependency(&self, bound: &Bound<'_>, name: &str) -> Option<(Cause, String)> {
-        let with_name = || self.facts.unbound().filter(|it| *it.name == *name);
-        let running = with_name().find(|it| it.presence == Presence::Running);
+        let with_name = || self.unbound.iter().filter(|it| *it.name == *name);
+        let running = with_name().find(|it| it.presence() == Presence::Running);
         // That workload is bound, and only has to give way. It stays while a Release depends on it.
         if running.is_some_and(|it| self.facts.unaccepted_of(it).is_some()) {
             return None;
         }
         // The dependent is only blamed if it has just got the name, and no renamed or unbound Release can be meant.
         let is_new = bound.last.is_some_and(|last| !last.entry().depends_on.iter().any(|it| it == name));
-        let may_exist = with_name().next().is_some() || self.all.iter().any(|it| it.may_mean_any().is_some());
+        let may_exist = with_name().next().is_some() || self.has_unknown;
         let cause = if is_new && !may_exist { Cause::UnknownDependency } else { Cause::NoDependency };
         Some((cause, missing(bound.release, name)))
     }

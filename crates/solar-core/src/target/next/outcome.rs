@@ -82,7 +82,7 @@ impl<'a> Bound<'a> {
         else {
             return false;
         };
-        last.presence == Presence::Running
+        last.presence() == Presence::Running
             && last.entry().digest == *digest
             && last.has_values(accepted.values.as_ref(), facts.target.userdata)
     }

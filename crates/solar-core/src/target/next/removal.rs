@@ -83,19 +83,22 @@ fn step_after(done: Option<RemovalStep>, has_dependents: bool, keep: bool) -> Op
 
 /// Returns the next step of each removal that is `going` ahead.
 pub(super) fn plan(facts: &Facts<'_>, going: &[&Departure<'_>], timers: &mut Timers) -> Removals {
+    if facts.unbound().next().is_none() && !facts.past.entries().iter().any(|it| it.had_dependents) {
+        return Removals::default();
+    }
     let (newest, taken) = (facts.past.version(), facts.taken_names());
-    // The dropped ones are in the last pushed chart, so a dependent counts until a chart without it can be pulled.
+    // A dependent that the newest chart has dropped still counts until that chart is pushed.
     let leaving =
-        going.iter().map(|it| it.entry).chain(facts.unbound().filter(|it| it.presence.is_dropped()));
+        going.iter().map(|it| it.entry).chain(facts.unbound().filter(|it| it.presence().is_dropped()));
     let needs: Vec<_> = leaving.map(|entry| (entry, dependencies_of(facts, entry))).collect();
+    let needed: BTreeSet<&str> = needs.iter().flat_map(|(_, names)| names).map(String::as_str).collect();
     let mut removals = Removals { former: former_dependents(facts, &needs, &taken), ..Removals::default() };
     for it in going {
         let name = &it.entry.name;
         // An accepted Release with this unique name serves the dependents.
         let is_taken = taken.contains(&**name);
         let dependents = if is_taken { Dependents::new() } else { removals.former_dependents(name) };
-        let is_needed =
-            !is_taken && needs.iter().any(|(_, names)| names.iter().any(|needed| **needed == **name));
+        let is_needed = !is_taken && needed.contains(&**name);
 
         let last = it.entry.held(facts.target.userdata);
         // The versions of a renamed Target begin again.

@@ -94,7 +94,7 @@ pub(crate) fn gather<'a>(
         let name = it.names.unique_name.as_deref().or(own.map(|entry| &*entry.name));
         // A renamed Release keeps the workload that it will continue once it is accepted.
         let is_free = |entry: &InstalledRelease| {
-            entry.presence == Presence::Running && unaccepted_of(unaccepted, entry).is_none()
+            entry.presence() == Presence::Running && unaccepted_of(unaccepted, entry).is_none()
         };
         let last = own.or_else(|| take(&|entry| is_free(entry) && it.names.claim(entry)));
         slots.push(Slot { release: it.release.clone(), name, binding: Binding::Unaccepted(it), last });

@@ -29,7 +29,7 @@ pub(super) fn delay(facts: &Facts<'_>, bound: &mut [Bound<'_>], timers: &mut Tim
 /// Returns whether `last` is the running workload of another Release, which has no binding.
 fn takes_over_unbound(facts: &Facts<'_>, successor: &AcceptedRelease<'_>, last: &InstalledRelease) -> bool {
     *last.repository != facts.path(successor.release)
-        && last.presence == Presence::Running
+        && last.presence() == Presence::Running
         && facts.unaccepted_of(last).is_none()
 }
 

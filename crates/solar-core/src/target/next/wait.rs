@@ -1,4 +1,5 @@
-//! What keeps a whole Target from making its next chart. A hold only concerns one workload, and is no such reason.
+//! What keeps a whole Target from making its next chart. A hold only does that if its last entry is unknown, or if its push has failed
+//! and nothing else changes.
 
 use super::departure::Departure;
 use super::entries::Entries;

@@ -16,7 +16,7 @@ use crate::target::base::installation::{Installation, Known};
 pub struct EarlierCharts {
     /// The highest version among artifacts and tags; 0 if there is none.
     pub highest: i64,
-    /// The record in the newest chart that can be read.
+    /// The installation in the newest chart that can be read.
     pub installation: Option<Installation>,
 }
 
@@ -40,7 +40,7 @@ impl HistoryLookUp {
             .into()
     }
 
-    /// Returns the result for `target`. `own` are its charts at `address`, and `former` is the record there for each of its
+    /// Returns the result for `target`. `own` are its charts at `address`, and `former` is the installation there for each of its
     /// former names. `up_to` is that of the step.
     pub fn new(
         cache: &Cache,
@@ -68,13 +68,13 @@ impl HistoryLookUp {
     }
 }
 
-/// Returns the newest record for the Targets with this name: in the registry, in tasks, or in tasks that were deleted.
+/// Returns the newest installation for the Targets with this name: in the registry, in tasks, or in tasks that were deleted.
 fn newest(cache: &Cache, name: &ObjectName, in_registry: Option<Installation>) -> Option<Installation> {
     let tasks = cache.render_tasks.by(&IndexKey::Owner(name.clone())).map(AsRef::as_ref);
     let tasks: Vec<_> = tasks.filter(|task| predecessors::is_of_its_owner(task)).collect();
     let mut records =
         [in_registry, Installation::of_tasks(&tasks), cache.predecessors().installation(name).cloned()];
-    // Of two records of the same chart, the complete one counts.
+    // Of two installations of the same chart, the complete one counts.
     records.sort_by_key(|record| record.as_ref().is_none_or(|record| !record.is_complete()));
     records.into_iter().flatten().reduce(Installation::or_newer)
 }

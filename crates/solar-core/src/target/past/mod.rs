@@ -34,7 +34,7 @@ use crate::target::base::view::View;
 /// | --- | --- |
 /// | [`entries`](Self::entries): what may it run? | every rule that must not lose a workload |
 /// | [`pushed_entries`](Self::pushed_entries): what can it have fetched? | the choice between rivals |
-/// | [`planned_entries`](Self::planned_entries): what does it get next? | the state of deliveries |
+/// | [`planned_entries`](Self::planned_entries): what does it get next? | the state of deliveries, and the wait for restored bindings |
 pub(crate) struct Past {
     /// The last pushed chart and all later ones, joined. `None` if no chart is known.
     installation: Option<Installation>,
@@ -107,12 +107,12 @@ impl Past {
 
     /// Returns the entries that the newest chart has not dropped.
     pub(crate) fn undropped(&self) -> impl Iterator<Item = &InstalledRelease> {
-        self.entries().iter().filter(|it| !it.presence.is_dropped())
+        self.entries().iter().filter(|it| !it.presence().is_dropped())
     }
 
     /// Returns the entries whose removal has not even begun.
     pub(crate) fn running(&self) -> impl Iterator<Item = &InstalledRelease> {
-        self.entries().iter().filter(|it| it.presence == Presence::Running)
+        self.entries().iter().filter(|it| it.presence() == Presence::Running)
     }
 
     /// Returns the entry of the Release with this chart `path`.
@@ -157,6 +157,6 @@ impl Past {
         let own = self.pushed.as_ref().filter(|task| provenance::is_original(task));
         let is_pushed =
             || own.is_some_and(|task| task.installs.iter().any(|it| it.repository == entry.repository));
-        entry.presence.is_dropped() && !is_pushed()
+        entry.presence().is_dropped() && !is_pushed()
     }
 }

@@ -59,7 +59,7 @@ impl Predecessors {
         self.0.get(name).map_or(0, |known| known.version)
     }
 
-    /// Returns the record in the last bootstrap task of a Target `name` that was deleted without a successor.
+    /// Returns the installation in the last bootstrap task of a Target `name` that was deleted without a successor.
     pub fn installation(&self, name: &ObjectName) -> Option<&Installation> {
         self.0.get(name)?.installation.as_ref()
     }
@@ -78,7 +78,7 @@ pub(crate) fn is_of_its_owner(task: &CachedRenderTask) -> bool {
     task.owner_kind.is_target() && task.meta.name.namespace == task.owner.namespace
 }
 
-/// Returns the record in `task`, if it has pushed a bootstrap chart of its Target.
+/// Returns the installation in `task`, if it has pushed a bootstrap chart of its Target.
 fn pushed(task: &CachedRenderTask) -> Option<Installation> {
     let (installation, is_pushed) = Installation::of_task(task)?;
     let is_own =

@@ -144,7 +144,7 @@ impl Provenance {
 
     /// Returns whether the removal of `entry` had begun before this Target object found it.
     pub(crate) fn has_found_leaving(&self, entry: &InstalledRelease) -> bool {
-        entry.presence.has_begun_removal() && self.has_found(entry)
+        entry.presence().has_begun_removal() && self.has_found(entry)
     }
 
     /// Returns whether a removal began under an earlier Target object.

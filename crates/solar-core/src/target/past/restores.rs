@@ -55,7 +55,7 @@ impl Restores {
         let mut due = Vec::new();
         for restore in all.iter_mut().filter(|it| !it.over) {
             match time_left(restore, view.options.restore_lasts, view.now) {
-                // The label of another object does not wake the Target.
+                // Nothing wakes the Target when another object loses its label, so it checks again later.
                 Duration::ZERO if view.cache.restored().of(&restore.namespace, &restore.name).is_some() => {
                     timers.wake_after(retry::LONGEST);
                 }

@@ -166,7 +166,7 @@ impl<'a> Comparison<'a> {
                 Standing::Held(cause, why) if cause.meaning().effect == Effect::Lacks => {
                     State::Stopped(why.as_str().into())
                 }
-                // A typo that makes Targets refuse the Release must not empty their stages.
+                // The newest chart still has it. `Refused` would take this Target out of its stage, so a typo could empty that.
                 _ if self.planned.contains(&*it.repository) => {
                     standstill_of(&it.release).unwrap_or(State::Rendering)
                 }

@@ -100,7 +100,7 @@ fn as_pushed(
     let name = &target.meta.name;
     let path = layout::release_repository(&name.namespace, &delivery.release);
     let installed =
-        bootstrap.installs.iter().find(|it| *it.repository == *path && !it.presence.has_begun_removal())?;
+        bootstrap.installs.iter().find(|it| *it.repository == *path && !it.presence().has_begun_removal())?;
     let (entry, status) = (installed.entry(), bootstrap.status.get());
     let content = if let Some(revision) = &installed.revision {
         Some(id_in(&revision.name).into())

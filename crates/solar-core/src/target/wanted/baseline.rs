@@ -76,7 +76,7 @@ pub(crate) fn of(
 pub(crate) fn probation(view: &View<'_>, past: &Past, bound: &BoundRelease) -> Option<Duration> {
     let state = bound.release.rollout_state().filter(|it| it.unproven && it.phase != RolloutPhase::Staged)?;
     let revision = bound.revision.as_ref().filter(|it| rollout::id_in(&it.meta.name.name) == state.stable)?;
-    // A Target that waits would not read its earlier charts.
+    // Only wait once the earlier charts are known. A waiting Target never looks them up, and they may have this workload.
     let knows_its_workloads = past.installation().is_some() || past.provenance.in_registry().is_some();
     let age = Duration::from_secs(view.now.as_second().abs_diff(revision.created));
     Some(FOR_TAKEOVERS.saturating_sub(age)).filter(|left| knows_its_workloads && !left.is_zero())

@@ -316,7 +316,8 @@ fn hold_shared_releases(
         Some([(FLUX_NAMESPACE.to_owned(), identity.release_chart_object()), own])
     };
     let mut users = BTreeMap::new();
-    for (at, release) in installed.iter().enumerate().filter(|(_, release)| !release.presence.is_dropped()) {
+    for (at, release) in installed.iter().enumerate().filter(|(_, release)| !release.presence().is_dropped())
+    {
         for needed in needs(&release.identity).into_iter().flatten() {
             users.entry(needed).or_insert_with(|| (Some(at), release.release()));
         }

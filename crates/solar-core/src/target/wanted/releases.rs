@@ -237,13 +237,13 @@ fn look_up(
     let permit = limits::permit(view.cache, &binding.release, &release.content, &view.name().namespace);
     let grant = permit.clone().unwrap_or_default().cloned();
     let bound = BoundRelease { binding: binding.clone(), version, release, revision, grant };
-    // `Room` takes this Target out of the stages of the Release, and the rollout then picks another revision for it. So a conflict
-    // over a field of the revision must not give `Room`: the next revision could end the conflict, and the Target would go back and
+    // `Place` takes this Target out of the stages of the Release, and the rollout then picks another revision for it. So a conflict
+    // over a field of the revision must not give `Place`: the next revision could end the conflict, and the Target would go back and
     // forth between the two.
     let is_limited = !matches!(permit, Ok(None));
     match is_limited.then(|| rivals::trespass(view, past, &bound)).flatten() {
         Some((rivals::HELM_RELEASE, why)) => Err(Lack::Permission(why)),
-        Some((_, why)) => Err(Lack::Room(why)),
+        Some((_, why)) => Err(Lack::Place(why)),
         None => permit.map(|_| bound).map_err(Lack::Permission),
     }
 }

@@ -59,7 +59,7 @@ pub(crate) fn trespass(view: &View<'_>, past: &Past, bound: &BoundRelease) -> Op
     let own = repository(view, name);
     let runs = past.undropped().any(|it| *it.repository == own);
     // A cluster may still run a workload that the newest chart has dropped.
-    let entries = past.entries().iter().filter(|it| !(runs && it.presence.is_dropped()));
+    let entries = past.entries().iter().filter(|it| !(runs && it.presence().is_dropped()));
     let mut foreign =
         entries.map(|it| (it.release(), it)).filter(|(other, _)| other.namespace != name.namespace);
     let running = foreign.find_map(|(other, entry)| {

@@ -31,20 +31,23 @@ pub(crate) enum Lack {
     /// A grant whose limits allow it.
     Permission(String),
     /// It has limits, and a workload of another namespace is in its way.
-    Room(String),
+    Place(String),
 }
 
 impl Lack {
     pub(crate) fn sentence(&self) -> &str {
-        let (Self::Object(it) | Self::Decision(it) | Self::Stage(it) | Self::Permission(it) | Self::Room(it)) =
-            self;
+        let (Self::Object(it)
+        | Self::Decision(it)
+        | Self::Stage(it)
+        | Self::Permission(it)
+        | Self::Place(it)) = self;
         it
     }
 
     /// Returns the condition `Accepted` of its binding.
     pub(crate) fn acceptance(&self) -> Wanted {
         match self {
-            Self::Permission(why) | Self::Room(why) => {
+            Self::Permission(why) | Self::Place(why) => {
                 Wanted::no(accepted::TYPE, accepted::OUTSIDE_LIMITS, why)
             }
             _ => Wanted::unknown(accepted::TYPE, accepted::MISSING_DEPENDENCIES, self.sentence()),
@@ -151,7 +154,7 @@ pub(crate) fn collect(
         None => owned.repositories_in_use(view),
     };
     let is_installed = |release: &ObjectName| installed.contains(&*repository(view, release));
-    // Its takeover was undone before a cluster could see it.
+    // Only a chart that is not pushed has it. So no cluster runs it, and it can give way to any rival.
     let is_only_pending = |release: &ObjectName| {
         let (path, pushed) = (repository(view, release), past.pushed_entries());
         is_installed(release)
@@ -170,8 +173,8 @@ pub(crate) fn collect(
             _ if lack.is_awaited(view, &binding.release) => Standing::Awaited,
             Lack::Object(_) | Lack::Decision(_) => Standing::Held(Cause::Missing, sentence),
             Lack::Stage(_) => Standing::NotReached(sentence),
-            Lack::Room(_) if !is_installed(&binding.release) => Standing::Held(Cause::NotAccepted, sentence),
-            Lack::Permission(_) | Lack::Room(_) => Standing::Held(Cause::OutsideLimits, sentence),
+            Lack::Place(_) if !is_installed(&binding.release) => Standing::Held(Cause::NotAccepted, sentence),
+            Lack::Permission(_) | Lack::Place(_) => Standing::Held(Cause::OutsideLimits, sentence),
         };
         found.entry(&binding.release).or_insert((&binding.meta.name, standing));
     }

@@ -85,7 +85,7 @@ fn displaced(past: &Past, releases: &Releases, continued: &[Option<usize>]) -> B
         .entries()
         .iter()
         .zip(0..)
-        .filter(|(it, at)| !it.presence.is_dropped() && !continued.contains(at));
+        .filter(|(it, at)| !it.presence().is_dropped() && !continued.contains(at));
     let left: BTreeSet<&str> = left.map(|(entry, _)| &*entry.repository).collect();
     let losers = releases.unaccepted.iter().filter(|it| matches!(it.standing, Standing::GivesWay(_)));
     let holds = losers.filter(|loser| left.contains(&*loser.repository)).filter_map(|loser| {

@@ -42,6 +42,7 @@ fn an_entry_has_what_the_rules_decide() {
                 "runs db; accepts db; runs web needs=db; confirmed web",
                 "{formerDependents:{web:bootstrap-web-app}}",
             ),
+            ("runs db after=web; accepts db", "{formerDependents:{web:}}"),
             ("runs db limit=2; lacks db", "{maxUninstalls:2}"),
             ("runs db limit=2; lacks db; release db limit=1", "{maxUninstalls:1}"),
             ("runs old as=db limit=2; lacks new as=db; release new limit=9", "{maxUninstalls:2}"),

@@ -142,9 +142,7 @@ impl<'a> Statement<'a> {
 
     fn installed(&self) -> InstalledRelease {
         let mut installed = InstalledRelease::of(self.unique_name(), &self.entry());
-        if self.has("dropped") {
-            installed.presence = installed.presence.dropped();
-        }
+        installed.is_dropped = self.has("dropped");
         installed
     }
 
