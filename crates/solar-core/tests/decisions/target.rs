@@ -2351,3 +2351,29 @@ fn each_release_binding_gets_its_accepted_condition_once() {
     }
     assert!(model.plan(BERLIN).acceptances.iter().all(|verdict| verdict.is_current));
 }
+
+#[test]
+fn a_workload_that_cannot_leave_stops_no_other_even_if_the_status_has_no_room_for_its_message() {
+    let mut model = ready();
+    model.releases.get_mut(&name("edge/db")).unwrap().spec.max_uninstalls =
+        serde_json::from_value(json!("many")).unwrap();
+    model.release_bindings.remove(&name("edge/berlin-db"));
+    for held in (0..20).map(|number| format!("app-{number}")) {
+        model.bind_release("edge", &held, BERLIN);
+        model.versions.remove(&name(&format!("edge/{held}")));
+        model.releases.get_mut(&name(&format!("edge/{held}"))).unwrap().spec.unique_name = Some(held.clone());
+    }
+    model.settle();
+    assert_eq!(model.verdict(BERLIN, "BootstrapReady"), "False/Failed");
+    assert_eq!(model.status(BERLIN).held[20].message, None);
+
+    // A Target only has deliveries if it has a report, or a Release with stages.
+    let mut cache = model.cache();
+    let mut report = api::TargetReport::new("berlin", api::TargetReportSpec::default());
+    report.metadata = support::meta("edge", "berlin");
+    cache.insert(solar_core::target_report::CachedReport::from(&report));
+    let (target, memory) = (cache.targets.get(&name(BERLIN)).unwrap(), &model.memory[&name(BERLIN)]);
+    let plan = solar_core::target::decide(&cache, target, memory, &model.options, at(model.seconds));
+    let web = plan.deliveries.iter().find(|it| it.release == name("edge/web")).unwrap();
+    assert!(!matches!(web.state, solar_core::delivery::State::Stopped(_)), "{:?}", web.state);
+}
