@@ -1,6 +1,6 @@
 //! The objects that belong to one Helm release, so that no other can have them.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use crate::ObjectChange;
 use crate::objects::{Objects, RANDOM, Role};
@@ -32,7 +32,7 @@ const WITHOUT_NAMESPACE: [(&str, &[&str]); 13] = [
 
 /// The objects of a workload, by group, kind, namespace and name.
 #[derive(Debug, Default)]
-pub(crate) struct Claims(BTreeSet<[String; 4]>);
+pub(crate) struct Claims(BTreeMap<[String; 4], Role>);
 
 /// Returns where an object lies on the cluster. `default` is the namespace of its workload.
 fn place([group, kind, namespace, name]: [&str; 4], default: &str) -> [String; 4] {
@@ -48,19 +48,22 @@ fn place([group, kind, namespace, name]: [&str; 4], default: &str) -> [String; 4
 impl Claims {
     /// Hooks and the files in `crds` have no owner, and a random name is another one each time.
     pub fn of(objects: &Objects, namespace: &str) -> Self {
-        let mut places = BTreeSet::new();
+        let mut places = BTreeMap::new();
         for (key, object) in objects {
             let has_owner = matches!(object.role, Role::Ordinary | Role::Kept);
             if has_owner && !key.name.is_empty() && !key.name.contains(RANDOM) {
-                places.insert(place([&key.group, &key.kind, &key.namespace, &key.name], namespace));
+                places.insert(
+                    place([&key.group, &key.kind, &key.namespace, &key.name], namespace),
+                    object.role,
+                );
             }
         }
         Self(places)
     }
 
-    /// Returns whether they include an `object` of a workload in `namespace`.
-    pub fn include(&self, object: &ObjectChange, namespace: &str) -> bool {
-        self.0.contains(&place([&object.group, &object.kind, &object.namespace, &object.name], namespace))
+    /// Returns how Helm treats an `object` of a workload in `namespace`, if it is one of these.
+    pub fn role_of(&self, object: &ObjectChange, namespace: &str) -> Option<Role> {
+        self.0.get(&place([&object.group, &object.kind, &object.namespace, &object.name], namespace)).copied()
     }
 }
 
@@ -91,7 +94,7 @@ mod tests {
             let others = objects::collect(Vec::new(), vec![of_other.clone()], namespace);
             let created = &difference::between(None, Some(&others), true)[0];
             assert_eq!(
-                claims.include(created, namespace),
+                claims.role_of(created, namespace).is_some(),
                 expected,
                 "{of_one} and {of_other} in {namespace}"
             );

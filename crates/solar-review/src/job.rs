@@ -85,7 +85,7 @@ pub struct Job {
     pub residents: Arc<[Resident]>,
 }
 
-/// A workload that a Target has after the change.
+/// A workload whose objects a Target has after the change.
 #[derive(Clone, Debug)]
 pub struct Resident {
     /// The namespace and name of its Release.
@@ -94,6 +94,19 @@ pub struct Resident {
     pub source: Arc<str>,
     /// What Helm gets.
     pub side: Side,
+    /// Which of its objects that are.
+    pub stay: Stay,
+}
+
+/// Which objects of a workload a Target has after the change.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Stay {
+    /// All, because the workload runs.
+    Runs,
+    /// All, because it stays as a plain Helm release.
+    IsKept,
+    /// Only those that Helm leaves behind. This is the earlier state of a workload that is upgraded or uninstalled.
+    IsReplaced,
 }
 
 /// Returns the charts that `jobs` need.

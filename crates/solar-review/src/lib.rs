@@ -24,6 +24,6 @@ pub mod text;
 
 pub use self::chart::{Chart, Charts, NoChart};
 pub use self::difference::{Effect, Hunk, ObjectChange};
-pub use self::job::{Address, Job, Resident, Setup, Side, Stage};
+pub use self::job::{Address, Job, Resident, Setup, Side, Stage, Stay};
 pub use self::review::{Options, review};
 pub use self::summary::{Group, Review};

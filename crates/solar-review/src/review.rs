@@ -13,7 +13,7 @@ use crate::claims::Claims;
 use crate::helm::Helm;
 use crate::objects::{Key, Objects, random_paths};
 use crate::program::Failure;
-use crate::shared::{self, Content};
+use crate::shared::{self, Rendered};
 use crate::summary::{self, Comparison, Finding, Part};
 use crate::{Address, Chart, Charts, Job, NoChart, Review, Setup, Side, difference, job, render, sample};
 
@@ -54,13 +54,14 @@ fn own_values(side: Option<&Side>) -> Value {
     side.and_then(|it| serde_json::from_str(it.own.as_deref()?).ok()).unwrap_or_default()
 }
 
+/// Returns the variant that the values from its Target pick for `side`.
+fn variant<'a>(side: &Side, charts: &'a Charts) -> Option<&'a str> {
+    charts.get(&side.setup.chart)?.as_ref().ok()?.variant(&own_values(Some(side))["variant"])
+}
+
 /// Sorts the `jobs` of one workload. The first stage is always rendered by itself, because it has to prove the change.
 fn classes<'a>(jobs: &[&'a Job], charts: &Charts, sample: usize) -> Vec<Class<'a>> {
-    let setup = |side: Option<&Side>| {
-        let side = side?;
-        let chart = charts.get(&side.setup.chart).and_then(|it| it.as_ref().ok());
-        Some((Arc::as_ptr(&side.setup), chart.and_then(|it| it.variant(&own_values(Some(side))["variant"]))))
-    };
+    let setup = |side: Option<&Side>| side.map(|side| (Arc::as_ptr(&side.setup), variant(side, charts)));
     let mut by_setup: BTreeMap<_, BTreeMap<_, Vec<&Job>>> = BTreeMap::new();
     for job in jobs {
         let (sides, is_first) = ([&job.old, &job.new], job.stage.as_ref().is_some_and(|it| it.number == 1));
@@ -139,8 +140,7 @@ struct Reviewer<'a> {
     slots: Semaphore,
     done: Cell<usize>,
     all: usize,
-    /// The objects of all that has been rendered.
-    claims: RefCell<BTreeMap<Content, Claims>>,
+    claims: RefCell<Rendered>,
 }
 
 impl Reviewer<'_> {
@@ -154,8 +154,18 @@ impl Reviewer<'_> {
         }
     }
 
-    /// Only fails if a program is missing.
+    /// Renders `side`, and notes its claims. Only fails if a program is missing.
     async fn render(&self, side: &Side, is_upgrade: bool) -> Result<Result<Objects, Gap>, String> {
+        let rendered = self.objects(side, is_upgrade).await?;
+        let claims = match &rendered {
+            Ok(objects) => Ok(Claims::of(objects, &side.setup.namespace)),
+            Err(Gap::Faulty(why) | Gap::Broken(why) | Gap::Unknown(why)) => Err(why.clone()),
+        };
+        self.claims.borrow_mut().insert(shared::content(side), claims);
+        Ok(rendered)
+    }
+
+    async fn objects(&self, side: &Side, is_upgrade: bool) -> Result<Result<Objects, Gap>, String> {
         let _slot = self.slots.acquire().await;
         self.done.set(self.done.get() + 1);
         (self.options.progress)(self.done.get().min(self.all), self.all);
@@ -167,11 +177,7 @@ impl Reviewer<'_> {
             match render::objects(&self.options.helm, self.options.api_versions, chart, (side, is_upgrade))
                 .await
             {
-                Ok(objects) => {
-                    let claims = Claims::of(&objects, &side.setup.namespace);
-                    self.claims.borrow_mut().insert(shared::content(side), claims);
-                    Ok(objects)
-                }
+                Ok(objects) => Ok(objects),
                 Err(Failure::Missing(why)) => return Err(format!("--render cannot work: {why}")),
                 Err(Failure::Broken(why)) => Err(Gap::Broken(why)),
                 Err(Failure::Refused(why)) if may_lack_values(&why, &side.setup.settings.values_from) => {
@@ -261,12 +267,14 @@ pub async fn review(
         stream::iter(&workloads).map(|it| reviewer.workload(it)).buffered(width).try_concat().await?;
 
     let Reviewer { slots, done, claims, .. } = reviewer;
-    let pairs = shared::pairs(&parts);
+    // Only the charts of the neighbours say which variants they have.
+    let neighbours = shared::pairs(&parts, |_| None).into_iter().map(|it| &it.neighbour.side.setup.chart);
+    let lacking = neighbours.filter(|it| !charts.contains_key(it)).collect();
+    charts.extend(fetch(lacking).await);
+    let pairs = shared::pairs(&parts, |side| variant(side, &charts));
     let sides = pairs.iter().flat_map(|it| [it.new, &it.neighbour.side]);
     let mut unknown: BTreeMap<_, _> = sides.map(|it| (shared::content(it), it)).collect();
     unknown.retain(|content, _| !claims.borrow().contains_key(content));
-    let lacking = unknown.values().map(|it| &it.setup.chart).filter(|it| !charts.contains_key(it)).collect();
-    charts.extend(fetch(lacking).await);
     let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims };
     future::try_join_all(unknown.values().map(async |side| reviewer.render(side, false).await.map(drop)))
         .await?;

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::claims::Claims;
+use crate::objects::Role;
 use crate::summary::{Finding, Part};
-use crate::{Effect, Job, ObjectChange, Resident, Setup, Side};
+use crate::{Effect, Job, ObjectChange, Resident, Setup, Side, Stay};
 
 /// What decides the objects of a workload.
 pub(crate) type Content = (*const Setup, Option<Arc<str>>);
@@ -27,26 +28,34 @@ fn is_created(object: &ObjectChange) -> bool {
     object.action == Effect::Create
 }
 
-/// Returns the pairs to compare, each on one Target.
+/// Returns the pairs to compare: one for each combination of setups and variants, on the first Target that has it.
 ///
-/// To render a whole fleet would take too long. So a neighbour only counts if it changes as well, or if it has the same namespace
-/// or source, as after copying the file of a Release.
-pub(crate) fn pairs<'a>(parts: &[Part<'a>]) -> Vec<Pair<'a>> {
+/// To render a whole fleet would take too long. So a neighbour only counts if it changes as well, if a new object may lie in its
+/// namespace, or if it has the same source, as after copying the file of a Release.
+pub(crate) fn pairs<'a, 'v>(parts: &[Part<'a>], variant: impl Fn(&Side) -> Option<&'v str>) -> Vec<Pair<'a>> {
     let changing: BTreeSet<&str> = parts.iter().map(|it| it.jobs[0].release.as_str()).collect();
+    let kind_of = |side: &Side| (Arc::as_ptr(&side.setup), variant(side));
     let mut pairs = Vec::new();
     for (position, part) in parts.iter().enumerate() {
-        if !matches!(&part.finding, Finding::Compared(it) if it.objects.iter().any(is_created)) {
-            continue;
-        }
+        let Finding::Compared(comparison) = &part.finding else { continue };
+        let namespaces: BTreeSet<&str> =
+            comparison.objects.iter().filter(|it| is_created(it)).map(|it| &*it.namespace).collect();
         let mut seen = BTreeSet::new();
-        for job in &part.jobs {
+        for job in part.jobs.iter().filter(|_| !namespaces.is_empty()) {
             let Some(new) = &job.new else { continue };
             let source = job.residents.iter().find(|it| *it.release == job.release).map(|it| &it.source);
+            let own_kind = kind_of(new);
             for neighbour in job.residents.iter().filter(|it| *it.release != job.release) {
-                let may_share = changing.contains(&*neighbour.release)
-                    || neighbour.side.setup.namespace == new.setup.namespace
+                let (own, other) = (&new.setup, &neighbour.side.setup);
+                // Helm knows an owner by these two names.
+                let is_same_owner =
+                    (&own.release_name, &own.namespace) == (&other.release_name, &other.namespace);
+                let may_share = neighbour.stay != Stay::Runs
+                    || changing.contains(&*neighbour.release)
+                    || other.namespace == own.namespace
+                    || namespaces.contains(&*other.namespace)
                     || Some(&neighbour.source) == source;
-                if may_share && seen.insert(Arc::as_ptr(&neighbour.side.setup)) {
+                if may_share && !is_same_owner && seen.insert((own_kind, kind_of(&neighbour.side))) {
                     pairs.push(Pair { part: position, job, new, neighbour });
                 }
             }
@@ -55,50 +64,62 @@ pub(crate) fn pairs<'a>(parts: &[Part<'a>]) -> Vec<Pair<'a>> {
     pairs
 }
 
-/// What the pairs have shown.
+/// What the pairs have shown: at most one sentence of each kind for two Releases.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Shared {
-    pub errors: BTreeSet<String>,
-    /// A sentence for each neighbour that could not be rendered.
-    pub warnings: BTreeSet<String>,
+    pub errors: BTreeMap<(String, Arc<str>), String>,
+    /// For the neighbours that could not be rendered.
+    pub doubts: BTreeMap<(String, Arc<str>), String>,
 }
 
-/// Compares the `pairs`, with the `claims` of all that could be rendered. An object that a workload may take is marked as dangerous.
-pub(crate) fn compare(
-    parts: &mut [Part<'_>],
-    pairs: &[Pair<'_>],
-    claims: &BTreeMap<Content, Claims>,
-) -> Shared {
+/// The objects of all that has been rendered, or why they are not known.
+pub(crate) type Rendered = BTreeMap<Content, Result<Claims, String>>;
+
+/// Compares the `pairs`. An object that a workload takes from a running one is marked as dangerous.
+pub(crate) fn compare(parts: &mut [Part<'_>], pairs: &[Pair<'_>], rendered: &Rendered) -> Shared {
     let mut shared = Shared::default();
     for Pair { part, job, new, neighbour } in pairs {
-        let (release, other, namespace) = (&job.release, &neighbour.release, &new.setup.namespace);
+        let (release, target, other, namespace) =
+            (&job.release, &job.target, &neighbour.release, &new.setup.namespace);
         let Finding::Compared(comparison) = &mut parts[*part].finding else { continue };
-        let (Some(own), Some(others)) = (claims.get(&content(new)), claims.get(&content(&neighbour.side)))
-        else {
-            shared.warnings.insert(format!(
-                "it is not known whether Release {other} has one of the new objects of Release {release}, because it cannot be rendered"
-            ));
-            continue;
-        };
-        let mut refused = Vec::new();
-        for object in comparison.objects.iter_mut().filter(|it| is_created(it)) {
-            if !(own.include(object, namespace) && others.include(object, namespace)) {
+        let (own, others) = match (&rendered[&content(new)], &rendered[&content(&neighbour.side)]) {
+            (Ok(own), Ok(others)) => (own, others),
+            (Err(why), _) | (_, Err(why)) => {
+                let doubt = format!(
+                    "it is not known whether Release {other} has a new object of Release {release} on {target}: {why}"
+                );
+                shared.doubts.entry((release.clone(), other.clone())).or_insert(doubt);
                 continue;
             }
-            if new.setup.settings.helm.take_ownership {
-                object.danger =
-                    Some(format!("Release {other} has it, too, so the two would overwrite each other"));
-            } else {
-                refused.push(object.title());
+        };
+        let is_shared = |object: &ObjectChange| {
+            let stays = |role| neighbour.stay != Stay::IsReplaced || role == Role::Kept;
+            own.role_of(object, namespace).is_some() && others.role_of(object, namespace).is_some_and(stays)
+        };
+        let objects: Vec<_> =
+            comparison.objects.iter_mut().filter(|it| is_created(it) && is_shared(it)).collect();
+        let titles = crate::text::named(&objects.iter().map(|it| it.title()).collect::<Vec<_>>());
+        let problem = match (neighbour.stay, new.setup.settings.helm.take_ownership) {
+            _ if objects.is_empty() => continue,
+            (Stay::Runs, false) => {
+                format!("also has {titles}, and Helm refuses a second owner. Use another name or namespace")
             }
-        }
-        if !refused.is_empty() {
-            shared.errors.insert(format!(
-                "Release {release} on {}: Release {other} also has {}, and Helm refuses a second owner. Use another name or namespace",
-                job.target,
-                crate::text::named(&refused)
-            ));
-        }
+            (Stay::Runs, true) => {
+                for object in objects {
+                    object.danger =
+                        Some(format!("Release {other} has it, too, so the two would overwrite each other"));
+                }
+                continue;
+            }
+            (Stay::IsKept | Stay::IsReplaced, false) => {
+                format!(
+                    "leaves {titles} behind, and Helm refuses a second owner. Set spec.helm.takeOwnership"
+                )
+            }
+            (Stay::IsKept | Stay::IsReplaced, true) => continue,
+        };
+        let error = format!("Release {release} on {target}: Release {other} {problem}");
+        shared.errors.entry((release.clone(), other.clone())).or_insert(error);
     }
     shared
 }

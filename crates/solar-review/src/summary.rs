@@ -188,15 +188,10 @@ impl Review {
         self.groups.iter().any(|it| it.release == release && (it.has_secret || it.objects.is_none()))
     }
 
-    /// Returns a sentence for each group that would fail, or for which this run has failed.
+    /// Returns a sentence for each group that would fail, or for which this run has failed, and for objects with two owners.
     pub fn errors(&self) -> Vec<String> {
         let error = |it: &Group| Some(format!("{}: {}", it.subject(), it.error.as_ref()?));
-        self.groups.iter().filter_map(error).chain(self.shared.errors.iter().cloned()).collect()
-    }
-
-    /// Returns a sentence for each workload beside a changed one that could not be rendered.
-    pub fn warnings(&self) -> impl Iterator<Item = &String> {
-        self.shared.warnings.iter()
+        self.groups.iter().filter_map(error).chain(self.shared.errors.values().cloned()).collect()
     }
 
     /// Returns whether a change is dangerous, or whether objects are not known, so that it may be.
@@ -210,10 +205,10 @@ impl Review {
         !self.idle_canaries().is_empty() || self.groups.iter().any(|it| it.objects.is_none() && is_first(it))
     }
 
-    /// Returns a sentence for each other group whose objects are not known.
+    /// Returns a sentence for each other group whose objects are not known, and for each such neighbour of a new object.
     pub fn doubts(&self) -> Vec<String> {
         let doubt = |it: &Group| Some(format!("{} is not rendered: {}", it.subject(), it.doubt.as_ref()?));
-        self.groups.iter().filter_map(doubt).collect()
+        self.groups.iter().filter_map(doubt).chain(self.shared.doubts.values().cloned()).collect()
     }
 
     /// Returns a sentence for each dangerous change.

@@ -55,7 +55,6 @@ impl Report {
         if let Some(review) = &self.review {
             (errors, dangers, canaries) = (review.errors(), review.dangers(), review.idle_canaries());
             self.doubts.extend(review.doubts().iter().map(|it| escape::line(it)));
-            self.warnings.extend(review.warnings().map(|it| escape::line(it)));
             self.groups = beside_objects(std::mem::take(&mut self.groups), review);
         }
         let has_changes = !(self.groups.is_empty() && self.doubts.is_empty());

@@ -220,6 +220,48 @@ fn a_new_object_that_another_workload_on_the_target_has_is_an_error() {
 }
 
 #[test]
+fn an_object_also_has_an_owner_in_one_variant_in_another_namespace_and_when_it_is_left_behind() {
+    let Some(repository) = fleet() else { return };
+    let space = "apiVersion: v1\nkind: Namespace\nmetadata: {name: shared}\n";
+    let folder = |name: &str| json!({ "chart": { "url": format!("file://../{name}") } });
+    for site in ["canary", "a", "b"] {
+        repository.write(&format!("sites/{site}/map.yaml"), config_map(site, "text: a"));
+    }
+    let variant = json!([{ "from": "userdata.site", "to": "variant" }]);
+    name(
+        &repository,
+        "sites",
+        json!({ "chart": { "url": "file://../sites", "variants": "*" }, "valuesFromTarget": variant }),
+    );
+    repository.write("one/map.yaml", config_map("one", "text: a"));
+    repository.write("one/space.yaml", space);
+    name(&repository, "one", json!({ "chart": folder("one")["chart"], "deletionPolicy": "Keep" }));
+    chart(&repository, &config_map("db", r#"text: '{{ required "needs a text" .Values.text }}'"#));
+    name(&repository, "db", json!({ "valuesFrom": [{ "kind": "Secret", "name": "all" }] }));
+    repository.commit("Begin");
+    let rendered = || plan(&repository, "--render --fail-on danger,doubt");
+    let map_in = |namespace: &str, name: &str| {
+        format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: {name}, namespace: {namespace}}}\n")
+    };
+
+    name(&repository, "two", folder("two"));
+    repository.write("two/object.yaml", map_in("sites", "b"));
+    rendered().is(2, &["Release fleet/two on fleet/b: Release fleet/sites also has ConfigMap sites/b"]);
+    repository.write("two/object.yaml", map_in("db", "db"));
+    rendered()
+        .is(1, &["not known whether Release fleet/db has a new object of Release fleet/two", "needs a text"]);
+
+    repository.write("two/object.yaml", space);
+    repository.output("rm", &["one/space.yaml"]);
+    rendered().is(2, &["Release fleet/one leaves Namespace shared behind"]);
+    repository.write("two/object.yaml", map_in("one", "one"));
+    repository.output("rm", &["fleet/one.yaml"]);
+    rendered().is(2, &["Release fleet/one leaves ConfigMap one/one behind"]);
+    name(&repository, "two", json!({ "chart": folder("two")["chart"], "helm": { "takeOwnership": true } }));
+    rendered().is(0, &["1 created"]);
+}
+
+#[test]
 fn random_fields_are_no_changes_and_the_data_of_a_secret_is_never_printed() {
     let Some(repository) = fleet() else { return };
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: login}\ndata:\n  given: {{ b64enc .Values.password }}\n  \

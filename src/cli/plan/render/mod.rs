@@ -1,67 +1,32 @@
 //! `--render`: fetches the charts of the workloads that change, and has their objects compared.
 
 mod charts;
+mod residents;
 mod revisions;
 
 use std::cell::OnceCell;
-use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
-use solar_api::names::SOURCE_FOLDER_ANNOTATION;
 use solar_command::terminal::{Color, Terminal};
-use solar_core::object::ObjectName;
 use solar_core::rollout;
 use solar_explain::escape;
 use solar_review::helm::Helm;
 use solar_review::text::{self, Line, Tone};
-use solar_review::{Job, Options, Resident, Review, Stage};
+use solar_review::{Job, Options, Review, Stage};
 use solar_transfer::{Progress, Threads};
 
 pub(super) use self::charts::{Access, Built};
+use self::residents::Residents;
 pub(in crate::cli) use self::revisions::of_revisions;
 use super::RenderArgs;
 use super::changes::{Action, Groups};
 use super::workloads::Workload;
-use super::world::{Outcome, TargetOutcome};
+use super::world::Outcome;
 use crate::cli::build::interruptible;
-
-/// The workloads of each Target, which its jobs share.
-struct Residents<'a> {
-    /// The name and the source of each Release.
-    releases: BTreeMap<&'a ObjectName, [Arc<str>; 2]>,
-    by_target: BTreeMap<&'a ObjectName, Arc<[Resident]>>,
-}
-
-impl<'a> Residents<'a> {
-    fn of(outcome: &'a Outcome) -> Self {
-        let mut releases = BTreeMap::new();
-        for (name, release) in &outcome.releases {
-            let folder =
-                release.metadata.annotations.as_ref().and_then(|it| it.get(SOURCE_FOLDER_ANNOTATION));
-            let source = match (folder, &release.spec.chart) {
-                (Some(folder), _) => folder.clone(),
-                (None, Some(chart)) => format!("{} {}", chart.url, chart.name.as_deref().unwrap_or_default()),
-                (None, None) => release.spec.component_version_ref.name.clone(),
-            };
-            releases.insert(name, [name.to_string().into(), source.into()]);
-        }
-        Self { releases, by_target: BTreeMap::new() }
-    }
-
-    fn on(&mut self, target: &'a TargetOutcome) -> Arc<[Resident]> {
-        let resident = |workload: &Workload| {
-            let [release, source] = self.releases.get(&workload.release)?.clone();
-            Some(Resident { release, source, side: workload.side() })
-        };
-        let known = self.by_target.entry(&target.target.meta.name);
-        known.or_insert_with(|| target.running().into_iter().filter_map(resident).collect()).clone()
-    }
-}
 
 /// Returns a job for each workload in `groups` whose objects may change.
 pub(super) fn jobs(groups: &Groups, before: &Outcome, after: &Outcome) -> Vec<Job> {
-    let (mut jobs, mut residents) = (Vec::new(), Residents::of(after));
+    let (mut jobs, mut residents) = (Vec::new(), Residents::of(groups, before, after));
     for (change, targets) in groups {
         let (has_old, has_new) = match change.action {
             Action::Install => (false, true),
