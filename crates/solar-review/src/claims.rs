@@ -30,40 +30,53 @@ const WITHOUT_NAMESPACE: [(&str, &[&str]); 13] = [
     ("storage.k8s.io", &["CSIDriver", "StorageClass"]),
 ];
 
-/// The objects of a workload, by group, kind, namespace and name.
+/// The objects of a workload.
 #[derive(Debug, Default)]
-pub(crate) struct Claims(BTreeMap<[String; 4], Role>);
-
-/// Returns where an object lies on the cluster. `default` is the namespace of its workload.
-fn place([group, kind, namespace, name]: [&str; 4], default: &str) -> [String; 4] {
-    let is_global = WITHOUT_NAMESPACE.iter().any(|(of, kinds)| *of == group && kinds.contains(&kind));
-    let namespace = match namespace {
-        _ if is_global => "",
-        "" => default,
-        own => own,
-    };
-    [group, kind, namespace, name].map(str::to_owned)
+pub(crate) struct Claims {
+    /// By group, kind, namespace and name.
+    roles: BTreeMap<[String; 4], Role>,
+    /// The groups and kinds that its own CRDs define without a namespace.
+    global_kinds: Vec<(String, String)>,
 }
 
 impl Claims {
     /// Hooks and the files in `crds` have no owner, and a random name is another one each time.
     pub fn of(objects: &Objects, namespace: &str) -> Self {
-        let mut places = BTreeMap::new();
+        let mut claims = Self::default();
+        for (key, object) in objects {
+            let spec = &object.value["spec"];
+            if key.kind == "CustomResourceDefinition" && spec["scope"] == "Cluster" {
+                let names = spec["group"].as_str().zip(spec["names"]["kind"].as_str());
+                claims.global_kinds.extend(names.map(|(group, kind)| (group.to_owned(), kind.to_owned())));
+            }
+        }
         for (key, object) in objects {
             let has_owner = matches!(object.role, Role::Ordinary | Role::Kept);
             if has_owner && !key.name.is_empty() && !key.name.contains(RANDOM) {
-                places.insert(
-                    place([&key.group, &key.kind, &key.namespace, &key.name], namespace),
-                    object.role,
-                );
+                let place = claims.place([&key.group, &key.kind, &key.namespace, &key.name], namespace);
+                claims.roles.insert(place, object.role);
             }
         }
-        Self(places)
+        claims
     }
 
     /// Returns how Helm treats an `object` of a workload in `namespace`, if it is one of these.
     pub fn role_of(&self, object: &ObjectChange, namespace: &str) -> Option<Role> {
-        self.0.get(&place([&object.group, &object.kind, &object.namespace, &object.name], namespace)).copied()
+        self.roles
+            .get(&self.place([&object.group, &object.kind, &object.namespace, &object.name], namespace))
+            .copied()
+    }
+
+    /// Returns where an object lies on the cluster. `default` is the namespace of its workload.
+    fn place(&self, [group, kind, namespace, name]: [&str; 4], default: &str) -> [String; 4] {
+        let is_global = WITHOUT_NAMESPACE.iter().any(|(of, kinds)| *of == group && kinds.contains(&kind))
+            || self.global_kinds.iter().any(|it| it.0 == group && it.1 == kind);
+        let namespace = match namespace {
+            _ if is_global => "",
+            "" => default,
+            own => own,
+        };
+        [group, kind, namespace, name].map(str::to_owned)
     }
 }
 
@@ -82,15 +95,21 @@ mod tests {
         let hook = map(json!({ "name": "a", "annotations": { "helm.sh/hook": "pre-install" } }));
         let random = map(json!({ "name": RANDOM }));
         let global = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": "a" } });
+        let custom = json!({ "apiVersion": "example.com/v1", "kind": "Pool", "metadata": { "name": "a" } });
+        let definition = json!({
+            "kind": "CustomResourceDefinition", "spec": { "scope": "Cluster", "group": "example.com", "names": { "kind": "Pool" } },
+        });
         for (of_one, of_other, namespace, expected) in [
             (&plain, &plain, "one", true),
             (&plain, &plain, "two", false),
             (&plain, &placed, "two", true),
             (&global, &global, "two", true),
+            (&custom, &custom, "two", true),
             (&hook, &plain, "one", false),
             (&random, &random, "one", false),
         ] {
-            let claims = Claims::of(&objects::collect(Vec::new(), vec![of_one.clone()], "one"), "one");
+            let claims =
+                Claims::of(&objects::collect(vec![definition.clone()], vec![of_one.clone()], "one"), "one");
             let others = objects::collect(Vec::new(), vec![of_other.clone()], namespace);
             let created = &difference::between(None, Some(&others), true)[0];
             assert_eq!(

@@ -75,7 +75,32 @@ pub(crate) struct Shared {
 /// The objects of all that has been rendered, or why they are not known.
 pub(crate) type Rendered = BTreeMap<Content, Result<Claims, String>>;
 
-/// Compares the `pairs`. An object that a workload takes from a running one is marked as dangerous.
+/// What happens to a new object that a neighbour has, too.
+enum Clash {
+    Harmless,
+    /// With what the neighbour does.
+    Dangerous(&'static str),
+    /// With the remedy.
+    Refused(&'static str),
+}
+
+/// `role` is that of the object for the neighbour, and `takes_ownership` the setting of the workload that gains it.
+fn clash(neighbour: Stay, role: Role, takes_ownership: bool) -> Clash {
+    let is_deleted = neighbour == Stay::IsReplaced && role != Role::Kept;
+    match (neighbour, takes_ownership) {
+        (Stay::Runs, false) => Clash::Refused("Use another name or namespace"),
+        (Stay::Runs, true) => Clash::Dangerous("has it, too, so the two would overwrite each other"),
+        // Flux retries until the neighbour has deleted it.
+        (_, false) if is_deleted => Clash::Harmless,
+        (_, true) if is_deleted => Clash::Dangerous(
+            "deletes it if its own change arrives later: annotate it there with helm.sh/resource-policy: keep in an earlier commit",
+        ),
+        (_, false) => Clash::Refused("Set spec.helm.takeOwnership"),
+        (_, true) => Clash::Harmless,
+    }
+}
+
+/// Compares the `pairs`, and marks the dangerous objects.
 pub(crate) fn compare(parts: &mut [Part<'_>], pairs: &[Pair<'_>], rendered: &Rendered) -> Shared {
     let mut shared = Shared::default();
     for Pair { part, job, new, neighbour } in pairs {
@@ -92,33 +117,32 @@ pub(crate) fn compare(parts: &mut [Part<'_>], pairs: &[Pair<'_>], rendered: &Ren
                 continue;
             }
         };
-        let is_shared = |object: &ObjectChange| {
-            let stays = |role| neighbour.stay != Stay::IsReplaced || role == Role::Kept;
-            own.role_of(object, namespace).is_some() && others.role_of(object, namespace).is_some_and(stays)
-        };
-        let objects: Vec<_> =
-            comparison.objects.iter_mut().filter(|it| is_created(it) && is_shared(it)).collect();
-        let titles = crate::text::named(&objects.iter().map(|it| it.title()).collect::<Vec<_>>());
-        let problem = match (neighbour.stay, new.setup.settings.helm.take_ownership) {
-            _ if objects.is_empty() => continue,
-            (Stay::Runs, false) => {
-                format!("also has {titles}, and Helm refuses a second owner. Use another name or namespace")
-            }
-            (Stay::Runs, true) => {
-                for object in objects {
-                    object.danger =
-                        Some(format!("Release {other} has it, too, so the two would overwrite each other"));
-                }
+        let (mut refused, mut remedy) = (Vec::new(), "");
+        for object in comparison.objects.iter_mut().filter(|it| is_created(it)) {
+            let Some(role) = own.role_of(object, namespace).and(others.role_of(object, namespace)) else {
                 continue;
+            };
+            match clash(neighbour.stay, role, new.setup.settings.helm.take_ownership) {
+                Clash::Harmless => {}
+                Clash::Dangerous(why) => object.danger = Some(format!("Release {other} {why}")),
+                Clash::Refused(what_helps) => {
+                    refused.push(object.title());
+                    remedy = what_helps;
+                }
             }
-            (Stay::IsKept | Stay::IsReplaced, false) => {
-                format!(
-                    "leaves {titles} behind, and Helm refuses a second owner. Set spec.helm.takeOwnership"
-                )
-            }
-            (Stay::IsKept | Stay::IsReplaced, true) => continue,
+        }
+        if refused.is_empty() {
+            continue;
+        }
+        let titles = crate::text::named(&refused);
+        let problem = if neighbour.stay == Stay::Runs {
+            format!("also has {titles}")
+        } else {
+            format!("leaves {titles} behind")
         };
-        let error = format!("Release {release} on {target}: Release {other} {problem}");
+        let error = format!(
+            "Release {release} on {target}: Release {other} {problem}, and Helm refuses a second owner. {remedy}"
+        );
         shared.errors.entry((release.clone(), other.clone())).or_insert(error);
     }
     shared
