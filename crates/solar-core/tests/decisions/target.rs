@@ -2377,3 +2377,17 @@ fn a_workload_that_cannot_leave_stops_no_other_even_if_the_status_has_no_room_fo
     let web = plan.deliveries.iter().find(|it| it.release == name("edge/web")).unwrap();
     assert!(!matches!(web.state, solar_core::delivery::State::Stopped(_)), "{:?}", web.state);
 }
+
+#[test]
+fn the_cause_of_a_release_outside_the_limits_of_its_grant_lies_in_that_release() {
+    let mut model = ready();
+    let mut grant = support::grant("edge", "g", &[("ReleaseBinding", "team")], &["Target"]);
+    grant.spec.limits =
+        Some(api::GrantLimits { namespaces: Some(vec!["shop".into()]), ..Default::default() });
+    put(&mut model.grants, grant);
+    model.bind_release("team", "shop", BERLIN);
+    model.settle();
+    assert_eq!(model.verdict(BERLIN, "Ready"), "False/HeldBack");
+    let cause = json!(model.status(BERLIN).cause).to_string();
+    assert!(cause.contains("Release") && cause.contains("shop"), "{cause}");
+}

@@ -216,7 +216,7 @@ impl Cause {
             Self::NoValue           => (Reason::Blocked,           Effect::Fails,  Shown::Failed,      Blame::Nobody),
             Self::HeldBack          => (Reason::Faulty,            Effect::Holds,  Shown::HeldBack,    Blame::Release),
             Self::Contradicts       => (Reason::Blocked,           Effect::Holds,  Shown::HeldBack,    Blame::Release),
-            Self::OutsideLimits     => (Reason::Blocked,           Effect::Lacks,  Shown::HeldBack,    Blame::Nobody),
+            Self::OutsideLimits     => (Reason::Blocked,           Effect::Lacks,  Shown::HeldBack,    Blame::Release),
             Self::Unchecked         => (Reason::AwaitingCheck,     Effect::Holds,  Shown::Pending,     Blame::Nobody),
             Self::CheckFailed       => (Reason::CheckFailed,       Effect::Holds,  Shown::HeldBack,    Blame::Nobody),
             Self::NoPullSettings    => (Reason::Blocked,           Effect::Holds,  Shown::Nowhere,     Blame::Nobody),
