@@ -94,7 +94,7 @@ pub struct Resident {
     pub source: Arc<str>,
     /// What Helm gets.
     pub side: Side,
-    /// Which of its objects that are.
+    /// Which of its objects the Target has.
     pub stay: Stay,
 }
 
@@ -105,7 +105,7 @@ pub enum Stay {
     Runs,
     /// All, because it stays as a plain Helm release.
     IsKept,
-    /// Only those that Helm leaves behind. This is the earlier state of a workload that is upgraded or uninstalled.
+    /// Only the objects that Helm leaves behind. This is the earlier state of a workload that is upgraded or uninstalled.
     IsReplaced,
 }
 

@@ -59,7 +59,7 @@ impl<'a> Lookups<'a> {
         holds.any(|(name, reason)| name == release && LEAVING.contains(reason))
     }
 
-    /// Returns the losing Targets whose status does not say so: this one, and those whose charts have a recent record.
+    /// Returns the losing Targets whose status does not say so: this Target, and each Target whose chart has a recent record.
     fn unannounced_losers(&self, release: &ObjectName, entry: &InstalledRelease) -> BTreeSet<&ObjectName> {
         let (recorded, now) = (entry.release(), self.view.now.as_second());
         let tasks =

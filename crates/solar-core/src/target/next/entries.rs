@@ -30,8 +30,8 @@ pub(super) struct Entries<'a> {
 }
 
 impl<'a> Entries<'a> {
-    /// Collects the entries of the `bound` Releases, of the workloads that are `staying`, and of those that are `going` and still
-    /// have a step to take.
+    /// Collects the entries of the `bound` Releases and of the `staying` workloads. A `going` workload only has one while its removal
+    /// has a step left.
     pub(super) fn of(
         facts: &Facts<'_>,
         bound: &[Bound<'a>],

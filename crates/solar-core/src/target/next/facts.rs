@@ -22,7 +22,7 @@ pub(crate) struct Facts<'a> {
     pub(crate) past: &'a Past,
     /// The workloads that are bound, or that the cluster may run.
     pub(crate) slots: &'a [Slot<'a>],
-    /// All bound Releases that the Target does not accept, including those that give way, which only have a slot if they have an entry.
+    /// All bound Releases that the Target does not accept. A Release that gives way is here even if it has no slot.
     pub(crate) unaccepted: &'a [Unaccepted],
     /// Whether the Target has a Registry to push to.
     pub(crate) has_registry: bool,
@@ -66,11 +66,11 @@ pub(crate) enum Unwatched {
 /// How many Targets lose the workload of one Release.
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Losses {
-    /// Those that are about to, including this one, and those that have within the last hour.
+    /// The Targets that are about to lose it, including this Target, or that have lost it within the last hour.
     pub(crate) losing: usize,
-    /// Those that bind the Release.
+    /// The Targets that bind the Release.
     pub(crate) bound: usize,
-    /// Whether the others can see that this one is about to.
+    /// Whether the status of this Target already tells the others that it is losing the workload.
     pub(crate) is_announced: bool,
 }
 
@@ -122,7 +122,7 @@ pub(crate) trait Fleet {
 }
 
 impl<'a> Facts<'a> {
-    /// Returns the entries that no bound Release continues, including those that the newest chart has dropped.
+    /// Returns the entries that no bound Release continues, even if the newest chart has dropped them.
     pub(super) fn unbound(&self) -> impl Iterator<Item = &'a InstalledRelease> + use<'a> {
         let slots =
             self.slots.iter().filter(|it| matches!(it.binding, Binding::GivesWay(_) | Binding::Absent));

@@ -47,7 +47,7 @@ pub(crate) struct NextChart {
     pub(crate) used_confirmations: Vec<Box<str>>,
 }
 
-/// Decides for each workload. A rule only ever adds holds, and the first hold of a workload is the one that the status shows.
+/// Decides for each workload. A rule only ever adds holds, and the first hold of a workload is what the status shows.
 fn apply_rules<'a>(facts: &Facts<'a>, timers: &mut Timers) -> (Vec<Bound<'a>>, Vec<Departure<'a>>) {
     // 1. Each bound Release by itself: its chart, its values and its checks.
     let mut bound = outcome::of_each(facts, timers);

@@ -23,7 +23,7 @@ type Dependents = BTreeMap<String, String>;
 /// The removals of a Target that go ahead.
 #[derive(Default)]
 pub(crate) struct Removals {
-    /// The entries of those that still have a step to take, by unique name.
+    /// The entries of the workloads whose removal has a step left, by unique name.
     entries: BTreeMap<Arc<str>, BootstrapRelease>,
     /// The unbound dependents of each release, by its unique name. A slow cluster may run them long after the charts have
     /// dropped them, so later charts remember them.
