@@ -143,16 +143,20 @@ spec:
       {{- end }}
     {{- end }}
   {{- end }}
-  {{- /* With server-side apply, the default from Flux 2.8 and its Helm 4 on, `Create` also overwrites a CRD. */}}
-  {{- $appliesOnClient := and (eq ($helm.crds | default "") "Create") $hasFlux27 (semverCompare ">=4.0.0-0" .Capabilities.HelmVersion.Version) }}
+  {{- /*
+  Server-side apply is the default from Flux 2.8 and its Helm 4 on. With it, `Create` also overwrites a CRD, and an adopted
+  object keeps each removed field that its earlier manager has also set. Later upgrades keep the method of the last one.
+  */}}
+  {{- $hasServerSide := and $hasFlux27 (semverCompare ">=4.0.0-0" .Capabilities.HelmVersion.Version) }}
+  {{- $appliesOnClient := and $hasServerSide (or (eq ($helm.crds | default "") "Create") $helm.takeOwnership) }}
   {{- /* An account that may not create namespaces is refused even if this one exists. */}}
   {{- $isProvided := and .Values.targetNamespace $helm.serviceAccountName (lookup "v1" "Namespace" "" .Values.targetNamespace) }}
   install:
     {{- if and .Values.targetNamespace (not $hasNamespace) (not $isProvided) }}
     createNamespace: true
     {{- end }}
-    {{- with $helm.crds }}
-    crds: {{ . | quote }}
+    {{- if or $helm.crds $appliesOnClient }}
+    crds: {{ $helm.crds | default "CreateReplace" | quote }}
     {{- end }}
     {{- if $appliesOnClient }}
     serverSideApply: false
