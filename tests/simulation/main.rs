@@ -110,9 +110,17 @@ impl Story {
 
     /// Returns one digest of all that the controller writes in a run.
     fn digest(self, seed: u64) -> String {
-        let (_, writes) =
-            self.run(seed, Keep::Nothing).unwrap_or_else(|why| panic!("{} {seed}: {why}", self.name()));
-        format!("{} writes {}", writes.len(), solar_core::hash::sha256_hex(writes.join("\n").as_bytes()))
+        match self.run(seed, Keep::Nothing) {
+            Ok((_, writes)) => {
+                format!(
+                    "{} writes {}",
+                    writes.len(),
+                    solar_core::hash::sha256_hex(writes.join("\n").as_bytes())
+                )
+            }
+            // One failed check must not cost the digests of all other seeds.
+            Err(why) => format!("failed: {}", why.lines().next().unwrap_or_default()),
+        }
     }
 
     /// Returns the story in `STORY`, or all.
