@@ -393,14 +393,6 @@ fn can_be_pulled(world: &World, target: &Value) -> Result<(), String> {
         holds(world, host, repository, text(release, "/tag"), text(release, "/digest"))?;
     }
     let accepted = accepted_releases(world, target);
-    // A Profile whose Release is gone may be meant for an unbound workload, so that stays until a person decides.
-    let held = target["status"]["held"].as_array().into_iter().flatten();
-    for doubtful in
-        held.filter(|it| it["reason"] == "MaybeBound" && text(it, "/message").starts_with("Profile "))
-    {
-        let (of, name) = text(doubtful, "/release").split_once('/').unwrap_or_default();
-        installed.remove(&layout::release_repository(namespace, &ObjectName::new(of, name)));
-    }
     if installed != accepted {
         return Err(format!("{url} installs {installed:?}, but {accepted:?} are accepted"));
     }
