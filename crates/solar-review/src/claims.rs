@@ -1,6 +1,6 @@
 //! The objects that belong to one Helm release, so that no other can have them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ObjectChange;
 use crate::objects::{Objects, RANDOM, Role};
@@ -30,6 +30,21 @@ const WITHOUT_NAMESPACE: [(&str, &[&str]); 13] = [
     ("storage.k8s.io", &["CSIDriver", "StorageClass"]),
 ];
 
+fn is_without_namespace(group: &str, kind: &str) -> bool {
+    WITHOUT_NAMESPACE.iter().any(|(of, kinds)| *of == group && kinds.contains(&kind))
+}
+
+/// Hooks and the files in `crds` have no owner, and a random name is another one each time.
+pub(crate) fn has_owner(role: Role, name: &str) -> bool {
+    matches!(role, Role::Ordinary | Role::Kept) && !name.is_empty() && !name.contains(RANDOM)
+}
+
+/// Returns whether an `object` of a workload in the namespace `own` lies where one in `other` usually has its objects.
+pub(crate) fn is_within_reach(object: &ObjectChange, (own, other): (&str, &str)) -> bool {
+    let namespace = if object.namespace.is_empty() { own } else { &object.namespace };
+    namespace == other || is_without_namespace(&object.group, &object.kind)
+}
+
 /// The objects of a workload.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
@@ -40,7 +55,6 @@ pub(crate) struct Claims {
 }
 
 impl Claims {
-    /// Hooks and the files in `crds` have no owner, and a random name is another one each time.
     pub fn of(objects: &Objects, namespace: &str) -> Self {
         let mut claims = Self::default();
         for (key, object) in objects {
@@ -51,8 +65,7 @@ impl Claims {
             }
         }
         for (key, object) in objects {
-            let has_owner = matches!(object.role, Role::Ordinary | Role::Kept);
-            if has_owner && !key.name.is_empty() && !key.name.contains(RANDOM) {
+            if has_owner(object.role, &key.name) {
                 let place = claims.place([&key.group, &key.kind, &key.namespace, &key.name], namespace);
                 claims.roles.insert(place, object.role);
             }
@@ -67,9 +80,20 @@ impl Claims {
             .copied()
     }
 
+    /// Returns the objects that differ from an `object` of a workload in `namespace` only in their name or their namespace.
+    pub fn rivals_of(&self, object: &ObjectChange, namespace: &str) -> BTreeSet<[String; 4]> {
+        let own = self.place([&object.group, &object.kind, &object.namespace, &object.name], namespace);
+        let is_rival = |it: &&[String; 4]| it[..2] == own[..2] && (it[2] == own[2] || it[3] == own[3]);
+        self.roles.keys().filter(is_rival).cloned().collect()
+    }
+
+    pub fn has_objects_in(&self, namespace: &str) -> bool {
+        self.roles.keys().any(|[_, _, of, _]| of == namespace)
+    }
+
     /// Returns where an object lies on the cluster. `default` is the namespace of its workload.
     fn place(&self, [group, kind, namespace, name]: [&str; 4], default: &str) -> [String; 4] {
-        let is_global = WITHOUT_NAMESPACE.iter().any(|(of, kinds)| *of == group && kinds.contains(&kind))
+        let is_global = is_without_namespace(group, kind)
             || self.global_kinds.iter().any(|it| it.0 == group && it.1 == kind);
         let namespace = match namespace {
             _ if is_global => "",

@@ -7,8 +7,8 @@ use serde::Serialize;
 use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
 
-use crate::danger;
 use crate::objects::{Key, Object, Objects, RANDOM, Role};
+use crate::{claims, danger};
 
 /// How many unchanged lines stand around a change.
 const CONTEXT: usize = 2;
@@ -61,12 +61,19 @@ pub struct ObjectChange {
     pub danger: Option<String>,
     /// Its changed lines.
     pub diff: Vec<Hunk>,
+    #[serde(skip)]
+    pub(crate) role: Role,
 }
 
 impl ObjectChange {
     /// Returns its kind and its name.
     pub fn title(&self) -> String {
         title(&self.kind, &self.namespace, &self.name)
+    }
+
+    /// Returns whether the workload becomes its owner.
+    pub(crate) fn is_new_claim(&self) -> bool {
+        self.action == Effect::Create && claims::has_owner(self.role, &self.name)
     }
 
     /// Returns whether only the usual label with the version of its chart changes.
@@ -108,7 +115,8 @@ pub(crate) fn between(
     let change = |key: &Key| {
         let [before, after] = [old, new].map(|objects| objects?.get(key));
         let action = effect(before, after, replaces_crds)?;
-        let is_hook = after.or(before)?.role == Role::Hook;
+        let role = after.or(before)?.role;
+        let is_hook = role == Role::Hook;
         let danger = match (action, before, after) {
             (Effect::Delete, ..) => danger::of_deletion(key),
             (Effect::Change, Some(before), Some(after)) if !is_hook => {
@@ -119,7 +127,7 @@ pub(crate) fn between(
         let is_shown = new.is_some() && action != Effect::Leave;
         let diff = if is_shown { hunks(key, before, after) } else { Vec::new() };
         let Key { group, kind, namespace, name, .. } = key.clone();
-        Some(ObjectChange { action, group, kind, namespace, name, is_hook, danger, diff })
+        Some(ObjectChange { action, group, kind, namespace, name, is_hook, danger, diff, role })
     };
     let mut changes: Vec<_> = keys.into_iter().filter_map(change).collect();
     changes.sort_by_key(|it| (it.danger.is_none(), it.action));

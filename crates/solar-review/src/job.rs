@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::Serialize;
+use serde_json::Value;
 use solar_api::WorkloadSettings;
+
+use crate::Charts;
 
 /// Where a chart comes from.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,6 +60,17 @@ pub struct Side {
     pub own: Option<Arc<str>>,
 }
 
+impl Side {
+    pub(crate) fn own_values(&self) -> Value {
+        self.own.as_deref().and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default()
+    }
+
+    /// Returns the variant that the values from its Target pick.
+    pub(crate) fn variant<'a>(&self, charts: &'a Charts) -> Option<&'a str> {
+        charts.get(&self.setup.chart)?.as_ref().ok()?.variant(&self.own_values()["variant"])
+    }
+}
+
 /// A stage of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct Stage {
@@ -90,8 +104,6 @@ pub struct Job {
 pub struct Resident {
     /// The namespace and name of its Release.
     pub release: Arc<str>,
-    /// The folder or the address of its chart, without a version.
-    pub source: Arc<str>,
     /// What Helm gets.
     pub side: Side,
     /// Which of its objects the Target has.
@@ -99,14 +111,23 @@ pub struct Resident {
 }
 
 /// Which objects of a workload a Target has after the change.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stay {
-    /// All, because the workload runs.
+    /// All, because the workload goes on as it is.
     Runs,
+    /// All. This is the new state of a workload that is installed or upgraded.
+    Arrives,
     /// All, because it stays as a plain Helm release.
     IsKept,
     /// Only the objects that Helm leaves behind. This is the earlier state of a workload that is upgraded or uninstalled.
     IsReplaced,
+}
+
+impl Stay {
+    /// Returns whether the Target has these objects before the change.
+    pub(crate) fn ran_before(self) -> bool {
+        self != Self::Arrives
+    }
 }
 
 /// Returns the charts that `jobs` need.

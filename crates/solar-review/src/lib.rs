@@ -11,6 +11,7 @@ mod difference;
 pub mod helm;
 mod job;
 pub mod markdown;
+mod neighbours;
 mod objects;
 mod patches;
 mod private;

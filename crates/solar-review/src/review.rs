@@ -5,17 +5,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use futures::{StreamExt as _, TryStreamExt as _, future, stream};
-use serde_json::{Value, json};
+use serde_json::json;
 use solar_api::{CrdPolicy, ValuesReference};
 use tokio::sync::Semaphore;
 
 use crate::claims::Claims;
 use crate::helm::Helm;
-use crate::objects::{Key, Objects, random_paths};
+use crate::objects::{Key, Objects, Role, random_paths};
 use crate::program::Failure;
 use crate::shared::{self, Rendered};
 use crate::summary::{self, Comparison, Finding, Part};
-use crate::{Address, Chart, Charts, Job, NoChart, Review, Setup, Side, difference, job, render, sample};
+use crate::{
+    Address, Chart, Charts, Job, NoChart, Review, Setup, Side, difference, job, neighbours, render, sample,
+};
 
 /// How to render.
 pub struct Options<'a> {
@@ -50,18 +52,9 @@ fn inputs_of<'a>(job: &'a Job, charts: &Charts) -> [Option<(Input<'a>, &'a Side)
     sides.map(|side| side.map(|side| ((Arc::as_ptr(&side.setup), side.own.as_deref(), is_upgrade), side)))
 }
 
-fn own_values(side: Option<&Side>) -> Value {
-    side.and_then(|it| serde_json::from_str(it.own.as_deref()?).ok()).unwrap_or_default()
-}
-
-/// Returns the variant that the values from its Target pick for `side`.
-fn variant<'a>(side: &Side, charts: &'a Charts) -> Option<&'a str> {
-    charts.get(&side.setup.chart)?.as_ref().ok()?.variant(&own_values(Some(side))["variant"])
-}
-
 /// Sorts the `jobs` of one workload. The first stage is always rendered by itself, because it has to prove the change.
 fn classes<'a>(jobs: &[&'a Job], charts: &Charts, sample: usize) -> Vec<Class<'a>> {
-    let setup = |side: Option<&Side>| side.map(|side| (Arc::as_ptr(&side.setup), variant(side, charts)));
+    let setup = |side: Option<&Side>| side.map(|side| (Arc::as_ptr(&side.setup), side.variant(charts)));
     let mut by_setup: BTreeMap<_, BTreeMap<_, Vec<&Job>>> = BTreeMap::new();
     for job in jobs {
         let (sides, is_first) = ([&job.old, &job.new], job.stage.as_ref().is_some_and(|it| it.number == 1));
@@ -69,7 +62,10 @@ fn classes<'a>(jobs: &[&'a Job], charts: &Charts, sample: usize) -> Vec<Class<'a
         class.entry(sides.map(|it| it.as_ref().and_then(|it| it.own.as_deref()))).or_default().push(job);
     }
     let class = |alike: BTreeMap<_, Vec<&'a Job>>| {
-        let values = |jobs: &Vec<&Job>| json!({ "old": own_values(jobs[0].old.as_ref()), "new": own_values(jobs[0].new.as_ref()) });
+        let values = |jobs: &Vec<&Job>| {
+            let [old, new] = [&jobs[0].old, &jobs[0].new].map(|side| side.as_ref().map(Side::own_values));
+            json!({ "old": old, "new": new })
+        };
         let picked = sample::pick(&alike.values().map(values).collect::<Vec<_>>(), sample);
         let mut class = Class { rendered: Vec::new(), others: Vec::new() };
         for (position, jobs) in alike.into_values().enumerate() {
@@ -133,6 +129,10 @@ fn finding(gap: &Gap, is_new: bool) -> Finding {
         Gap::Faulty(why) | Gap::Unknown(why) => Finding::Unknown(format!("for the earlier state, {why}")),
     }
 }
+
+/// What is not seen if a workload gains an object that Helm would keep.
+const LEFT_BEHIND: &str = "whether an earlier workload has left one of its new objects on the cluster, such as a Namespace. \
+                           Helm would refuse that without spec.helm.takeOwnership";
 
 struct Reviewer<'a> {
     charts: &'a Charts,
@@ -236,12 +236,16 @@ impl Reviewer<'_> {
         let values_from =
             settings.filter(|it| !it.values_from.is_empty()).map(|_| "the values of `valuesFrom`");
         let replaces_crds = settings.is_none_or(|it| it.helm.crds != Some(CrdPolicy::Create));
+        let objects = difference::between(old, new, replaces_crds);
+        let gains_kept = objects.iter().any(|it| it.is_new_claim() && it.role == Role::Kept);
+        let left_behind = settings.filter(|it| gains_kept && !it.helm.take_ownership).map(|_| LEFT_BEHIND);
+        let of_chart = chart_after.iter().flat_map(|it| it.unseen.iter().copied());
         Finding::Compared(Comparison {
             charts: [chart_before, chart_after].map(|it| Some(it?.title.clone())),
-            objects: difference::between(old, new, replaces_crds),
+            objects,
             random: random.collect(),
             has_secret: [old, new].into_iter().flatten().flat_map(Objects::keys).any(Key::is_secret),
-            unseen: chart_after.iter().flat_map(|it| it.unseen.iter().copied()).chain(values_from).collect(),
+            unseen: of_chart.chain(values_from).chain(left_behind).collect(),
         })
     }
 }
@@ -267,18 +271,17 @@ pub async fn review(
         stream::iter(&workloads).map(|it| reviewer.workload(it)).buffered(width).try_concat().await?;
 
     let Reviewer { slots, done, claims, .. } = reviewer;
-    // Only the charts of the neighbours say which variants they have.
-    let neighbours = shared::pairs(&parts, |_| None).into_iter().map(|it| &it.neighbour.side.setup.chart);
-    let lacking = neighbours.filter(|it| !charts.contains_key(it)).collect();
+    let mut lacking = neighbours::addresses(&parts);
+    lacking.retain(|it| !charts.contains_key(it));
     charts.extend(fetch(lacking).await);
-    let pairs = shared::pairs(&parts, |side| variant(side, &charts));
-    let sides = pairs.iter().flat_map(|it| [it.new, &it.neighbour.side]);
+    let neighbours = neighbours::of(&parts, &charts, options.sample);
+    let sides = neighbours.iter().flat_map(|it| &it.sample).map(|(_, resident)| &resident.side);
     let mut unknown: BTreeMap<_, _> = sides.map(|it| (shared::content(it), it)).collect();
     unknown.retain(|content, _| !claims.borrow().contains_key(content));
-    let reviewer = Reviewer { charts: &charts, options, slots, done, all, claims };
+    let reviewer = Reviewer { charts: &charts, options, slots, done, all: all + unknown.len(), claims };
     future::try_join_all(unknown.values().map(async |side| reviewer.render(side, false).await.map(drop)))
         .await?;
-    let shared = shared::compare(&mut parts, &pairs, &reviewer.claims.borrow());
+    let shared = shared::compare(&mut parts, &neighbours, &reviewer.claims.borrow());
     Ok(Review::of(parts, shared))
 }
 

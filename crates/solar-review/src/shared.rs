@@ -1,12 +1,14 @@
-//! Finds the new objects of a workload that another workload on the same Target has, too. Helm refuses the second owner.
+//! Finds the new objects of a workload that its Target has already. Helm refuses them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::claims::Claims;
+use crate::claims::{self, Claims};
+use crate::neighbours::Neighbour;
 use crate::objects::Role;
 use crate::summary::{Finding, Part};
-use crate::{Effect, Job, ObjectChange, Resident, Setup, Side, Stay};
+use crate::text::named;
+use crate::{Job, ObjectChange, Resident, Setup, Side, Stay};
 
 /// What decides the objects of a workload.
 pub(crate) type Content = (*const Setup, Option<Arc<str>>);
@@ -15,135 +17,197 @@ pub(crate) fn content(side: &Side) -> Content {
     (Arc::as_ptr(&side.setup), side.own.clone())
 }
 
-/// A workload with new objects, and another one on its Target.
-pub(crate) struct Pair<'a> {
-    /// The position of the part with the new objects.
-    part: usize,
-    job: &'a Job,
-    pub new: &'a Side,
-    pub neighbour: &'a Resident,
-}
-
-fn is_created(object: &ObjectChange) -> bool {
-    object.action == Effect::Create
-}
-
-/// Returns the pairs to compare: one for each combination of setups and variants, on the first Target that has it.
-///
-/// To render a whole fleet would take too long. So a neighbour only counts if it changes as well, if a new object may lie in its
-/// namespace, or if it has the same source, as after copying the file of a Release.
-pub(crate) fn pairs<'a, 'v>(parts: &[Part<'a>], variant: impl Fn(&Side) -> Option<&'v str>) -> Vec<Pair<'a>> {
-    let changing: BTreeSet<&str> = parts.iter().map(|it| it.jobs[0].release.as_str()).collect();
-    let kind_of = |side: &Side| (Arc::as_ptr(&side.setup), variant(side));
-    let mut pairs = Vec::new();
-    for (position, part) in parts.iter().enumerate() {
-        let Finding::Compared(comparison) = &part.finding else { continue };
-        let namespaces: BTreeSet<&str> =
-            comparison.objects.iter().filter(|it| is_created(it)).map(|it| &*it.namespace).collect();
-        let mut seen = BTreeSet::new();
-        for job in part.jobs.iter().filter(|_| !namespaces.is_empty()) {
-            let Some(new) = &job.new else { continue };
-            let source = job.residents.iter().find(|it| *it.release == job.release).map(|it| &it.source);
-            let own_kind = kind_of(new);
-            for neighbour in job.residents.iter().filter(|it| *it.release != job.release) {
-                let (own, other) = (&new.setup, &neighbour.side.setup);
-                // Helm knows an owner by these two names.
-                let is_same_owner =
-                    (&own.release_name, &own.namespace) == (&other.release_name, &other.namespace);
-                let may_share = neighbour.stay != Stay::Runs
-                    || changing.contains(&*neighbour.release)
-                    || other.namespace == own.namespace
-                    || namespaces.contains(&*other.namespace)
-                    || Some(&neighbour.source) == source;
-                if may_share && !is_same_owner && seen.insert((own_kind, kind_of(&neighbour.side))) {
-                    pairs.push(Pair { part: position, job, new, neighbour });
-                }
-            }
-        }
-    }
-    pairs
-}
-
-/// What the pairs have shown: at most one sentence of each kind for two Releases.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Shared {
-    pub errors: BTreeMap<(String, Arc<str>), String>,
-    /// For the neighbours that could not be rendered.
-    pub doubts: BTreeMap<(String, Arc<str>), String>,
-}
-
 /// The objects of all that has been rendered, or why they are not known.
 pub(crate) type Rendered = BTreeMap<Content, Result<Claims, String>>;
 
+/// What the neighbours have shown: at most one sentence of each kind for a Release and one other Release or Namespace.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Shared {
+    pub errors: BTreeMap<(String, String), String>,
+    pub doubts: BTreeMap<(String, String), String>,
+}
+
 /// What happens to a new object that a neighbour has, too.
+#[derive(Debug, PartialEq, Eq)]
 enum Clash {
     Harmless,
-    /// With what the neighbour does.
-    Dangerous(&'static str),
-    /// With the remedy.
-    Refused(&'static str),
+    /// Each of the two writes it again and again.
+    Overwritten,
+    /// The neighbour may delete it after it has been taken.
+    DeletedLater,
+    /// Helm refuses it, and the neighbour goes on using it.
+    InUse,
+    /// Helm refuses it, although the neighbour no longer needs it.
+    LeftBehind,
 }
 
 /// `role` is that of the object for the neighbour, and `takes_ownership` the setting of the workload that gains it.
 fn clash(neighbour: Stay, role: Role, takes_ownership: bool) -> Clash {
     let is_deleted = neighbour == Stay::IsReplaced && role != Role::Kept;
     match (neighbour, takes_ownership) {
-        (Stay::Runs, false) => Clash::Refused("Use another name or namespace"),
-        (Stay::Runs, true) => Clash::Dangerous("has it, too, so the two would overwrite each other"),
+        (Stay::Runs | Stay::Arrives, false) => Clash::InUse,
+        (Stay::Runs | Stay::Arrives, true) => Clash::Overwritten,
         // Flux retries until the neighbour has deleted it.
         (_, false) if is_deleted => Clash::Harmless,
-        (_, true) if is_deleted => Clash::Dangerous(
-            "deletes it if its own change arrives later: annotate it there with helm.sh/resource-policy: keep in an earlier commit",
-        ),
-        (_, false) => Clash::Refused("Set spec.helm.takeOwnership"),
+        (_, true) if is_deleted => Clash::DeletedLater,
+        (_, false) => Clash::LeftBehind,
         (_, true) => Clash::Harmless,
     }
 }
 
-/// Compares the `pairs`, and marks the dangerous objects.
-pub(crate) fn compare(parts: &mut [Part<'_>], pairs: &[Pair<'_>], rendered: &Rendered) -> Shared {
-    let mut shared = Shared::default();
-    for Pair { part, job, new, neighbour } in pairs {
-        let (release, target, other, namespace) =
-            (&job.release, &job.target, &neighbour.release, &new.setup.namespace);
-        let Finding::Compared(comparison) = &mut parts[*part].finding else { continue };
-        let (own, others) = match (&rendered[&content(new)], &rendered[&content(&neighbour.side)]) {
-            (Ok(own), Ok(others)) => (own, others),
-            (Err(why), _) | (_, Err(why)) => {
-                let doubt = format!(
-                    "it is not known whether Release {other} has a new object of Release {release} on {target}: {why}"
-                );
-                shared.doubts.entry((release.clone(), other.clone())).or_insert(doubt);
-                continue;
-            }
-        };
-        let (mut refused, mut remedy) = (Vec::new(), "");
-        for object in comparison.objects.iter_mut().filter(|it| is_created(it)) {
-            let Some(role) = own.role_of(object, namespace).and(others.role_of(object, namespace)) else {
-                continue;
-            };
-            match clash(neighbour.stay, role, new.setup.settings.helm.take_ownership) {
+/// The workload with the new objects, and one other on its Target.
+struct Pair<'a> {
+    job: &'a Job,
+    own: &'a Setup,
+    other: &'a Resident,
+}
+
+impl<'a> Pair<'a> {
+    fn of((job, other): (&'a Job, &'a Resident)) -> Option<Self> {
+        Some(Self { job, own: &job.new.as_ref()?.setup, other })
+    }
+
+    /// Helm knows an owner by these two names.
+    fn is_one_owner(&self) -> bool {
+        let other = &self.other.side.setup;
+        (&self.own.release_name, &self.own.namespace) == (&other.release_name, &other.namespace)
+    }
+
+    fn key(&self) -> (String, String) {
+        (self.job.release.clone(), self.other.release.to_string())
+    }
+
+    fn subject(&self) -> String {
+        format!("Release {} on {}", self.job.release, self.job.target)
+    }
+}
+
+impl Shared {
+    /// Compares the new `objects` with the `claims` of the neighbour, and marks the dangerous ones.
+    fn find_owned(&mut self, pair: &Pair<'_>, objects: &mut [&mut ObjectChange], claims: &Claims) {
+        let other = &pair.other.release;
+        let (mut in_use, mut left_behind) = (Vec::new(), Vec::new());
+        for object in objects {
+            let Some(role) = claims.role_of(object, &pair.own.namespace) else { continue };
+            match clash(pair.other.stay, role, pair.own.settings.helm.take_ownership) {
                 Clash::Harmless => {}
-                Clash::Dangerous(why) => object.danger = Some(format!("Release {other} {why}")),
-                Clash::Refused(what_helps) => {
-                    refused.push(object.title());
-                    remedy = what_helps;
+                Clash::Overwritten => {
+                    object.danger =
+                        Some(format!("Release {other} has it, too, so the two would overwrite each other"));
+                }
+                Clash::DeletedLater => {
+                    object.danger = Some(format!(
+                        "Release {other} deletes it if its own change arrives later: annotate it there with \
+                         helm.sh/resource-policy: keep in an earlier commit"
+                    ));
+                }
+                Clash::InUse => in_use.push(object.title()),
+                Clash::LeftBehind => left_behind.push(object.title()),
+            }
+        }
+        let (problem, remedy) = match (in_use.is_empty(), left_behind.is_empty()) {
+            (false, _) => (format!("also has {}", named(&in_use)), "Use another name or namespace"),
+            (_, false) => (format!("leaves {} behind", named(&left_behind)), "Set spec.helm.takeOwnership"),
+            _ => return,
+        };
+        let error = format!(
+            "{}: Release {other} {problem}, and Helm refuses a second owner. {remedy}",
+            pair.subject()
+        );
+        self.errors.entry(pair.key()).or_insert(error);
+    }
+
+    /// A Namespace in which something runs exists, even if no workload has it: Flux has made it, or it was left behind.
+    fn find_inhabited(&mut self, pair: &Pair<'_>, objects: &[&mut ObjectChange], claims: Option<&Claims>) {
+        if !pair.other.stay.ran_before() || pair.own.settings.helm.take_ownership {
+            return;
+        }
+        for object in objects.iter().filter(|it| it.group.is_empty() && it.kind == "Namespace") {
+            let is_inhabited = pair.other.side.setup.namespace == object.name
+                || claims.is_some_and(|it| it.has_objects_in(&object.name));
+            // `find_owned` judges a Namespace that the neighbour has.
+            if is_inhabited && claims.is_none_or(|it| it.role_of(object, "").is_none()) {
+                let doubt = format!(
+                    "{}: {} exists already, because Release {} runs in it. Helm refuses it, unless this workload has \
+                     had it before. Set spec.helm.takeOwnership",
+                    pair.subject(),
+                    object.title(),
+                    pair.other.release
+                );
+                self.doubts.entry((pair.job.release.clone(), object.title())).or_insert(doubt);
+            }
+        }
+    }
+
+    fn doubt(&mut self, pair: &Pair<'_>, object: &ObjectChange, why: &str) {
+        let doubt = format!(
+            "{}: it is not known whether Release {} also has {}: {why}",
+            pair.subject(),
+            pair.other.release,
+            object.title()
+        );
+        self.doubts.entry(pair.key()).or_insert(doubt);
+    }
+
+    fn compare(&mut self, objects: &mut [&mut ObjectChange], neighbour: &Neighbour<'_>, rendered: &Rendered) {
+        let mut known = Vec::new();
+        for pair in neighbour.sample.iter().copied().filter_map(Pair::of) {
+            let claims = &rendered[&content(&pair.other.side)];
+            self.find_inhabited(&pair, objects, claims.as_ref().ok());
+            match claims {
+                _ if pair.is_one_owner() => {}
+                Ok(claims) => {
+                    self.find_owned(&pair, objects, claims);
+                    known.push((pair, claims));
+                }
+                // Otherwise one chart that needs `valuesFrom` would put a doubt on every new object of its Targets.
+                Err(why) => {
+                    let namespaces = (&*pair.own.namespace, &*pair.other.side.setup.namespace);
+                    if let Some(object) = objects.iter().find(|it| claims::is_within_reach(it, namespaces)) {
+                        self.doubt(&pair, object, why);
+                    }
                 }
             }
         }
-        if refused.is_empty() {
-            continue;
-        }
-        let titles = crate::text::named(&refused);
-        let problem = if neighbour.stay == Stay::Runs {
-            format!("also has {titles}")
-        } else {
-            format!("leaves {titles} behind")
+        let Some((pair, first)) = known.first().filter(|_| neighbour.has_more) else { return };
+        let varies = |object: &ObjectChange| {
+            let rivals = |claims: &Claims| claims.rivals_of(object, &pair.own.namespace);
+            known.iter().any(|(_, claims)| rivals(claims) != rivals(first))
         };
-        let error = format!(
-            "Release {release} on {target}: Release {other} {problem}, and Helm refuses a second owner. {remedy}"
-        );
-        shared.errors.entry((release.clone(), other.clone())).or_insert(error);
+        if let Some(object) = objects.iter().find(|it| varies(it)) {
+            self.doubt(pair, object, "its objects of that kind differ from Target to Target: raise --sample");
+        }
+    }
+}
+
+/// Compares the new objects of the `parts` with those of their `neighbours`, and marks the dangerous ones.
+pub(crate) fn compare(parts: &mut [Part<'_>], neighbours: &[Neighbour<'_>], rendered: &Rendered) -> Shared {
+    let mut shared = Shared::default();
+    for neighbour in neighbours {
+        if let Finding::Compared(comparison) = &mut parts[neighbour.part].finding {
+            let mut objects: Vec<_> = comparison.objects.iter_mut().filter(|it| it.is_new_claim()).collect();
+            shared.compare(&mut objects, neighbour, rendered);
+        }
     }
     shared
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_object_only_changes_its_owner_safely_if_it_is_deleted_or_left_behind() {
+        use Clash::{DeletedLater, Harmless, InUse, LeftBehind, Overwritten};
+        for (neighbour, role, plainly, taking_ownership) in [
+            (Stay::Runs, Role::Ordinary, InUse, Overwritten),
+            (Stay::Arrives, Role::Kept, InUse, Overwritten),
+            (Stay::IsReplaced, Role::Ordinary, Harmless, DeletedLater),
+            (Stay::IsReplaced, Role::Kept, LeftBehind, Harmless),
+            (Stay::IsKept, Role::Ordinary, LeftBehind, Harmless),
+        ] {
+            let found = [false, true].map(|takes_ownership| clash(neighbour, role, takes_ownership));
+            assert_eq!(found, [plainly, taking_ownership], "{neighbour:?} {role:?}");
+        }
+    }
 }

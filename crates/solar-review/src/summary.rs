@@ -30,6 +30,10 @@ pub(crate) enum Finding {
 }
 
 impl Finding {
+    pub fn creates_objects(&self) -> bool {
+        matches!(self, Self::Compared(it) if it.objects.iter().any(ObjectChange::is_new_claim))
+    }
+
     pub fn is_like(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::Compared(one), Self::Compared(other)) => {
@@ -205,7 +209,7 @@ impl Review {
         !self.idle_canaries().is_empty() || self.groups.iter().any(|it| it.objects.is_none() && is_first(it))
     }
 
-    /// Returns a sentence for each other group whose objects are not known, and for each such neighbour of a new object.
+    /// Returns a sentence for each other group whose objects are not known, and for each new object that the cluster may have already.
     pub fn doubts(&self) -> Vec<String> {
         let doubt = |it: &Group| Some(format!("{} is not rendered: {}", it.subject(), it.doubt.as_ref()?));
         self.groups.iter().filter_map(doubt).chain(self.shared.doubts.values().cloned()).collect()

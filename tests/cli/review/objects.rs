@@ -195,11 +195,13 @@ fn a_new_object_that_another_workload_on_the_target_has_is_an_error() {
         |object: &str| format!("error: Release fleet/copy on fleet/a: Release fleet/web also has {object},");
 
     repository.write("plain/map.yaml", config_map("map", "text: b"));
+    repository.write("unrelated/role.yaml", role);
     let plain = json!({ "url": "file://../plain" });
     for (more, code, part) in [
         (json!({ "targetNamespace": "web" }), 2, refused("ConfigMap map")),
         (json!({ "targetNamespace": "web", "chart": plain }), 2, refused("ConfigMap map")),
         (json!({ "values": { "role": true } }), 2, refused("ClusterRole reader")),
+        (json!({ "chart": { "url": "file://../unrelated" } }), 2, refused("ClusterRole reader")),
         (
             json!({ "targetNamespace": "web", "helm": { "takeOwnership": true } }),
             1,
@@ -248,8 +250,9 @@ fn an_object_also_has_an_owner_in_one_variant_in_another_namespace_and_when_it_i
     repository.write("two/object.yaml", map_in("sites", "b"));
     rendered().is(2, &["Release fleet/two on fleet/b: Release fleet/sites also has ConfigMap sites/b"]);
     repository.write("two/object.yaml", map_in("db", "db"));
-    rendered()
-        .is(1, &["not known whether Release fleet/db has a new object of Release fleet/two", "needs a text"]);
+    rendered().is(1, &["not known whether Release fleet/db also has ConfigMap db/db", "needs a text"]);
+    repository.write("two/object.yaml", map_in("two", "db"));
+    rendered().is(0, &["1 created"]);
 
     repository.write("two/object.yaml", space);
     repository.output("rm", &["one/space.yaml"]);
@@ -266,6 +269,51 @@ fn an_object_also_has_an_owner_in_one_variant_in_another_namespace_and_when_it_i
     rendered().is(2, &["Release fleet/one leaves ConfigMap one/one behind"]);
     name(&repository, "two", takes);
     rendered().is(0, &["1 created"]);
+}
+
+#[test]
+fn a_name_from_a_target_is_compared_on_each_target_or_is_a_doubt() {
+    let Some(repository) = fleet() else { return };
+    chart(&repository, &config_map("'{{ .Values.site }}'", "text: a"));
+    name(&repository, "web", json!({ "valuesFromTarget": site() }));
+    repository.commit("Begin");
+    name(&repository, "two", json!({ "chart": { "url": "file://../two" }, "targetNamespace": "web" }));
+    let rendered = |sample: usize| plan(&repository, &format!("--render --fail-on doubt --sample {sample}"));
+
+    for site in ["a", "b", "canary"] {
+        repository.write("two/map.yaml", config_map(site, "text: a"));
+        rendered(3).is(2, &[&format!("on fleet/{site}: Release fleet/web also has ConfigMap {site}")]);
+    }
+    repository.write("two/map.yaml", config_map("other", "text: a"));
+    rendered(3).is(0, &["1 created"]);
+    rendered(2).is(1, &["whether Release fleet/web also has ConfigMap other", "raise --sample"]);
+    repository.write("two/map.yaml", "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: a}\n");
+    rendered(2).is(0, &["1 created"]);
+}
+
+#[test]
+fn a_namespace_that_an_earlier_change_has_left_behind_is_named() {
+    let Some(repository) = fleet() else { return };
+    let space = |name: &str| format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
+    repository.write("app/map.yaml", config_map("web", "text: a"));
+    name(&repository, "web", json!({}));
+    repository.commit("Begin");
+    let rendered = || plan(&repository, "--render --fail-on doubt");
+    let exists = "Namespace web exists already, because Release fleet/web runs in it";
+
+    let spaces = json!({ "url": "file://../spaces" });
+    name(&repository, "spaces", json!({ "chart": spaces }));
+    repository.write("spaces/space.yaml", space("empty"));
+    rendered().is(0, &["not seen: whether an earlier workload has left"]);
+    repository.write("spaces/space.yaml", space("web"));
+    rendered().is(1, &[exists]);
+    name(&repository, "spaces", json!({ "chart": spaces, "helm": { "takeOwnership": true } }));
+    rendered().is(0, &["1 created"]).lacks("not seen");
+
+    // Flux has made it for the workload itself.
+    repository.write("app/space.yaml", space("web"));
+    repository.output("rm", &["fleet/spaces.yaml"]);
+    rendered().is(1, &[exists]);
 }
 
 #[test]

@@ -26,7 +26,7 @@ use crate::cli::build::interruptible;
 
 /// Returns a job for each workload in `groups` whose objects may change.
 pub(super) fn jobs(groups: &Groups, before: &Outcome, after: &Outcome) -> Vec<Job> {
-    let (mut jobs, mut residents) = (Vec::new(), Residents::of(groups, before, after));
+    let (mut jobs, mut residents) = (Vec::new(), Residents::of(groups, before));
     for (change, targets) in groups {
         let (has_old, has_new) = match change.action {
             Action::Install => (false, true),
