@@ -102,6 +102,12 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              defaults:
+                description: A fixed set of values for the fields that a Release leaves out.
+                enum:
+                - Safe
+                nullable: true
+                type: string
               deletionPolicy:
                 description: What happens to a workload when its Release is unbound.
                 enum:
@@ -266,6 +272,15 @@ spec:
                       - kind
                       type: object
                     maxItems: 64
+                    type: array
+                  keep:
+                    description: The kinds of objects that Helm never deletes, such as `Namespace`.
+                    items:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    nullable: true
                     type: array
                   namespaceLabels:
                     additionalProperties:

@@ -75,6 +75,7 @@ metadata:
   name: web-stable
   namespace: fleet
 spec:
+  defaults: Safe
   componentVersionRef:
     name: podinfo-6.7.0
   uniqueName: web
@@ -95,6 +96,7 @@ metadata:
   name: web-next
   namespace: fleet
 spec:
+  defaults: Safe
   componentVersionRef:
     name: podinfo-6.8.0
   uniqueName: web
@@ -115,6 +117,7 @@ metadata:
   name: probe
   namespace: fleet
 spec:
+  defaults: Safe
   componentVersionRef:
     name: podinfo-6.7.1
   uniqueName: probe

@@ -5,6 +5,7 @@ metadata:
   name: shop
   namespace: fleet
 spec:
+  defaults: Safe
   componentVersionRef:
     name: podinfo-6.7.0
   uniqueName: shop
@@ -19,13 +20,11 @@ spec:
       to: ui.message
   maxUninstalls: 1
   rollout:
-    firstInstall: Staged
     stages:
       - name: canary
         targetSelector:
           matchLabels:
             shop: canary
-        minTargets: 1
         soak: 10s
       - name: rest
         batchSize: 2

@@ -30,6 +30,7 @@ metadata:
   name: greeter
   namespace: fleet
 spec:
+  defaults: Safe
   componentVersionRef:
     name: example-com-greeter-1-0-0
   uniqueName: greeter

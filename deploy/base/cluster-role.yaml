@@ -24,7 +24,7 @@ rules:
     verbs: [get, list, watch, create, patch, delete]
   - apiGroups: [solar.opendefense.cloud]
     resources: [releaserevisions]
-    verbs: [get, list, watch, create, delete]
+    verbs: [get, list, watch, create, patch, delete]
   # Checks are deleted with their revisions.
   - apiGroups: [solar.opendefense.cloud]
     resources: [rolloutchecks]

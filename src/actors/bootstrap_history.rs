@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use jiff::Timestamp;
 use oci_registry::{Digest, Endpoint, MANIFEST_MEDIA_TYPE, Manifest, OciError, Reference, chart_layer};
 use solar_api::RenderTaskType;
 use solar_core::backoff::FailedCheck;
@@ -23,29 +24,40 @@ use super::{access, bootstrap_tags, signing};
 /// How many of the newest tags are tried. A tag may be gone by now, or hold the placeholder of a cleanup.
 const ATTEMPTS: usize = 3;
 
-/// Looks up the charts of `target` and of its former names in `registry`. `up_to` is that of the step.
+/// Looks up the charts of `target` and of its former names in `registry`. `up_to` is that of the step. If the Target comes
+/// from a backup, that is older than `since`.
 pub async fn look_up(
     app: Arc<App>,
     target: CachedTarget,
     registry: ObjectName,
     up_to: i64,
+    since: Timestamp,
 ) -> Result<HistoryLookUp, FailedCheck> {
     let found = app.cache.read().registries.get(&registry).cloned();
     let registry = found.ok_or_else(|| format!("Registry {registry} does not exist"))?;
-    let own = charts_of(&app, &target.meta.name, &registry).await?;
+    // After an ordinary restart, the tasks already have the newest chart.
+    let of_tasks = HistoryLookUp::of_own_tasks(&app.cache.read(), &target);
+    let of_tasks = of_tasks.filter(|it| it.is_complete() && *it.chart == *target.bootstrap_name());
+    let own =
+        charts_of(&app, &target.meta.name, &registry, of_tasks.as_ref().map_or(0, |it| it.version)).await?;
     let mut former = Vec::new();
-    let has_own = own.installation.as_ref().is_some_and(|own| *own.chart == *target.bootstrap_name());
+    let has_own = of_tasks.is_some()
+        || own.installation.as_ref().is_some_and(|own| *own.chart == *target.bootstrap_name());
     for name in target.former_names.iter().filter(|_| !has_own) {
-        former.push(charts_of(&app, name, &registry).await?.installation);
+        former.push(charts_of(&app, name, &registry, 0).await?.installation);
     }
-    let address = HistoryLookUp::address(&registry, &target.meta.name);
-    Ok(HistoryLookUp::new(&app.cache.read(), &target, address, up_to, own, former))
+    let (address, cache) = (HistoryLookUp::address(&registry, &target.meta.name), app.cache.read());
+    let mut found = HistoryLookUp::new(&cache, &target, address, up_to, own, former);
+    found.mark_later(&cache, &target, since);
+    Ok(found)
 }
 
+/// Returns the charts of `target`. Only a version above `after` is read.
 async fn charts_of(
     app: &App,
     target: &ObjectName,
     registry: &CachedRegistry,
+    after: i64,
 ) -> Result<EarlierCharts, FailedCheck> {
     let chart_path = layout::bootstrap_repository(target);
     let known = target::known_version(&app.cache.read(), &target.namespace, &chart_path);
@@ -62,7 +74,7 @@ async fn charts_of(
     };
     let versions = bootstrap_tags::versions(app, &endpoint, &repository, known).await.map_err(failed)?;
     let mut charts = EarlierCharts { highest: versions.highest, installation: None };
-    for version in versions.existing.iter().rev().take(ATTEMPTS) {
+    for version in versions.existing.range(after + 1..).rev().take(ATTEMPTS) {
         let found = read(app, &endpoint, target, &repository, *version).await.map_err(failed)?;
         let Some((manifest, installation)) = found else { continue };
         // The next chart repeats parts of this record, so the controller must have written it.

@@ -7,6 +7,9 @@ use solar_core::{layout, target};
 
 use super::app::App;
 
+/// The most tags that are tried one by one, if they cannot be listed.
+const MAX_PROBES: i64 = 100;
+
 /// The versions in a repository of bootstrap charts.
 pub struct Versions {
     /// No earlier chart has a higher version.
@@ -43,14 +46,15 @@ pub async fn versions(
     if !refused.is_unauthorized() {
         return Err(refused);
     }
-    // With a wrong password, the registry refuses this request, too.
-    let any = Reference::tag(layout::bootstrap_tag(known + 1));
-    match app.registry.head(endpoint, repository, &any).await {
-        Ok(_) => Ok(Versions {
-            highest: target::unused_version(app.clock.wall()).max(known),
-            // The newest artifact may be waiting for its chart.
-            existing: [known - 1, known].into_iter().filter(|version| *version > 0).collect(),
-        }),
-        Err(_) => Err(refused),
+    // The newest artifact may be waiting for its chart.
+    let mut existing: BTreeSet<i64> = [known - 1, known].into_iter().filter(|version| *version > 0).collect();
+    // After a restore, later charts follow. With a wrong password, the registry refuses these requests, too.
+    for version in known + 1..=known + MAX_PROBES {
+        match app.registry.head(endpoint, repository, &Reference::tag(layout::bootstrap_tag(version))).await {
+            Ok(Some(_)) => existing.insert(version),
+            Ok(None) => break,
+            Err(_) => return Err(refused),
+        };
     }
+    Ok(Versions { highest: target::unused_version(app.clock.wall()).max(known), existing })
 }

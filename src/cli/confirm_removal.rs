@@ -19,7 +19,7 @@ use crate::adapters::kubernetes::Problem;
 #[derive(Debug, Args)]
 pub struct ConfirmRemovalArgs {
     /// The Release as NAMESPACE/NAME, or as NAME with --namespace. It need not exist any more
-    #[arg(value_name = "RELEASE", required_unless_present = "identities")]
+    #[arg(value_name = "RELEASE", required_unless_present_any = ["identities", "all"])]
     pub release: Option<String>,
     /// Only this Target, as NAMESPACE/NAME; can be repeated
     #[arg(long = "target", value_name = "TARGET")]
@@ -27,6 +27,9 @@ pub struct ConfirmRemovalArgs {
     /// Instead of a Release, a workload whose removal the cluster of --target refuses, as its message names it; can be repeated
     #[arg(long = "identity", value_name = "IDENTITY", conflicts_with = "release", requires = "targets")]
     pub identities: Vec<String>,
+    /// Instead of a Release, all workloads of --target that wait for a confirmation
+    #[arg(long, conflicts_with_all = ["release", "identities"], requires = "targets")]
+    pub all: bool,
     /// Namespace of the Release and the Targets, if their names do not contain one; that of the context by default
     #[arg(short, long, value_name = "NAME")]
     pub namespace: Option<String>,
@@ -86,14 +89,21 @@ pub async fn execute(
     let (release, named) = args.names(client.default_namespace())?;
     let mut chosen = Vec::new();
     for target in read(client, release.as_ref(), &named).await? {
-        let identities = release
-            .as_ref()
-            .map_or_else(|| args.identities.clone(), |it| waiting(&target, it, !named.is_empty()));
+        let identities = match &release {
+            None if !args.all => args.identities.clone(),
+            release => waiting(&target, release.as_ref(), !named.is_empty()),
+        };
         match &release {
             Some(release) if identities.is_empty() && !named.is_empty() => {
                 let name = &target.meta.name;
                 return Err(format!(
                     "Target {name} does not wait for a confirmation of Release {release}, so nothing is confirmed"
+                ));
+            }
+            None if identities.is_empty() => {
+                return Err(format!(
+                    "Target {} waits for no confirmation, so nothing is confirmed",
+                    target.meta.name
                 ));
             }
             _ if identities.is_empty() => {}
@@ -135,8 +145,13 @@ async fn read(
         })?));
     }
     let Some(release) = release.filter(|_| named.is_empty()) else { return Ok(targets) };
+    list(client, &release.namespace).await.map_err(|why| format!("{why}. Name them with --target"))
+}
+
+/// Returns all Targets, or those of `namespace` if the user may list no more.
+pub(super) async fn list(client: &Client, namespace: &str) -> Result<Vec<CachedTarget>, String> {
     let mut refusal = String::new();
-    for namespace in [None, Some(&*release.namespace)] {
+    for namespace in [None, Some(namespace)] {
         let source = Source::new(client.clone(), namespace);
         source.list(&["Target"], |_, _| ()).await;
         let snapshot = source.into_snapshot();
@@ -145,20 +160,26 @@ async fn read(
             _ => return Ok(snapshot.cache.targets.iter().map(|it| CachedTarget::clone(it)).collect()),
         }
     }
-    Err(format!("cannot list Targets: {refusal}. Name them with --target"))
+    Err(format!("cannot list Targets: {refusal}"))
 }
 
-/// Returns the identities of the workloads of `release` that `target` keeps until a confirmation. A binding may
+/// Returns the identities of the workloads of `release`, or of all, that `target` keeps until a confirmation. A binding may
 /// still be meant for one, so that only counts if the user has named the Target.
-fn waiting(target: &CachedTarget, release: &ObjectName, is_named: bool) -> Vec<String> {
-    // The chart path of an unbound Release may have a shortened name.
-    let shortened =
-        layout::parse_release_repository(&layout::release_repository(&target.meta.name.namespace, release));
-    let names = [Some(release.to_string()), shortened.map(|name| name.to_string())];
+fn waiting(target: &CachedTarget, release: Option<&ObjectName>, is_named: bool) -> Vec<String> {
+    let is_meant = |name: &str| {
+        release.is_none_or(|release| {
+            // The chart path of an unbound Release may have a shortened name.
+            let shortened = layout::parse_release_repository(&layout::release_repository(
+                &target.meta.name.namespace,
+                release,
+            ));
+            shortened.iter().chain([release]).any(|it| it.to_string() == name)
+        })
+    };
     let held = target.status.get().held.into_iter();
     // An unbound workload is only `Blocked` by a wrong limit, whose Release may be gone.
     let waits = |reason: HoldReason| reason.awaits_confirmation() || reason == HoldReason::Blocked;
-    let held = held.filter(|it| waits(HoldReason::of(it)) && names.contains(&Some(it.release.clone())));
+    let held = held.filter(|it| waits(HoldReason::of(it)) && is_meant(&it.release));
     held.filter(|it| is_named || HoldReason::of(it) != HoldReason::MaybeBound)
         .filter_map(|it| it.identity)
         .collect()

@@ -111,3 +111,10 @@ pub(super) fn namespace_name(text: &str) -> Result<String, String> {
     let is_possible = ObjectName::new(text, "any").is_possible();
     is_possible.then(|| text.to_owned()).ok_or_else(|| "no namespace can have this name".to_owned())
 }
+
+/// Returns the Release in `text`. Its namespace is in that, in the flag `namespace`, or else the `default`.
+pub(super) fn release_name(text: &str, namespace: Option<&str>, default: &str) -> Result<ObjectName, String> {
+    let (namespace, name) = reference("release", text, namespace)?;
+    let name = ObjectName::new(namespace.unwrap_or(default), name);
+    if name.is_possible() { Ok(name) } else { Err(format!("no Release can be named `{name}`")) }
+}

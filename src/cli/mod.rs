@@ -1,5 +1,7 @@
 //! The command line: one module for each command, and what they share.
 
+pub mod accept_content;
+pub mod accept_restore;
 pub mod agent;
 pub mod bootstrap;
 pub mod build;
@@ -42,6 +44,8 @@ use solar_build::input;
 use solar_command::program::{PROGRAM, as_typed, is_called, program_name};
 use solar_command::terminal::{say, warn};
 
+use self::accept_content::AcceptContentArgs;
+use self::accept_restore::AcceptRestoreArgs;
 use self::agent::AgentArgs;
 use self::agent::account::AccountArgs;
 use self::bootstrap::BootstrapArgs;
@@ -107,6 +111,10 @@ pub enum Command {
     Rollout(RolloutCommand),
     /// Let Targets uninstall a workload that they keep for safety, although its Release is unbound or has to give way
     ConfirmRemoval(ConfirmRemovalArgs),
+    /// Roll out the new content of a version whose tag has moved
+    AcceptContent(AcceptContentArgs),
+    /// Let Releases from a backup replace the later workloads that their Targets hold
+    AcceptRestore(AcceptRestoreArgs),
     /// Connect a cluster that has Flux: create its Target, install the agent, and wait for its report
     Connect(Box<ConnectClusterArgs>),
     /// Print the Flux objects that install the Releases of a Target on its cluster
@@ -175,6 +183,12 @@ pub fn run(cli: Cli) -> ExitCode {
         Command::Plan(args) => return plan::run(&args),
         Command::Rollout(command) => return rollout::run(&command),
         Command::ConfirmRemoval(args) => return checked(args.check(), || confirm_removal::run(&args)),
+        Command::AcceptContent(args) => {
+            return checked(args.release.name("default").map(drop), || accept_content::run(&args));
+        }
+        Command::AcceptRestore(args) => {
+            return checked(args.names("default").map(drop), || accept_restore::run(&args));
+        }
         Command::Connect(args) => {
             return checked(args.target.reference().map(drop), || connect::run(&args));
         }

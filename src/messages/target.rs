@@ -15,4 +15,11 @@ pub enum TargetMessage {
     },
     /// The answer to `ArtifactMessage::Unbind`: the binding is deleted.
     Unbound,
+    /// A check has found a later bootstrap chart than the Target knows, as after a restore.
+    LaterChart {
+        /// The Registry of the Target at that time.
+        registry: ObjectName,
+        /// The version of the chart.
+        version: i64,
+    },
 }

@@ -146,8 +146,11 @@ fn flux_changes_exactly_the_objects_that_the_plan_has_shown() {
     team.merge("A value", &["change ConfigMap web"]);
     let mut patched = web("7.x", "b");
     patched["helm"] = json!({ "patches": [{ "patch": "- {op: add, path: /data/c, value: d}", "target": { "name": "a.*" } }] });
-    team.release("web", patched);
+    team.release("web", patched.clone());
     team.merge("A patch", &["change ConfigMap added"]);
+    patched["helm"]["keep"] = json!(["Service"]);
+    team.release("web", patched);
+    team.merge("A kept kind", &["change Service web"]);
 
     team.repository.write(
         "banner/base/all.yaml",

@@ -6,10 +6,12 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use clap::Parser as _;
 use kube_embedded::{Server, TokioClock};
 use oci_embedded::RegistryOperation;
 use serde_json::{Value, json};
 use solar_controller::actors::app::Options;
+use solar_controller::cli::{Cli, Command, accept_restore};
 
 use crate::scene::{HERE, RELEASE, install_platform, install_target, is_ready, object, pass, until_all_gone};
 use crate::support::{Simulation, api_server, on_paused_time, options, start, test_servers};
@@ -55,14 +57,14 @@ async fn two_ready_targets() -> Simulation {
     sim
 }
 
-fn open(path: &Path) -> Server {
-    let clock = Arc::new(TokioClock::starting_at("2026-01-01T00:00:00Z".parse().unwrap()));
+fn open(path: &Path, now: jiff::Timestamp) -> Server {
+    let clock = Arc::new(TokioClock::starting_at(now));
     Server::builder().clock(clock).seed(1).open(path).unwrap().server
 }
 
 /// A ready Target whose API server stores its state in the file `path`.
 async fn ready_on_disk(path: &Path, options: Options) -> Simulation {
-    let server = open(path);
+    let server = open(path, "2026-01-01T00:00:00Z".parse().unwrap());
     for crd in solar_api::crds() {
         server.apply_crd(crd).unwrap();
     }
@@ -78,7 +80,7 @@ async fn ready_on_disk(path: &Path, options: Options) -> Simulation {
 fn restored_from(snapshot: &Path, old: Simulation, options: Options) -> Simulation {
     old.server.fence("controller");
     old.store.fence("controller");
-    let server = open(snapshot);
+    let server = open(snapshot, old.server.now());
     let running = start(&server, &old.store, options, "restored");
     let client = server.client("default");
     Simulation { server, store: old.store, client, running }
@@ -100,7 +102,7 @@ async fn change(sim: &Simulation, replicas: i64) {
 /// charts that were pushed since then, under the tags that come next.
 #[test]
 fn after_restoring_an_old_snapshot_the_next_bootstrap_chart_gets_an_unused_version() {
-    for follows_advice in [true, false] {
+    for accepts in [true, false] {
         on_paused_time(move || async move {
             let folder = tempfile::tempdir().unwrap();
             let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
@@ -121,26 +123,37 @@ fn after_restoring_an_old_snapshot_the_next_bootstrap_chart_gets_an_unused_versi
             };
             sim.until("users are told about the later charts", |sim| warning(sim).is_some()).await;
             assert!(warning(&sim).unwrap().contains("fleet/bootstrap-one:v0.0.4"), "{:?}", warning(&sim));
-            assert!(is_ready(&sim, "one"), "{}", sim.describe());
-            if follows_advice {
-                let highest = json!({ "status": { "bootstrapVersion": 4 } });
-                assert!(warning(&sim).unwrap().ends_with(&format!("-p '{highest}'")), "{:?}", warning(&sim));
-                sim.patch("targets", "fleet", "one/status", highest).await;
+            let status =
+                |sim: &Simulation| sim.server.get_object("Target", "fleet", "one").unwrap()["status"].take();
+            sim.until("the Target goes on from the later chart", |sim| {
+                status(sim)["bootstrapVersion"] == 5 && status(sim)["held"][0]["reason"] == "Restored"
+            })
+            .await;
+            pass(Duration::from_secs(60)).await;
+            let before = sim.server.resource_version();
+            pass(Duration::from_secs(600)).await;
+            assert_eq!(sim.server.resource_version(), before, "a held Release causes no writes");
+
+            if accepts {
+                let line = ["solar-controller", "accept-restore", "--all"];
+                let Command::AcceptRestore(args) = Cli::try_parse_from(line).unwrap().command else {
+                    unreachable!()
+                };
+                let mut said = Vec::new();
+                accept_restore::execute(&args, &sim.client, |line| said.push(line.to_owned())).await.unwrap();
+                assert_eq!(said[0], "fleet/web: held on 1 Target");
             } else {
                 change(&sim, 5).await;
             }
-            sim.until("the cluster finds a later version", |sim| {
-                let target = sim.server.get_object("Target", "fleet", "one").unwrap();
-                is_ready(sim, "one") && target["status"]["bootstrapVersion"] == 5
+            sim.until("the hold is over", |sim| {
+                is_ready(sim, "one") && status(sim)["bootstrapVersion"] == 6 && status(sim)["held"].is_null()
             })
             .await;
             sim.delete(&format!("{HERE}/targets/one")).await;
-            // No object refers to release charts that were pushed after the snapshot, or to skipped bootstrap charts.
+            // No object refers to the charts that were pushed after the snapshot and skipped.
             sim.until("its charts are gone", |sim| {
-                let end = if follows_advice { "" } else { "-" };
-                let unknown = |tag: &String| {
-                    [3, 4].iter().any(|version| tag.contains(&format!(":v0.0.{version}{end}")))
-                };
+                let unknown =
+                    |tag: &String| [3, 4].iter().any(|version| tag.contains(&format!(":v0.0.{version}")));
                 sim.server.count("RenderArtifact") == 0 && sim.tags().iter().all(unknown)
             })
             .await;

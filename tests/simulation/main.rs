@@ -50,7 +50,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// The seeds that always run as tests. Seeds that once found a bug stay here.
 const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65, 100, 140_975, 141_572];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
-const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 38, 41, 2148, 100_224, 110_176, 121_308, 121_312, 141_078];
+const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 15, 25, 38, 41, 2148, 100_224, 110_176, 121_308, 121_312, 141_078];
 /// The same for the story of health.
 const HEALTH_SEEDS: &[u64] = &[0, 1, 2, 3, 100_077, 121_809, 130_037, 130_319];
 /// The same for the story of teams.
@@ -64,7 +64,9 @@ const VERSION_SEEDS: &[u64] = &[
     41662, 41680, 41811, 42314, 50623, 51192, 80994, 81275, 100_165, 141_612,
 ];
 /// The same for the story of limits.
-const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 1000];
+const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 16, 1000];
+/// The same for the story of recovery.
+const RECOVERY_SEEDS: &[u64] = &[0, 1, 2, 8, 28];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 
@@ -83,9 +85,21 @@ enum Story {
     Versions,
     /// The story of versions, with the limits and checks of a grant.
     Limits,
+    /// The story of teams, with snapshots of the API server's store, tags that move, and safe defaults.
+    Recovery,
 }
 
 impl Story {
+    const ALL: [Self; 7] = [
+        Self::Fleet,
+        Self::Rollouts,
+        Self::Health,
+        Self::Teams,
+        Self::Versions,
+        Self::Limits,
+        Self::Recovery,
+    ];
+
     fn name(self) -> &'static str {
         match self {
             Self::Fleet => "fleet",
@@ -94,6 +108,7 @@ impl Story {
             Self::Teams => "teams",
             Self::Versions => "versions",
             Self::Limits => "limits",
+            Self::Recovery => "recovery",
         }
     }
 
@@ -105,6 +120,7 @@ impl Story {
             Self::Teams => TEAM_SEEDS,
             Self::Versions => VERSION_SEEDS,
             Self::Limits => LIMIT_SEEDS,
+            Self::Recovery => RECOVERY_SEEDS,
         }
     }
 
@@ -126,12 +142,12 @@ impl Story {
     /// Returns the story in `STORY`, or all.
     fn selected() -> Vec<Self> {
         let wanted = std::env::var("STORY").unwrap_or_default();
-        let mut stories =
-            vec![Self::Fleet, Self::Rollouts, Self::Health, Self::Teams, Self::Versions, Self::Limits];
+        let mut stories = Self::ALL.to_vec();
         stories.retain(|story| wanted.is_empty() || story.name() == wanted);
         assert!(
             !stories.is_empty(),
-            "there is no story {wanted}: set STORY to fleet, rollouts, health, teams, versions or limits"
+            "there is no story {wanted}: set STORY to one of {:?}",
+            Self::ALL.map(Self::name)
         );
         stories
     }
@@ -146,6 +162,7 @@ impl Story {
             Self::Teams => teams::run(seed, keep, Plot::Mistakes),
             Self::Versions => teams::run(seed, keep, Plot::Versions),
             Self::Limits => teams::run(seed, keep, Plot::Limits),
+            Self::Recovery => teams::run(seed, keep, Plot::Recovery),
         }
     }
 }
@@ -183,6 +200,12 @@ fn known_seeds_follow_versions_and_undo_only_what_failed() {
 #[test]
 fn known_seeds_keep_a_team_within_its_limits() {
     let failed = all(&[Story::Limits], LIMIT_SEEDS.iter().copied());
+    assert!(failed.is_empty(), "{}", failed.join("\n\n"));
+}
+
+#[test]
+fn known_seeds_take_no_cluster_back_after_a_restore() {
+    let failed = all(&[Story::Recovery], RECOVERY_SEEDS.iter().copied());
     assert!(failed.is_empty(), "{}", failed.join("\n\n"));
 }
 
@@ -286,8 +309,7 @@ fn many_seeds() {
 
 #[test]
 fn the_writes_of_each_story_only_depend_on_the_seed() {
-    for story in [Story::Fleet, Story::Rollouts, Story::Health, Story::Teams, Story::Versions, Story::Limits]
-    {
+    for story in Story::ALL {
         let [first, again, other] = [0, 0, 1].map(|seed| story.digest(seed));
         assert!(first == again && first != other, "{}: {first}, {again}, {other}", story.name());
     }

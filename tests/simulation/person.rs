@@ -2,7 +2,7 @@
 
 use clap::Parser as _;
 use serde_json::{Value, json};
-use solar_controller::cli::{Cli, Command, confirm_removal, plan, rollout};
+use solar_controller::cli::{Cli, Command, accept_content, accept_restore, confirm_removal, plan, rollout};
 
 use crate::support::Simulation;
 
@@ -11,6 +11,18 @@ pub async fn confirm_removal(client: &kube::Client, arguments: &[&str]) -> bool 
     let line = [&["solar-controller", "confirm-removal"], arguments].concat();
     let Command::ConfirmRemoval(args) = Cli::try_parse_from(line).unwrap().command else { unreachable!() };
     confirm_removal::execute(&args, client, |_| ()).await.is_ok()
+}
+
+/// Runs `accept-restore` or `accept-content`. Returns what it has printed, or its error.
+pub async fn accept(client: &kube::Client, arguments: &[&str]) -> Result<String, String> {
+    let mut answer = String::new();
+    let print = |line: &str| answer.extend([line, " "]);
+    match Cli::try_parse_from([&["solar-controller"], arguments].concat()).unwrap().command {
+        Command::AcceptRestore(args) => accept_restore::execute(&args, client, print).await?,
+        Command::AcceptContent(args) => accept_content::execute(&args, client, print).await?,
+        other => panic!("{other:?} accepts nothing"),
+    }
+    Ok(answer)
 }
 
 /// Runs `rollout`. Returns what it has printed, or its error.

@@ -388,11 +388,13 @@ impl Cluster {
             uid: self.installations + 1,
             revision: 1,
         };
+        // Both become patches of the HelmRelease.
+        let wanted = Value::from([helm["keep"].clone(), helm["patches"].clone()]);
         if let Some(Deployed { workload: running, patches, .. }) = self.deployed(name) {
             (workload.uid, workload.revision) = (running.uid, running.revision);
             if !has_source(&running.url, &running.reference)
                 || running.values != workload.values
-                || *patches != helm["patches"]
+                || *patches != wanted
             {
                 workload.revision += 1;
                 self.events.push(Event::Upgraded(workload.clone()));
@@ -405,7 +407,7 @@ impl Cluster {
             self.installations += 1;
             self.events.push(Event::Installed(workload.clone()));
         }
-        let deployed = Deployed { name: helm_name, workload, patches: helm["patches"].clone() };
+        let deployed = Deployed { name: helm_name, workload, patches: wanted };
         self.set_installed(name, Installed::Workload(Box::new(deployed)));
     }
 

@@ -160,4 +160,7 @@ pub struct ComponentVersionStatus {
     /// The last value of the recheck annotation that caused a check.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub observed_recheck: Option<String>,
+    /// The digest that its tag has now, while it has the condition `TagMoved`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tag_digest: Option<String>,
 }

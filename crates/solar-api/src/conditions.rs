@@ -435,10 +435,13 @@ pub mod following {
     pub const VERSION_UNUSABLE: &str = "VersionUnusable";
     /// The repository no longer lists the version of the Release.
     pub const VERSION_GONE: &str = "VersionGone";
+    /// The repository has other content for the version of the Release, or for the withdrawn highest match.
+    pub const TAG_MOVED: &str = "TagMoved";
     /// The highest match is withdrawn, or would be rolled out with withdrawn values.
     pub const VERSION_SKIPPED: &str = "VersionSkipped";
     /// The reasons for which it is False.
-    pub const PROBLEMS: &[&str] = &[LOOKUP_FAILING, VERSION_UNUSABLE, VERSION_GONE, VERSION_SKIPPED];
+    pub const PROBLEMS: &[&str] =
+        &[LOOKUP_FAILING, VERSION_UNUSABLE, VERSION_GONE, TAG_MOVED, VERSION_SKIPPED];
 }
 
 /// `TargetsBound` of a Release with `spec.targetSelector`. It also has the reasons of [`profile_ready`].

@@ -10,6 +10,7 @@
 mod chart;
 mod component;
 mod component_version;
+mod defaults;
 mod discovery;
 mod forms;
 mod json_schema;
@@ -46,6 +47,7 @@ pub use component_version::{
     ComponentVersion, ComponentVersionSpec, ComponentVersionStatus, Entrypoint, EntrypointType, HelmResource,
     ResourceAccess,
 };
+pub use defaults::Defaults;
 pub use discovery::{DiscoveryFilter, DiscoveryStatus, SkippedVersion};
 pub use forms::malformed_text;
 pub use json_schema::{json_schema_files, package_json_schema_files};
@@ -62,7 +64,7 @@ pub use profile::{Profile, ProfileSpec, ProfileStatus};
 pub use reference_grant::{GrantCheck, GrantFrom, GrantLimits, GrantTo, ReferenceGrant, ReferenceGrantSpec};
 pub use registry::{Registry, RegistrySpec, RegistryStatus, RepositoryLayout};
 pub use registry_binding::{RegistryBinding, RegistryBindingSpec, RegistryBindingStatus};
-pub use release::{Release, ReleaseSpec, ReleaseStatus, TargetCounts};
+pub use release::{LastChange, Release, ReleaseChanges, ReleaseSpec, ReleaseStatus, TargetCounts};
 pub use release_binding::{ReleaseBinding, ReleaseBindingSpec, ReleaseBindingStatus};
 pub use release_revision::{ReleaseRevision, ReleaseRevisionSpec};
 pub use render_artifact::{ChartSignatures, RenderArtifact, RenderArtifactSpec, RenderArtifactStatus};
@@ -72,11 +74,13 @@ pub use render_task::{
     Removal, RemovalRecord, RemovalStep, RenderTask, RenderTaskSpec, RenderTaskStatus, RenderTaskType,
     ResolvedResourceAccess,
 };
-pub use rollout::{Approval, FirstInstall, Gate, Rollout, Stage, StageApproval, TargetSkip, Window};
+pub use rollout::{
+    Approval, Expedite, FirstInstall, Gate, Rollout, Stage, StageApproval, TargetSkip, Window,
+};
 pub use rollout_check::{CheckRecord, CheckReference, CheckResult, RolloutCheck, RolloutCheckSpec};
 pub use rollout_status::{
-    Blame, PassedStages, RevisionCount, RolloutPhase, RolloutStatus, StagePhase, StageRecord, StageStatus,
-    Withdrawal,
+    Blame, ExpediteRecord, PassedStages, RevisionCount, RolloutPhase, RolloutStatus, StagePhase, StageRecord,
+    StageStatus, Withdrawal,
 };
 pub use shared::{JsonObject, LocalReference, ObjectReference, StatusCause};
 pub use target::{HeldRelease, NoticedRestore, Target, TargetSpec, TargetStatus};

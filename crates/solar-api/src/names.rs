@@ -49,6 +49,14 @@ pub const REPLACED_AT_ANNOTATION: &str = "solar.opendefense.cloud/replaced-at";
 pub const ROLLOUT_ANNOTATION: &str = "solar.opendefense.cloud/rollout";
 /// On a Release: the last request of `rollout undo` or `rollout resume`, as JSON.
 pub const ROLLOUT_REQUEST_ANNOTATION: &str = "solar.opendefense.cloud/rollout-request";
+/// A new value on a Release lets it replace the workloads that Targets hold after a restore.
+pub const ACCEPT_RESTORE_ANNOTATION: &str = "solar.opendefense.cloud/accept-restore";
+/// On a Release, as `VERSION DIGEST`: that version of its chart takes this new content of its tag.
+pub const ACCEPT_CONTENT_ANNOTATION: &str = "solar.opendefense.cloud/accept-content";
+/// On a ReleaseRevision: the range in `spec.chart.version` with which it was made. An undo returns to it.
+pub const RANGE_ANNOTATION: &str = "solar.opendefense.cloud/range";
+/// On a ComponentVersion from a Helm repository: the digest that the index had for it.
+pub const INDEX_DIGEST_ANNOTATION: &str = "solar.opendefense.cloud/index-digest";
 /// On a Release from `build`, and on the revision that came with it: the commit, with `-dirty` if tracked files had changed.
 pub const SOURCE_COMMIT_ANNOTATION: &str = "solar.opendefense.cloud/source-commit";
 /// Beside [`SOURCE_COMMIT_ANNOTATION`]: the subject of the commit.

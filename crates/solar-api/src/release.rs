@@ -1,11 +1,12 @@
 //! [`Release`].
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, LabelSelector, Time};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::{CustomResource, KubeSchema};
 use serde::{Deserialize, Serialize};
 
 use crate::chart::{ChartSource, ChartStatus};
+use crate::defaults::Defaults;
 use crate::rollout::Rollout;
 use crate::rollout_status::RolloutStatus;
 use crate::schema;
@@ -51,9 +52,14 @@ use crate::workload::{DeletionPolicy, Dependency, HelmSettings, ValuesReference,
     validation = Rule::new("!has(oldSelf.uniqueName) || has(self.uniqueName)")
         .message("spec.uniqueName cannot be removed once set: set it back, or create another Release"),
     validation = Rule::new("has(self.chart) != has(self.componentVersionRef)")
-        .message("a Release needs either spec.chart or spec.componentVersionRef: set exactly one")
+        .message("a Release needs either spec.chart or spec.componentVersionRef: set exactly one"),
+    validation = Rule::new("!has(self.defaults) || has(self.targetNamespace) && self.targetNamespace != ''")
+        .message("spec.defaults needs spec.targetNamespace: set it, to flux-system if the workload already runs there")
 )]
 pub struct ReleaseSpec {
+    /// `Safe` gives careful values to the fields that are not set, and requires `targetNamespace`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub defaults: Option<Defaults>,
     /// The chart to install. A Release has either this or `componentVersionRef`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chart: Option<ChartSource>,
@@ -133,7 +139,11 @@ impl ReleaseSpec {
             depends_on: self.depends_on.clone(),
             values_from: self.values_from.clone(),
             deletion_policy: self.deletion_policy,
-            helm: self.helm.clone(),
+            // An empty list only opts out of `defaults`, so it is the same revision as none.
+            helm: HelmSettings {
+                keep: self.helm.keep.clone().filter(|kinds| !kinds.is_empty()),
+                ..self.helm.clone()
+            },
             never_adopts: false,
         }
     }
@@ -182,6 +192,35 @@ pub struct ReleaseStatus {
     /// Hashes of the approvals and skips of the current revision that have had their events.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub announced: Vec<String>,
+    /// When it was last changed. After a restore, Targets tell a new edit from the backup by these times.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changes: Option<ReleaseChanges>,
+}
+
+/// The last changes of a Release.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct ReleaseChanges {
+    /// Of the fields that a revision stores, as they are written.
+    #[serde(default)]
+    pub content: LastChange,
+    /// Of the version or the range that it asks for.
+    #[serde(default)]
+    pub version: LastChange,
+    /// Of the annotation that `accept-restore` sets. The creation of a Release counts as one.
+    #[serde(default)]
+    pub acceptance: LastChange,
+}
+
+/// The last change of a part of a Release.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct LastChange {
+    /// Identifies what the part is now.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub hash: String,
+    /// When the controller saw the change. Absent if it has seen none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub time: Option<Time>,
 }
 
 /// Numbers of Targets.

@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::chart::ChartSource;
 use crate::component_version::{ComponentVersionSpec, Entrypoint, ResourceAccess};
+use crate::defaults::Defaults;
 use crate::release::ReleaseSpec;
 use crate::schema;
 use crate::shared::{JsonObject, LocalReference, ObjectReference};
@@ -40,6 +41,9 @@ pub struct ReleaseRevisionSpec {
     pub release_ref: LocalReference,
     /// As in the Release. Another namespace needs the same ReferenceGrant.
     pub component_version_ref: ObjectReference,
+    /// As in the Release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub defaults: Option<Defaults>,
     /// As in the Release, with the exact version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chart: Option<ChartSource>,
@@ -74,12 +78,13 @@ impl ReleaseRevisionSpec {
         Self {
             release_ref: LocalReference { name: name.to_owned() },
             component_version_ref: release.component_version_ref.clone(),
+            defaults: release.defaults,
             chart: release.chart.clone().map(|chart| ChartSource { version: version.tag.clone(), ..chart }),
             target_namespace: release.target_namespace.clone(),
             values: release.values.clone(),
             overrides: release.overrides.clone(),
             values_from_target: release.values_from_target.clone(),
-            settings: release.settings(),
+            settings: WorkloadSettings { helm: release.helm.clone(), ..release.settings() },
             component_ref: version.component_ref.clone(),
             resources: version.resources.clone(),
             entrypoint: version.entrypoint.clone(),
@@ -90,6 +95,7 @@ impl ReleaseRevisionSpec {
     pub fn release(&self, release: ReleaseSpec) -> ReleaseSpec {
         ReleaseSpec {
             component_version_ref: self.component_version_ref.clone(),
+            defaults: self.defaults,
             chart: self.chart.clone(),
             target_namespace: self.target_namespace.clone(),
             values: self.values.clone(),

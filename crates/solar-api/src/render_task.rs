@@ -297,6 +297,10 @@ pub struct RemovalRecord {
     /// Whether the workload stayed as a plain Helm release.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub keep: bool,
+    /// When the Target was restored to a state from before the removal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub ahead_since: Option<Time>,
 }
 
 /// A rendered release chart with its address and digest.
@@ -363,6 +367,16 @@ pub struct BootstrapRelease {
     /// `NAME:VERSION` of the workload's chart, if its Release has `spec.chart`. No Release steps back from it by itself.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chart: Option<String>,
+    /// Identifies the version of the workload, with its digests.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version_hash: Option<String>,
+    /// Identifies its values and settings.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub settings_hash: Option<String>,
+    /// When the Target was restored to a state from before this entry. The restored Release does not replace it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub ahead_since: Option<Time>,
     /// The versions that were withdrawn from this workload. A Release that continues it does not choose them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub withdrawn_versions: Vec<crate::WithdrawnVersion>,

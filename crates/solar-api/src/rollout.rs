@@ -29,6 +29,9 @@ pub struct Rollout {
     /// The Targets that a revision does not wait for.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub skips: Vec<TargetSkip>,
+    /// Lets one rollout of one revision skip its waits, but no failure and no check.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub expedite: Option<Expedite>,
     /// Withdraws a revision once failures have stalled it this long, such as `5m`; never by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 32), regex(pattern = crate::forms::DURATION))]
@@ -172,5 +175,24 @@ pub struct StageApproval {
     pub time: Option<Time>,
     /// Who gave it, as the client claims. Anyone who may edit the Release can write any name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub by: Option<String>,
+}
+
+/// Lets a revision pass the stages without soaks, windows, intervals, approvals and silent Targets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct Expedite {
+    /// The revision, as in `status.rollout.revision`.
+    #[schemars(length(max = 63))]
+    pub revision: String,
+    /// Why it is urgent.
+    #[schemars(length(min = 1, max = 256))]
+    pub reason: String,
+    /// When it was given, as the client states it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(schema_with = "schema::optional_time")]
+    pub time: Option<Time>,
+    /// Who gave it, as the client claims. Anyone who may edit the Release can write any name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 512))]
     pub by: Option<String>,
 }

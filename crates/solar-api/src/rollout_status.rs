@@ -6,6 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::chart::WithdrawnVersion;
+use crate::rollout::Expedite;
 use crate::schema;
 
 /// How the Targets get the current revision.
@@ -116,12 +117,31 @@ pub struct RolloutStatus {
     /// The id of the last request from `rollout undo` or `rollout resume` that was handled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_request: Option<String>,
+    /// Whether `spec.rollout.expedite` applies to this rollout.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub expedited: bool,
+    /// The last values of `spec.rollout.expedite` that are used up, the newest first.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub expedites: Vec<ExpediteRecord>,
+    /// The last value of the annotation of `accept-content` that was handled.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted_content: Option<String>,
     /// The most common revisions of the Targets.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revisions: Vec<RevisionCount>,
     /// The number of Targets that run the revision, and do not report its health.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub without_health: Option<i32>,
+}
+
+/// A value of `spec.rollout.expedite` that serves no further rollout.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
+pub struct ExpediteRecord {
+    /// The value.
+    pub entry: Expedite,
+    /// Whether it came after the end of its rollout, and has had no effect.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub late: bool,
 }
 
 /// What has happened to a revision in one stage. The lists are limited in size.

@@ -117,6 +117,10 @@ pub struct HelmSettings {
     /// What happens to the CRDs in the chart's folder `crds`. By default they are created, and upgrades replace them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub crds: Option<CrdPolicy>,
+    /// The kinds of objects that Helm never deletes, such as `Namespace`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schemars(length(max = 16), inner(length(min = 1, max = 63)))]
+    pub keep: Option<Vec<String>>,
     /// Whether the workload may take existing objects from other owners.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub take_ownership: bool,

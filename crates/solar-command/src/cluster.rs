@@ -1,4 +1,4 @@
-//! Requests to a cluster, and the messages for those that fail.
+//! Reads objects from a cluster, and explains why a request has failed.
 
 use kube::api::Patch;
 use kube::{Api, Client};

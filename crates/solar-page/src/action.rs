@@ -1,4 +1,4 @@
-//! Approve, pause, resume, skip and undo. The address of an action names the revision that the reader saw: a GET shows what
+//! Approve, pause, resume, skip, expedite and undo. The address of an action names the revision that the reader saw: a GET shows what
 //! would happen, and a POST does it.
 
 use std::collections::BTreeSet;
@@ -35,6 +35,8 @@ fn label(order: &Order) -> String {
         Order::Skip { targets } => format!("Skip {}", targets.join(", ")),
         Order::Undo { to: None, .. } => "Undo".to_owned(),
         Order::Undo { to: Some(to), .. } => format!("Undo to {to}"),
+        Order::UndoVersion => "Undo the version".to_owned(),
+        Order::Expedite { .. } => "Expedite".to_owned(),
     }
 }
 
@@ -47,6 +49,8 @@ fn parse(verb: &str, filter: &Filter) -> Option<Order> {
         "resume" => Order::Resume,
         "skip" => Order::Skip { targets: vec![get("target")?] },
         "undo" => Order::Undo { to: get("to"), now: false },
+        "undo-version" => Order::UndoVersion,
+        "expedite" => Order::Expedite { reason: get("reason").unwrap_or_default() },
         _ => return None,
     })
 }
@@ -59,6 +63,8 @@ pub(super) fn button(release: &ObjectName, revision: &str, order: &Order) -> Mar
         Order::Resume => ("resume", None),
         Order::Skip { targets } => ("skip", targets.first().map(|it| ("target", &**it))),
         Order::Undo { to, .. } => ("undo", to.as_deref().map(|it| ("to", it))),
+        Order::UndoVersion => ("undo-version", None),
+        Order::Expedite { .. } => ("expedite", None),
     };
     let pairs = [("revision", revision)].into_iter().chain(detail);
     let query = form_urlencoded::Serializer::new(String::new()).extend_pairs(pairs).finish();
@@ -76,6 +82,7 @@ fn offered(state: &RolloutStatus, is_paused: bool) -> Vec<Order> {
         (state.awaits_approval.is_some(), Order::Approve { stage: state.awaits_approval.clone() }),
         (is_running, Order::Pause),
         (is_paused || is_withdrawn, Order::Resume),
+        (is_running && !state.expedited, Order::Expedite { reason: String::new() }),
         (can_return, Order::Undo { to: None, now: false }),
     ];
     orders.into_iter().filter_map(|(is_offered, order)| is_offered.then_some(order)).collect()
@@ -146,6 +153,24 @@ pub(super) fn question(
     }
 }
 
+/// Asks why `revision` is urgent. The answer leads to the question about the order.
+fn ask_for_reason(release: &ObjectName, revision: &str) -> Outcome {
+    let title = "Why is it urgent?";
+    let below = html! { "Release " (parts::text(&release.to_string())) ", revision " code { (parts::text(revision)) } };
+    let body = html! {
+        (parts::headline(Phase::Updating, title, below))
+        div.panel {
+            form method="get" {
+                input type="hidden" name="revision" value=(revision);
+                label { "Reason " input type="text" name="reason" required maxlength="256" autocomplete="off"; }
+                button { "Continue" }
+                (back(release))
+            }
+        }
+    };
+    Outcome::Shown(Page { is_live: false, ..Page::new(title, body) })
+}
+
 /// Answers a request for the action `verb` on the Release `name`. All requests to the API server are the reader's own.
 pub(super) async fn handle(
     reader: &Reader,
@@ -183,6 +208,10 @@ pub(super) async fn handle(
             &format!("Revision {revision} has become {standing} since you were asked."),
         );
     }
+    let lacks_reason = matches!(&order, Order::Expedite { reason } if reason.is_empty());
+    if lacks_reason && head.method != Method::POST && reader.grade == Grade::Acts {
+        return ask_for_reason(name, revision);
+    }
     let edit = match subject.prepare(&order, Some(revision), now).await {
         Ok(edit) => edit,
         Err(why) => return refused(StatusCode::CONFLICT, &why),
@@ -216,7 +245,14 @@ mod tests {
     #[test]
     fn only_actions_with_an_effect_are_offered() {
         for (phase, revision, more, is_paused, expected) in [
-            ("Staged", "new", json!({ "awaitsApproval": "b" }), false, "Approve stage b, Pause, Undo"),
+            (
+                "Staged",
+                "new",
+                json!({ "awaitsApproval": "b" }),
+                false,
+                "Approve stage b, Pause, Expedite, Undo",
+            ),
+            ("Staged", "new", json!({ "expedited": true }), false, "Pause, Undo"),
             ("Staged", "new", json!({}), true, "Resume, Undo"),
             ("Staged", "new", json!({ "withdrawn": [{ "revision": "new" }] }), false, "Resume, Undo"),
             ("AtOnce", "stable", json!({ "previous": "old" }), false, ""),

@@ -30,7 +30,9 @@ impl Filter {
             Route::Releases => &["name", "page"],
             Route::Catalog => &["name", "component", "page"],
             Route::Release(_) => &["from", "to", "page"],
-            Route::Action(..) => &["revision", "stage", "target", "to", "was", "in", "check", "scope"],
+            Route::Action(..) => {
+                &["revision", "stage", "target", "to", "was", "in", "check", "scope", "reason"]
+            }
             Route::Target(_) | Route::Unknown => &[],
         };
         let mut filter = Self::default();

@@ -23,7 +23,8 @@ const TEMPLATES: [(&str, &str); 5] = [
 ];
 
 /// The fields of an entry that the chart contains as JSON text. The templates read some, and later charts copy all.
-const SETTINGS: [&str; 11] = [
+const SETTINGS: [&str; 14] = [
+    "aheadSince",
     "borrowedLabels",
     "chart",
     "dependsOn",
@@ -33,7 +34,9 @@ const SETTINGS: [&str; 11] = [
     "maxUninstalls",
     "namespaceLabels",
     "removal",
+    "settingsHash",
     "targetValues",
+    "versionHash",
     "withdrawnVersions",
 ];
 

@@ -400,6 +400,19 @@ fn settings_reach_the_helm_release_and_their_text_stays_text() {
 }
 
 #[test]
+fn kept_kinds_are_patched_before_the_patches_of_the_user() {
+    let Some(helm) = Helm::find() else { return };
+    let mut config = common::release();
+    let own = json!({"patch": "- {op: remove, path: /a}", "target": {"kind": "Job"}});
+    config.settings =
+        serde_json::from_value(json!({"helm": {"keep": ["Namespace"], "patches": [own]}})).expect("settings");
+    let mut spec = helm.template("edge", &render_release(&config).expect("a chart"))[1]["spec"].take();
+    let patches = spec["postRenderers"][0]["kustomize"]["patches"].take();
+    assert_eq!((&patches[0]["target"], &patches[1]), (&json!({"kind": "Namespace"}), &own));
+    assert!(patches[0]["patch"].as_str().expect("a text").contains(r#""helm.sh/resource-policy":"keep""#));
+}
+
+#[test]
 fn a_list_of_operations_in_flow_style_does_not_look_like_json() {
     let Some(helm) = Helm::find() else { return };
     let mut config = common::release();

@@ -42,6 +42,9 @@ pub(crate) fn has_owner(role: Role, name: &str) -> bool {
 /// Returns whether an `object` of a workload in the namespace `own` lies where one in `other` usually has its objects.
 pub(crate) fn is_within_reach(object: &ObjectChange, (own, other): (&str, &str)) -> bool {
     let namespace = if object.namespace.is_empty() { own } else { &object.namespace };
+    if object.group.is_empty() && object.kind == "Namespace" {
+        return object.name == other;
+    }
     namespace == other || is_without_namespace(&object.group, &object.kind)
 }
 
@@ -65,7 +68,8 @@ impl Claims {
             }
         }
         for (key, object) in objects {
-            if has_owner(object.role, &key.name) {
+            // Helm refuses a CRD from the folder `crds` of another chart, too.
+            if has_owner(object.role, &key.name) || object.role == Role::Definition {
                 let place = claims.place([&key.group, &key.kind, &key.namespace, &key.name], namespace);
                 claims.roles.insert(place, object.role);
             }

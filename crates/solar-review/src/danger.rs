@@ -2,7 +2,11 @@
 
 use serde_json::Value;
 
+use crate::ObjectChange;
 use crate::objects::Key;
+
+/// The Namespaces of every cluster with Flux.
+const NAMESPACES: [&str; 5] = ["default", "flux-system", "kube-node-lease", "kube-public", "kube-system"];
 
 /// The kinds whose deletion loses something, by group and kind.
 const PRECIOUS: [(&str, &str, &str); 5] = [
@@ -60,8 +64,34 @@ pub(crate) fn of_deletion(key: &Key) -> Option<String> {
     found.map(|(.., loss)| (*loss).to_owned())
 }
 
+/// Returns why Helm refuses a new object of a workload without `takeOwnership`. `is_upgrade` says that its namespace exists.
+pub(crate) fn of_creation(object: &ObjectChange, is_upgrade: bool) -> Option<String> {
+    let origin = match (&*object.group, &*object.kind, &*object.name) {
+        _ if object.is_left_over => "it exists already, from the folder crds or as a hook",
+        ("", "Namespace", name) if NAMESPACES.contains(&name) => "every cluster has it already",
+        ("", "ServiceAccount", "default") if is_upgrade => "every namespace has it already",
+        _ => return None,
+    };
+    Some(format!("{origin}, so Helm refuses it: set spec.helm.takeOwnership"))
+}
+
+/// Returns the bytes that a volume claim requests.
+fn requested(claim: &Value) -> Option<f64> {
+    let quantity = &claim["spec"]["resources"]["requests"]["storage"];
+    let Some(text) = quantity.as_str() else { return quantity.as_f64() };
+    let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
+    let (prefix, base) = unit.strip_suffix('i').map_or((unit, 1000_f64), |prefix| (prefix, 1024.0));
+    let (_, power) =
+        ["", "K", "M", "G", "T", "P"].into_iter().zip(0..).find(|(it, _)| it.eq_ignore_ascii_case(prefix))?;
+    Some(number.parse::<f64>().ok()? * base.powi(power))
+}
+
 /// Returns why it is dangerous to change an object from `old` to `new`.
 pub(crate) fn of_change(key: &Key, old: &Value, new: &Value) -> Option<String> {
+    let shrinks = requested(old).zip(requested(new)).is_some_and(|(old, new)| new < old);
+    if key.group.is_empty() && key.kind == "PersistentVolumeClaim" && shrinks {
+        return Some("spec.resources asks for less storage, but a volume cannot shrink".to_owned());
+    }
     let known = IMMUTABLE.iter().filter(|(group, kind, _)| key.group == *group && key.kind == *kind);
     let mut fields: Vec<&str> = known.flat_map(|(.., fields)| fields.iter().copied()).collect();
     if key.group.is_empty() && old["immutable"] == true {
@@ -105,7 +135,11 @@ mod tests {
     #[test]
     fn a_change_is_dangerous_if_an_immutable_field_gets_another_value() {
         let spec = |field: &str, value: &str| json!({ "spec": { field: value } });
+        let size = |size: &str| json!({ "spec": { "resources": { "requests": { "storage": size } } } });
         for (api_version, kind, old, new, expected) in [
+            ("v1", "PersistentVolumeClaim", size("10Gi"), size("5Gi"), Some("spec.resources")),
+            ("v1", "PersistentVolumeClaim", size("1Gi"), size("1G"), Some("spec.resources")),
+            ("v1", "PersistentVolumeClaim", size("900Mi"), size("1.5Gi"), None),
             ("apps/v1", "Deployment", spec("selector", "a"), spec("selector", "b"), Some("spec.selector")),
             ("apps/v1", "Deployment", spec("template", "a"), spec("template", "b"), None),
             ("batch/v1", "Job", spec("template", "a"), spec("template", "b"), Some("spec.template")),

@@ -63,6 +63,9 @@ pub struct ObjectChange {
     pub diff: Vec<Hunk>,
     #[serde(skip)]
     pub(crate) role: Role,
+    /// Whether the earlier state has left it on the cluster without an owner.
+    #[serde(skip)]
+    pub(crate) is_left_over: bool,
 }
 
 impl ObjectChange {
@@ -127,11 +130,18 @@ pub(crate) fn between(
         let is_shown = new.is_some() && action != Effect::Leave;
         let diff = if is_shown { hunks(key, before, after) } else { Vec::new() };
         let Key { group, kind, namespace, name, .. } = key.clone();
-        Some(ObjectChange { action, group, kind, namespace, name, is_hook, danger, diff, role })
+        let is_left_over = before.is_some_and(stays_without_owner);
+        Some(ObjectChange { action, group, kind, namespace, name, is_hook, danger, diff, role, is_left_over })
     };
     let mut changes: Vec<_> = keys.into_iter().filter_map(change).collect();
     changes.sort_by_key(|it| (it.danger.is_none(), it.action));
     changes
+}
+
+fn stays_without_owner(object: &Object) -> bool {
+    let policy = object.value["metadata"]["annotations"]["helm.sh/hook-delete-policy"].as_str();
+    object.role == Role::Definition
+        || object.role == Role::Hook && !policy.is_some_and(|it| it.contains("hook-succeeded"))
 }
 
 fn effect(before: Option<&Object>, after: Option<&Object>, replaces_crds: bool) -> Option<Effect> {
@@ -145,6 +155,11 @@ fn effect(before: Option<&Object>, after: Option<&Object>, replaces_crds: bool) 
             if before.role == Role::Ordinary && matches!(after.role, Role::Definition | Role::Hook) =>
         {
             Some(Effect::Delete)
+        }
+        (Some(before), Some(after))
+            if stays_without_owner(before) && matches!(after.role, Role::Ordinary | Role::Kept) =>
+        {
+            Some(Effect::Create)
         }
         (Some(_), Some(after)) if after.role == Role::Definition && !replaces_crds => None,
         (Some(before), Some(after)) => (before.value != after.value).then_some(Effect::Change),

@@ -84,6 +84,16 @@ pub(crate) fn flatten(documents: Vec<Value>) -> Vec<Value> {
         .collect()
 }
 
+/// Annotates `object` as Flux does if its kind is one of `helm.keep`.
+pub(crate) fn keep(object: &mut Value, kinds: &[String]) {
+    let metadata = &object["metadata"];
+    let has_room =
+        metadata.is_object() && (metadata["annotations"].is_object() || metadata["annotations"].is_null());
+    if has_room && kinds.iter().any(|kind| object["kind"] == **kind) {
+        object["metadata"]["annotations"]["helm.sh/resource-policy"] = "keep".into();
+    }
+}
+
 /// Replaces all that `again` has otherwise with [`RANDOM`]. In a text, only the words that differ are replaced.
 pub(crate) fn mask_random(value: &mut Value, again: &Value) {
     match (&mut *value, again) {

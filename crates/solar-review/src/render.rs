@@ -58,6 +58,9 @@ pub(crate) async fn objects(
     if settings.helm.crds == Some(CrdPolicy::Skip) {
         definitions.clear();
     }
+    for object in &mut templated {
+        objects::keep(object, settings.helm.keep.as_deref().unwrap_or_default());
+    }
     let templated = patches::apply(&prepared.workplace, templated, &settings.helm.patches).await?;
     Ok(objects::collect(definitions, templated, &setup.namespace))
 }

@@ -236,7 +236,12 @@ impl Reviewer<'_> {
         let values_from =
             settings.filter(|it| !it.values_from.is_empty()).map(|_| "the values of `valuesFrom`");
         let replaces_crds = settings.is_none_or(|it| it.helm.crds != Some(CrdPolicy::Create));
-        let objects = difference::between(old, new, replaces_crds);
+        let mut objects = difference::between(old, new, replaces_crds);
+        if settings.is_some_and(|it| !it.helm.take_ownership) {
+            for object in objects.iter_mut().filter(|it| it.is_new_claim()) {
+                object.danger = crate::danger::of_creation(object, old.is_some());
+            }
+        }
         let gains_kept = objects.iter().any(|it| it.is_new_claim() && it.role == Role::Kept);
         let left_behind = settings.filter(|it| gains_kept && !it.helm.take_ownership).map(|_| LEFT_BEHIND);
         let of_chart = chart_after.iter().flat_map(|it| it.unseen.iter().copied());

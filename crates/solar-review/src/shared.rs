@@ -45,6 +45,8 @@ enum Clash {
 fn clash(neighbour: Stay, role: Role, takes_ownership: bool) -> Clash {
     let is_deleted = neighbour == Stay::IsReplaced && role != Role::Kept;
     match (neighbour, takes_ownership) {
+        (_, false) if role == Role::Definition => Clash::LeftBehind,
+        (_, true) if role == Role::Definition => Clash::Harmless,
         (Stay::Runs | Stay::Arrives, false) => Clash::InUse,
         (Stay::Runs | Stay::Arrives, true) => Clash::Overwritten,
         // Flux retries until the neighbour has deleted it.
@@ -139,6 +141,35 @@ impl Shared {
         }
     }
 
+    /// Flux makes the namespace of a workload before Helm looks at it, if it has labels or the workload comes first.
+    fn find_made_by_flux(&mut self, pair: &Pair<'_>, objects: &[&mut ObjectChange]) {
+        let (other, release) = (&pair.other.side.setup, &pair.other.release);
+        let is_its_own = |it: &&&mut ObjectChange| {
+            it.group.is_empty() && it.kind == "Namespace" && it.name == other.namespace
+        };
+        let Some(object) = objects.iter().find(is_its_own) else { return };
+        if pair.other.stay != Stay::Arrives || pair.own.settings.helm.take_ownership {
+            return;
+        }
+        let (key, subject, title) =
+            ((pair.job.release.clone(), object.title()), pair.subject(), object.title());
+        if !other.settings.helm.namespace_labels.is_empty() {
+            let error = format!(
+                "{subject}: Helm refuses {title}, because spec.helm.namespaceLabels of Release {release} makes it first. Put the \
+                 labels into the Namespace instead"
+            );
+            self.errors.entry(key).or_insert(error);
+        } else if !pair.is_one_owner()
+            && other.settings.depends_on.iter().all(|it| it.name != pair.job.workload)
+        {
+            let doubt = format!(
+                "{subject}: Helm refuses {title} if Release {release} arrives first, because Flux then makes it. Give that Release \
+                 spec.dependsOn, or set spec.helm.takeOwnership"
+            );
+            self.doubts.entry(key).or_insert(doubt);
+        }
+    }
+
     fn doubt(&mut self, pair: &Pair<'_>, object: &ObjectChange, why: &str) {
         let doubt = format!(
             "{}: it is not known whether Release {} also has {}: {why}",
@@ -154,6 +185,7 @@ impl Shared {
         for pair in neighbour.sample.iter().copied().filter_map(Pair::of) {
             let claims = &rendered[&content(&pair.other.side)];
             self.find_inhabited(&pair, objects, claims.as_ref().ok());
+            self.find_made_by_flux(&pair, objects);
             match claims {
                 _ if pair.is_one_owner() => {}
                 Ok(claims) => {
@@ -201,6 +233,7 @@ mod tests {
         use Clash::{DeletedLater, Harmless, InUse, LeftBehind, Overwritten};
         for (neighbour, role, plainly, taking_ownership) in [
             (Stay::Runs, Role::Ordinary, InUse, Overwritten),
+            (Stay::Runs, Role::Definition, LeftBehind, Harmless),
             (Stay::Arrives, Role::Kept, InUse, Overwritten),
             (Stay::IsReplaced, Role::Ordinary, Harmless, DeletedLater),
             (Stay::IsReplaced, Role::Kept, LeftBehind, Harmless),

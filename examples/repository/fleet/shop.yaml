@@ -3,6 +3,7 @@ apiVersion: solar.opendefense.cloud/v1alpha1
 kind: Release
 metadata: {name: shop, namespace: fleet}
 spec:
+  defaults: Safe
   chart: {url: "file://../applications/shop"}
   targetSelector: {}
   targetNamespace: shop

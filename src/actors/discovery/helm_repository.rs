@@ -8,6 +8,7 @@ use component_model::index::{self, IndexEntry, MAX_INDEX};
 use component_model::{ChartMetadata, MAX_CHART, PackagedChart};
 use oci_registry::{Artifact, Digest, File, OciErrorKind, Reference, chart_layer};
 use serde_json::json;
+use solar_api::names::INDEX_DIGEST_ANNOTATION;
 use solar_api::{ComponentVersion, HelmRepository};
 use solar_core::component::package::Destination;
 use solar_core::component_version::{CachedComponentVersion, ChartCopy};
@@ -84,33 +85,62 @@ impl HelmChart<'_> {
         version: &str,
         existing: Option<&CachedComponentVersion>,
     ) -> Result<Outcome, Skip> {
-        let (source, app) = (self.source, self.source.app);
+        let app = self.source.app;
         let Some(existing) = existing else {
-            let registry =
-                discovery::copy_target(&app.cache.read(), source.registry, self.spec).map_err(unavailable)?;
-            let to = &self.destination(registry);
-            let create = source.within_budget(version, |source| async move {
-                let Fetched { artifact, metadata, other_host } = self.fetch(&source, version).await?;
-                let target = self.push(to, &artifact).await?;
-                let found = Found::of_chart(
-                    &self.component.name,
-                    &target.endpoint,
-                    target.name,
-                    artifact.digest(),
-                    metadata,
-                );
-                let annotation = other_host.map(|host| (discovery::ARCHIVE_HOST_ANNOTATION, host));
-                let found = Found { annotation, ..found };
-                objects::create_version(app, self.component, version, artifact.digest(), found).await
-            });
-            return create.await.map(|()| Outcome::Known);
+            let (digest, found) = self.copy(version).await?;
+            return objects::create_version(app, self.component, version, &digest, found)
+                .await
+                .map(|()| Outcome::Known);
         };
+        let listed = self.listed_digest(version);
+        if listed.as_ref().is_some_and(|it| discovery::takes_content(&app.cache.read(), existing, it)) {
+            let (digest, found) = self.copy(version).await?;
+            return objects::replace_content(app, existing, &digest, found).await;
+        }
+        if let Some(digest) = listed.as_ref().filter(|_| existing.index_digest.is_none()) {
+            objects::note_index_digest(app, existing, digest).await?;
+        }
+        // Without a digest from then and now, a change cannot be seen.
+        let moved = listed.filter(|it| existing.index_digest.is_some() && !existing.was_made_from(it));
+        let outcome = objects::note_move(app, existing, moved.as_deref()).await?;
+        self.look_after(version, existing).await.map(|()| outcome)
+    }
+
+    /// Returns the digest that the index has for `version`.
+    fn listed_digest(&self, version: &str) -> Option<String> {
+        let index = self.last_index()?;
+        let digits =
+            index.entries.iter().find(|it| it.version == version)?.digest.trim_start_matches("sha256:");
+        format!("sha256:{}", digits.to_lowercase()).parse::<Digest>().ok().map(|it| it.to_string())
+    }
+
+    /// Downloads `version` and pushes a copy. Returns the digest of the copy, and the content of its ComponentVersion.
+    async fn copy(&self, version: &str) -> Result<(Digest, Found), Skip> {
+        let source = self.source;
+        let registry = discovery::copy_target(&source.app.cache.read(), source.registry, self.spec)
+            .map_err(unavailable)?;
+        let to = &self.destination(registry);
+        let copy = source.within_budget(version, |source| async move {
+            let Fetched { artifact, metadata, other_host } = self.fetch(&source, version).await?;
+            let (target, digest) = (self.push(to, &artifact).await?, artifact.digest());
+            let mut found =
+                Found::of_chart(&self.component.name, &target.endpoint, target.name, digest, metadata);
+            found.annotations.extend(other_host.map(|host| (discovery::ARCHIVE_HOST_ANNOTATION, host)));
+            found.annotations.extend(self.listed_digest(version).map(|it| (INDEX_DIGEST_ANNOTATION, it)));
+            Ok((digest.clone(), found))
+        });
+        copy.await
+    }
+
+    /// Moves the copy of `existing` if the Targets pull from elsewhere now, and pushes a lost one again.
+    async fn look_after(&self, version: &str, existing: &CachedComponentVersion) -> Result<(), Skip> {
+        let (source, app) = (self.source, self.source.app);
         let (Some(copy), Some(at)) = (&existing.copy, &existing.descriptor.registry) else {
-            return Ok(Outcome::Known);
+            return Ok(());
         };
         let new_target = discovery::new_copy_target(&app.cache.read(), source.registry, self.spec, existing);
         if let Some(registry) = new_target {
-            return self.move_copy(existing, copy, registry).await.map(|()| Outcome::Known);
+            return self.move_copy(existing, copy, registry).await;
         }
         let registry =
             serving(&app.cache.read(), &self.component.namespace, &at.host, &copy.repository).cloned();
@@ -120,7 +150,7 @@ impl HelmChart<'_> {
         let holder = Repository::open(app, &to.registry, &to.repository).await?;
         let restore = source
             .within_budget(version, |source| async move { self.restore(&source, version, copy, to).await });
-        copies::look_after_with(&holder, existing, copy, restore).await.map(|()| Outcome::Known)
+        copies::look_after_with(&holder, existing, copy, restore).await
     }
 
     fn destination(&self, registry: Arc<CachedRegistry>) -> Destination {

@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures::{FutureExt as _, StreamExt as _, stream};
-use oci_registry::{Manifest, Reference};
+use oci_registry::{Digest, Manifest, Reference};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::discovery::{self, Done, Job, Origin, Outcome, Scope, Skip, SkipReason, Source};
 use tokio::sync::OnceCell;
@@ -102,6 +102,17 @@ async fn look_after_earlier(
     first
 }
 
+/// Gives `version` the chart with `digest`.
+async fn take_content(
+    source: &Repository<'_>,
+    version: &CachedComponentVersion,
+    digest: &Digest,
+) -> Result<Outcome, Skip> {
+    let (of_chart, chart) = source.chart(&source.manifest(&digest.clone().into()).await?).await?;
+    let found = Found::of_chart(&version.component.name, &source.endpoint, source.name, &of_chart, chart);
+    objects::replace_content(source.app, version, digest, found).await
+}
+
 /// Reads the tags of one repository.
 struct Reader<'a> {
     scope: &'a Scope,
@@ -155,6 +166,12 @@ impl Reader<'_> {
                 copies::look_after(source, version, copy).await?;
             }
             let Some(digest) = source.digest(tag).await? else { return Ok(Outcome::Unread) };
+            if discovery::takes_content(&source.app.cache.read(), version, digest.as_str()) {
+                let digest = &digest;
+                return source
+                    .within_budget(tag, |source| async move { take_content(&source, version, digest).await })
+                    .await;
+            }
             return objects::update(source, version, label, &digest).await;
         }
         if let Outcome::Skipped(skip) = last

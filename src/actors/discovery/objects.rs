@@ -1,4 +1,5 @@
-//! The writes of discovery. It creates objects and adds to them, but never deletes one or changes what it installs.
+//! The writes of discovery. It creates objects and adds to them, but never deletes one. It only changes what one installs
+//! if a person has accepted that.
 
 use std::collections::BTreeMap;
 
@@ -12,8 +13,8 @@ use solar_api::names::{
     AVAILABILITY_RECHECK_ANNOTATION, COMPONENT_LABEL, COMPONENT_VERSION_FINALIZER, DIGEST_LABEL,
 };
 use solar_api::{
-    Component, ComponentSpec, ComponentVersion, ComponentVersionSpec, Entrypoint, EntrypointType,
-    HelmResource, LocalReference, ResourceAccess,
+    Component, ComponentSpec, ComponentVersion, ComponentVersionSpec, ComponentVersionStatus, Entrypoint,
+    EntrypointType, HelmResource, LocalReference, ResourceAccess,
 };
 use solar_core::component::CachedComponent;
 use solar_core::component_version::CachedComponentVersion;
@@ -35,7 +36,7 @@ pub(super) struct Found {
     pub chart: String,
     /// The host and the repository of the descriptor, if there is one.
     pub descriptor: Option<(String, String)>,
-    pub annotation: Option<(&'static str, String)>,
+    pub annotations: Vec<(&'static str, String)>,
     /// The digest of a plain chart. It differs from that of its tag if that is an index.
     pub digest: Option<Digest>,
 }
@@ -61,7 +62,7 @@ impl Found {
             resources: [(chart.clone(), access)].into(),
             chart,
             descriptor: None,
-            annotation: None,
+            annotations: Vec::new(),
             digest: Some(digest.clone()),
         }
     }
@@ -193,7 +194,8 @@ pub(super) async fn create_version(
     let labels = [(COMPONENT_LABEL, label(&component.name)), (DIGEST_LABEL, label(hex(digest)))];
     object.metadata.labels =
         Some(labels.into_iter().map(|(key, value)| (key.to_owned(), value.to_owned())).collect());
-    object.metadata.annotations = found.annotation.map(|(key, value)| [(key.to_owned(), value)].into());
+    let annotations = found.annotations.into_iter().map(|(key, value)| (key.to_owned(), value));
+    object.metadata.annotations = Some(annotations.collect::<BTreeMap<_, _>>()).filter(|all| !all.is_empty());
     object.metadata.owner_references = owners(app, component);
     // Saves its actor a write.
     object.metadata.finalizers = app
@@ -235,41 +237,79 @@ pub(super) async fn update(
     digest: &Digest,
 ) -> Result<Outcome, Skip> {
     let (app, meta) = (source.app, &version.meta);
-    let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
-    let stored = version.status.get();
-    let mut status = stored.clone();
-    let outcome = match discovery::change(version.descriptor.digest.as_deref(), label, digest.as_str()) {
+    match discovery::change(version.descriptor.digest.as_deref(), label, digest.as_str()) {
         Change::Complete => {
             let Some(Location { prefix, name }) = Location::of(source.name) else {
                 return Ok(Outcome::Known);
             };
             let spec = json!({ "digest": digest.as_str(), "registry": source.endpoint.host, "namespace": prefix, "componentName": name });
             // Only these fields are written, so a newer status need not cause a conflict.
-            let expect = Expect { resource_version: None, ..expect };
+            let expect = Expect { uid: &meta.uid, resource_version: None };
             write(app, app.api.merge::<ComponentVersion>(&meta.name, expect, json!({ "spec": spec })))
                 .await?;
             count("completed");
-            return Ok(Outcome::Known);
+            Ok(Outcome::Known)
         }
-        Change::Same => {
-            status.conditions.retain(|condition| condition.type_ != TYPE);
-            Outcome::Known
-        }
-        Change::Moved => {
-            let message = format!(
-                "The tag has the digest {digest} now, and this version keeps its own. Push the new content as a new version"
-            );
-            condition::set(
-                &mut status.conditions,
-                &Wanted::yes(TYPE, DIGEST_KEPT, message),
-                meta.generation,
-                app.clock.wall(),
-            );
-            Outcome::Moved
-        }
-    };
+        Change::Same => note_move(app, version, None).await,
+        Change::Moved => note_move(app, version, Some(digest.as_str())).await,
+    }
+}
+
+/// Writes to the status of `version` that its tag has moved to this `digest`, or that it has not.
+pub(super) async fn note_move(
+    app: &App,
+    version: &CachedComponentVersion,
+    digest: Option<&str>,
+) -> Result<Outcome, Skip> {
+    let (meta, stored) = (&version.meta, version.status.get());
+    let mut status = ComponentVersionStatus { tag_digest: digest.map(str::to_owned), ..stored.clone() };
+    if let Some(digest) = digest {
+        let message = format!(
+            "The tag has the digest {digest} now, and this version keeps its own. Push the new content as a new version"
+        );
+        let moved = Wanted::yes(TYPE, DIGEST_KEPT, message);
+        condition::set(&mut status.conditions, &moved, meta.generation, app.clock.wall());
+    } else {
+        status.conditions.retain(|condition| condition.type_ != TYPE);
+    }
+    let expect = Expect { uid: &meta.uid, resource_version: Some(&meta.resource_version) };
     write(app, app.api.write_status::<ComponentVersion, _>(&meta.name, expect, &stored, &status)).await?;
-    Ok(outcome)
+    Ok(if digest.is_some() { Outcome::Moved } else { Outcome::Known })
+}
+
+/// Records the `digest` that the index has for a `version` without one, so that its next change is seen.
+pub(super) async fn note_index_digest(
+    app: &App,
+    version: &CachedComponentVersion,
+    digest: &str,
+) -> Result<(), Skip> {
+    let change =
+        json!({ "metadata": { "annotations": { solar_api::names::INDEX_DIGEST_ANNOTATION: digest } } });
+    let expect = Expect { uid: &version.meta.uid, resource_version: None };
+    write(app, app.api.merge::<ComponentVersion>(&version.meta.name, expect, change)).await.map(drop)
+}
+
+/// Gives `version` the chart that was `found` at its tag, which has `digest` now. Revisions keep the earlier content.
+pub(super) async fn replace_content(
+    app: &App,
+    version: &CachedComponentVersion,
+    digest: &Digest,
+    found: Found,
+) -> Result<Outcome, Skip> {
+    let mut resources = json!(found.resources);
+    // A merge would keep these from the earlier chart.
+    for field in ["description", "appVersion"] {
+        let helm = &mut resources[&found.chart]["helm"];
+        helm[field] = helm[field].take();
+    }
+    let annotations: BTreeMap<_, _> = found.annotations.into_iter().collect();
+    let change = json!({
+        "metadata": { "labels": { DIGEST_LABEL: label(hex(digest)) }, "annotations": annotations },
+        "spec": { "resources": resources, "digest": found.digest.as_ref().unwrap_or(digest).as_str() },
+    });
+    let expect = Expect { uid: &version.meta.uid, resource_version: None };
+    let changed = write(app, app.api.merge::<ComponentVersion>(&version.meta.name, expect, change)).await?;
+    note_move(app, &CachedComponentVersion::from(&changed), None).await
 }
 
 /// Makes the actor of `version` check at once whether it is still available.

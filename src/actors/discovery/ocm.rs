@@ -66,8 +66,9 @@ pub(super) async fn read(
         chart: chart.name,
         digest: None,
         descriptor: Some((source.endpoint.host.clone(), source.name.to_owned())),
-        annotation: template_digest
-            .map(|digest| (solar_api::names::VALUES_TEMPLATE_ANNOTATION, digest.to_string())),
+        annotations: Vec::from_iter(
+            template_digest.map(|digest| (solar_api::names::VALUES_TEMPLATE_ANNOTATION, digest.to_string())),
+        ),
     })
 }
 

@@ -278,7 +278,7 @@ async fn push_within(
     record_push(app, &record, artifact.digest()).await?;
 
     let found = Found::of_chart(&component.name, &target.endpoint, target.name, artifact.digest(), metadata);
-    let found = Found { annotation: Some((PACKAGE_CHART_ANNOTATION, tag.clone())), ..found };
+    let found = Found { annotations: vec![(PACKAGE_CHART_ANNOTATION, tag.clone())], ..found };
     objects::create_version(app, component, &format!("v{number}"), artifact.digest(), found).await
 }
 

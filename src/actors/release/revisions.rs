@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
+use solar_api::names::{
+    RANGE_ANNOTATION, SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION,
+};
 use solar_api::{ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, RenderTask};
 use solar_core::component_version::CachedComponentVersion;
 use solar_core::release::{Answers, CachedRelease, Halt, Question};
@@ -102,7 +104,7 @@ async fn reserve(app: &App, release: &CachedRelease) -> Result<Reservation, Fail
     app.memory.reserve_values(&release.meta.name.namespace, release.content.memory).await.map_err(too_large)
 }
 
-/// Returns the revision of the current specs, and the annotations that name the commit with which they came.
+/// Returns the revision of the current specs, and the annotations that name the commit and the range with which they came.
 async fn live(
     app: &App,
     release: &CachedRelease,
@@ -121,7 +123,9 @@ async fn live(
     if rollout::id_of_spec(&name.namespace, &spec) == wanted {
         let recorded =
             |key: &&str| Some(((*key).to_owned(), whole.metadata.annotations.as_ref()?.get(*key)?.clone()));
-        Ok((spec, OF_COMMIT.iter().filter_map(recorded).collect()))
+        let range = whole.spec.chart.as_ref().filter(|it| *it.version != *version.tag);
+        let range = range.map(|it| (RANGE_ANNOTATION.to_owned(), it.version.clone()));
+        Ok((spec, OF_COMMIT.iter().filter_map(recorded).chain(range).collect()))
     } else {
         Err(Failure::Halt(Halt::Storing(wanted)))
     }

@@ -36,6 +36,8 @@ pub(super) async fn carry_out(
             app.api.merge::<Component>(&component.name, expect, change).await?;
             Ok(())
         }
+        ReleaseStep::AdoptVersion(version) => adopt::<ComponentVersion>(app, release, &version).await,
+        ReleaseStep::AdoptRevision(revision) => adopt::<ReleaseRevision>(app, release, &revision).await,
         ReleaseStep::ProtectVersion(version) => {
             protect::<ComponentVersion>(app, &version, COMPONENT_VERSION_REF_FINALIZER).await.map(drop)
         }
@@ -62,6 +64,8 @@ pub(super) fn describe(step: &ReleaseStep) -> String {
         ReleaseStep::CreateComponent(_) => "Create its Component.".to_owned(),
         ReleaseStep::CorrectComponent(it, _) => format!("Correct Component {}.", it.name),
         ReleaseStep::RequestLookup(it, _) => format!("Request a scan of Component {}.", it.name),
+        ReleaseStep::AdoptVersion(it) => format!("Adopt ComponentVersion {}.", it.name),
+        ReleaseStep::AdoptRevision(it) => format!("Adopt ReleaseRevision {}.", it.name),
         ReleaseStep::ProtectVersion(it) => format!("Protect ComponentVersion {}.", it.name),
         ReleaseStep::CreateProfile(_) => "Create its Profile.".to_owned(),
         ReleaseStep::CorrectProfile(it, _) => format!("Correct Profile {}.", it.name),
@@ -87,6 +91,13 @@ async fn create<K: Namespaced>(
         Ok(_) | Err(ApiError { problem: Problem::AlreadyExists, .. }) => Ok(()),
         Err(error) => Err(error.into()),
     }
+}
+
+async fn adopt<K: Namespaced>(app: &App, release: &CachedRelease, meta: &Meta) -> Result<(), ReconcileError> {
+    let owner = owned_by::<Release>(&release.meta.name, &release.meta.uid);
+    let expect = Expect { uid: &meta.uid, resource_version: None };
+    app.api.merge::<K>(&meta.name, expect, json!({ "metadata": { "ownerReferences": [owner] } })).await?;
+    Ok(())
 }
 
 /// Sets whole fields. A merge would keep the labels of an earlier selector.

@@ -4,7 +4,7 @@
 use object_actors::Context;
 use solar_core::render_artifact::{BackgroundTask, Delay};
 
-use super::check::tag_checked;
+use super::check::{tag_checked, tell_of_later_bootstrap};
 use super::cleanup::{cleaned_up, note_unanswered};
 use super::memory::{Finding, RenderArtifactKind};
 use super::own::known;
@@ -28,8 +28,11 @@ pub(super) async fn handle_result(ctx: &mut Context<RenderArtifactKind>) -> Resu
     ctx.memory().core.task_ended();
     let artifact = known(ctx);
     match finding {
-        Finding::TagChecked { uid, last_ticket, found } => {
+        Finding::TagChecked { uid, last_ticket, found, later } => {
             let Some(artifact) = artifact.filter(|artifact| artifact.meta.uid == uid) else { return Ok(()) };
+            if let Some(highest) = later {
+                tell_of_later_bootstrap(ctx, &artifact, highest);
+            }
             // A push may have changed the tag since the check.
             let is_outdated = ctx.memory().core.last_ticket() != last_ticket;
             if is_outdated && !artifact.meta.terminating {

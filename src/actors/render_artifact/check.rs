@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use object_actors::Context;
 use oci_registry::{Digest, Endpoint, OciError, Reference, chart_layer, is_placeholder_manifest};
+use solar_core::actor::ActorKey;
 use solar_core::backoff::FailedCheck;
 use solar_core::event::NewEvent;
 use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 use solar_core::render_artifact::{CachedRenderArtifact, TagCheck};
 use solar_core::table::IndexKey;
+use solar_core::target::TARGET;
 use solar_core::{layout, schedule, target};
 
 use super::credentials::{any_endpoint, endpoint, other_registries};
@@ -20,6 +22,7 @@ use crate::actors::app::App;
 use crate::actors::error::{ReconcileError, failed_check};
 use crate::actors::signing;
 use crate::adapters::kubernetes::Regarding;
+use crate::messages::target::TargetMessage;
 
 /// Returns when to check the tag of `artifact`, `interval` from now at the latest.
 pub(super) fn next_time(app: &App, artifact: &CachedRenderArtifact, interval: Duration) -> Moment {
@@ -42,17 +45,14 @@ pub(super) fn start(ctx: &mut Context<RenderArtifactKind>, artifact: Arc<CachedR
     ctx.run_in_background(&artifact.coordinates.base_url.clone(), async move {
         let uid = artifact.meta.uid.clone();
         // The Registry may have another hostname by now, while clusters still use this chart.
-        let found = match any_endpoint(&app, &artifact, &other_registries).await {
-            Ok(endpoint) => {
-                let found = see_complete(&app, &artifact, &endpoint).await;
-                if found.is_ok() {
-                    warn_of_later_bootstrap(&app, &artifact, &endpoint).await;
-                }
-                found
-            }
-            Err(error) => Err(error.to_string().into()),
+        let (found, later) = match any_endpoint(&app, &artifact, &other_registries).await {
+            Ok(endpoint) => match see_complete(&app, &artifact, &endpoint).await {
+                Ok(found) => (Ok(found), later_bootstrap(&app, &artifact, &endpoint).await),
+                Err(failed) => (Err(failed), None),
+            },
+            Err(error) => (Err(error.to_string().into()), None),
         };
-        Finding::TagChecked { uid, last_ticket, found }
+        Finding::TagChecked { uid, last_ticket, found, later }
     });
 }
 
@@ -125,33 +125,38 @@ async fn has_lost_signatures(
     }
 }
 
-/// Warns if `artifact` is the latest known bootstrap chart of a Target, and the registry has a later one. The API server was
-/// probably restored from a backup, and clusters install the later chart.
-async fn warn_of_later_bootstrap(app: &App, artifact: &CachedRenderArtifact, endpoint: &Endpoint) {
-    let latest = || target::latest_bootstrap(&app.cache.read(), artifact);
-    if latest().is_none() {
-        return;
-    }
-    let repository = &artifact.coordinates.repository;
+/// Returns the highest version in the registry, if `artifact` is the latest known bootstrap chart of a Target.
+async fn later_bootstrap(app: &App, artifact: &CachedRenderArtifact, endpoint: &Endpoint) -> Option<i64> {
+    target::latest_bootstrap(&app.cache.read(), artifact)?;
     // Some accounts may not list tags.
-    let tags = app.registry.tags(endpoint, repository).await.unwrap_or_default();
-    let highest = tags.iter().filter_map(|tag| layout::parse_bootstrap_tag(tag)).max();
+    let tags = app.registry.tags(endpoint, &artifact.coordinates.repository).await.unwrap_or_default();
+    tags.iter().filter_map(|tag| layout::parse_bootstrap_tag(tag)).max()
+}
+
+/// Tells the Target of `artifact` if it does not know the version `highest`. The API server was probably restored from a backup,
+/// and the cluster installs that later chart.
+pub(super) fn tell_of_later_bootstrap(
+    ctx: &Context<RenderArtifactKind>,
+    artifact: &CachedRenderArtifact,
+    highest: i64,
+) {
     // The Target may have got its next chart meanwhile.
-    let (Some(highest), Some((target, version))) = (highest, latest()) else { return };
+    let Some((target, version)) = target::latest_bootstrap(&ctx.app.cache.read(), artifact) else { return };
     if highest <= version.max(target.status.get().bootstrap_version) {
         return;
     }
-    let (namespace, name) = (&target.meta.name.namespace, &target.meta.name.name);
     let note = format!(
-        "The registry has {repository}:{}, which is later than the bootstrap chart of this Target, probably because the API \
-         server was restored from a backup. The cluster installs the later chart. Check the Releases of this Target, then let \
-         it continue after that version: kubectl patch target {name} -n {namespace} --subresource=status --type=merge \
-         -p '{{\"status\":{{\"bootstrapVersion\":{highest}}}}}'",
+        "The registry has {}:{}, which is later than the bootstrap chart of this Target, probably because the API server was \
+         restored from a backup. The Target goes on from that chart, and holds each workload that differs from it",
+        artifact.coordinates.repository,
         layout::bootstrap_tag(highest)
     );
     tracing::warn!(owner = %target.meta.name, note, "the registry has a later bootstrap chart");
     let event = NewEvent { warning: true, reason: "LaterBootstrap", note };
-    app.events.emit(Regarding::new("Target", &target.meta), event);
+    ctx.app.events.emit(Regarding::new("Target", &target.meta), event);
+    let message = TargetMessage::LaterChart { registry: target.registry.clone(), version: highest };
+    // Without this message, the Target still looks before its next chart.
+    let _ = ctx.send(&ActorKey::new(TARGET, target.meta.name.clone()), message);
 }
 
 /// Returns the digest in the tag, using the credentials of `registry` and the permissions of an object of `kind`.

@@ -53,6 +53,8 @@ pub enum Finding {
         last_ticket: u64,
         /// The digest in the tag, or why the check failed.
         found: Result<Option<String>, FailedCheck>,
+        /// For the latest known bootstrap chart of a Target, the highest version in its repository.
+        later: Option<i64>,
     },
     /// The tag was checked with the credentials of a Target that wants to bind.
     TagForBind(TagCheck),

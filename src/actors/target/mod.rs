@@ -10,6 +10,7 @@ use std::mem::discriminant;
 use std::sync::Arc;
 use std::time::Duration;
 
+use jiff::Timestamp;
 use object_actors::{Action, Context, Reconciler, Restore, Undelivered};
 use solar_api::names::{REGISTRY_REF_FINALIZER, TARGET_FINALIZER};
 use solar_api::{Registry, RenderBinding, RenderTask, Target};
@@ -88,6 +89,11 @@ impl Reconciler for TargetKind {
         Ok(action.unfinished(is_unfinished).postponed(plan.has_postponed))
     }
 
+    /// The finding of a check must not replace the answer to a request.
+    fn topic(message: &TargetMessage) -> &'static str {
+        if matches!(message, TargetMessage::LaterChart { .. }) { "later" } else { "" }
+    }
+
     fn debounce(app: &App, key: &ActorKey) -> Duration {
         target::debounce(&app.cache.read(), &key.object)
     }
@@ -160,14 +166,16 @@ fn plan(ctx: &Context<TargetKind>, target: &CachedTarget) -> TargetPlan {
     let cache = ctx.app.cache.read();
     let state = &mut ctx.memory().core;
     while let Some(received) = ctx.next_message() {
-        // An answer that concerns an earlier Registry is ignored.
-        if let TargetMessage::BindAnswered { registry, answer } = received.message
-            && registry == target.registry
-        {
-            if let BindAnswer::Refused { cause, .. } = &answer {
-                hurry_under_quota(&ctx.app, cause);
+        match received.message {
+            // An answer that concerns an earlier Registry is ignored.
+            TargetMessage::BindAnswered { registry, answer } if registry == target.registry => {
+                if let BindAnswer::Refused { cause, .. } = &answer {
+                    hurry_under_quota(&ctx.app, cause);
+                }
+                state.answered(received.from.object.name.clone(), answer, ctx.app.clock.moment(received.at));
             }
-            state.answered(received.from.object.name.clone(), answer, ctx.app.clock.moment(received.at));
+            TargetMessage::LaterChart { registry, version } => state.saw_later_chart(version, registry),
+            TargetMessage::BindAnswered { .. } | TargetMessage::Unbound => {}
         }
     }
     let room = if ctx.has_room() { Room::Free } else { Room::Taken };
@@ -327,8 +335,9 @@ async fn perform(
             if !ctx.is_background_running && ctx.memory().core.may_look_up(now) {
                 let host =
                     ctx.app.cache.read().registries.get(registry).map(|found| found.hostname.host.clone());
+                let (app, since) = (ctx.app.clone(), restored_before(ctx));
                 let background_task =
-                    bootstrap_history::look_up(ctx.app.clone(), target.clone(), registry.clone(), *up_to);
+                    bootstrap_history::look_up(app, target.clone(), registry.clone(), *up_to, since);
                 ctx.run_in_background(host.as_deref().unwrap_or_default(), background_task);
             }
         }
@@ -350,6 +359,16 @@ async fn perform(
         }
     }
     Ok(Done::Now)
+}
+
+/// Returns a time before which a backup was taken, if the objects come from one. That is when this process began to lead, unless it
+/// has made charts for the Target, and so has seen the time before the restore.
+fn restored_before(ctx: &Context<TargetKind>) -> Timestamp {
+    let (app, now) = (&ctx.app, ctx.app.clock.wall_exact());
+    if ctx.memory().core.has_assigned() {
+        return now;
+    }
+    now.saturating_sub(app.now().duration_since(app.began())).unwrap_or(now)
 }
 
 async fn write_status(

@@ -137,6 +137,7 @@ async fn compare(
         manifests.iter().flat_map(|manifest| world.mistakes(manifest, &after)).map(Mistake::into_sentence),
     );
     report.warnings.extend(world.weak_grants().into_iter().filter(|it| !weak_before.contains(it)));
+    report.warnings.extend(after.changed_defaults(&before));
     report.warnings.extend(after.open_rollouts(&before, manifests));
     report.groups = changes::between(&before, &after);
     report.doubts.extend(manifests.iter().filter_map(|manifest| world.doubt(manifest)));

@@ -20,6 +20,9 @@ pub(super) fn check(name: &ObjectName, spec: &api::ReleaseSpec) -> Result<(), St
             "a Release needs either spec.chart or spec.componentVersionRef: set exactly one".to_owned()
         );
     }
+    if spec.defaults.is_some() && spec.target_namespace.as_ref().is_none_or(String::is_empty) {
+        return Err("spec.defaults needs spec.targetNamespace: set it, to flux-system if the workload already runs there".to_owned());
+    }
     spec.chart.iter().try_for_each(|source| Chart::new(name, source).component_spec().map(drop))
 }
 

@@ -7,7 +7,7 @@ use kube::ResourceExt as _;
 use serde::Serialize;
 use serde_json::json;
 use solar_api::names::{SOURCE_COMMIT_ANNOTATION, SOURCE_REPOSITORY_ANNOTATION, SOURCE_SUBJECT_ANNOTATION};
-use solar_api::{CheckRecord, ReleaseRevision, RolloutStatus};
+use solar_api::{CheckRecord, Expedite, ReleaseRevision, RolloutStatus};
 use solar_command::rollout::{Role, Subject};
 use solar_command::terminal::{Cell, Output, Terminal, age, table};
 use solar_core::condition::{MAX_NOTE, fit_text};
@@ -47,6 +47,9 @@ struct Entry<'a> {
     pending: i32,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     checks: Vec<&'a Checked<'a>>,
+    /// The entry with which it was last expedited.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    expedited: Option<&'a Expedite>,
 }
 
 /// The commit with which `build` has brought a revision.
@@ -99,7 +102,7 @@ fn results(checks: &[Checked<'_>], now: Timestamp) -> String {
 }
 
 impl<'a> Entry<'a> {
-    fn of(revision: &'a ReleaseRevision, state: &RolloutStatus, checks: &'a [Checked<'a>]) -> Self {
+    fn of(revision: &'a ReleaseRevision, state: &'a RolloutStatus, checks: &'a [Checked<'a>]) -> Self {
         let id = rollout::id_in(revision.metadata.name.as_deref().unwrap_or_default());
         let count = state.revisions.iter().find(|it| it.revision == id);
         let pending = count.and_then(|it| it.pending).unwrap_or_default();
@@ -114,6 +117,12 @@ impl<'a> Entry<'a> {
             targets: count.map_or(0, |it| it.targets) - pending,
             pending,
             checks: checks.iter().filter(|it| it.record.check.revision == id).collect(),
+            expedited: state
+                .expedites
+                .iter()
+                .filter(|it| !it.late)
+                .map(|it| &it.entry)
+                .find(|it| it.revision == id),
         }
     }
 }
@@ -146,7 +155,12 @@ pub(super) async fn text(subject: &Subject<'_>, now: Timestamp, output: Output) 
             0 => it.targets.to_string(),
             pending => format!("{} (+{pending} pending)", it.targets),
         };
-        let causes = it.source.map(|source| source.summary()).into_iter().chain(it.change_cause);
+        let urgency = it.expedited.map(|Expedite { reason, by, .. }| match by {
+            Some(by) => format!("expedited by {by} (claimed): {reason}"),
+            None => format!("expedited: {reason}"),
+        });
+        let causes =
+            it.source.map(|source| source.summary()).into_iter().chain(it.change_cause).chain(urgency);
         let (version, cause) =
             (it.version.unwrap_or(it.component_version), causes.collect::<Vec<_>>().join("; "));
         rows.push([it.revision, word(it.role), version, &age, &targets, &cause].map(Cell::from));

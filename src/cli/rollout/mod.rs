@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use clap::{ArgAction, Args, Subcommand};
 use kube::Client;
-use solar_command::rollout::{Order, Subject};
+use solar_command::rollout::{Edit, Order, Subject};
 use solar_command::terminal::{Output, Terminal, duration};
 use solar_core::object::ObjectName;
 
@@ -115,6 +115,19 @@ pub enum RolloutCommand {
         /// Return to an earlier stable revision on all Targets at once, without stages
         #[arg(long)]
         now: bool,
+        /// Only withdraw the version that the range has chosen, and roll out the other edits without it
+        #[arg(long, conflicts_with_all = ["to_revision", "now"])]
+        version_only: bool,
+    },
+    /// Let an urgent revision skip soaks, windows, intervals, approvals and silent Targets, but no failure and no check
+    #[command(mut_arg("revision", |flag| flag.required(true)))]
+    Expedite {
+        /// Which rollout.
+        #[command(flatten)]
+        rollout: RolloutArgs,
+        /// Why it is urgent, for the history
+        #[arg(long, value_name = "TEXT")]
+        reason: String,
     },
 }
 
@@ -154,6 +167,7 @@ impl RolloutCommand {
             Self::Approve { rollout, .. }
             | Self::Skip { rollout, .. }
             | Self::Undo { rollout, .. }
+            | Self::Expedite { rollout, .. }
             | Self::Pause(rollout)
             | Self::Resume(rollout) => &rollout.release.connect,
         }
@@ -161,10 +175,8 @@ impl RolloutCommand {
 }
 
 impl ReleaseArgs {
-    fn name(&self, default: &str) -> Result<ObjectName, String> {
-        let (namespace, name) = connection::reference("release", &self.release, self.namespace.as_deref())?;
-        let name = ObjectName::new(namespace.unwrap_or(default), name);
-        if name.is_possible() { Ok(name) } else { Err(format!("no Release can be named `{name}`")) }
+    pub(super) fn name(&self, default: &str) -> Result<ObjectName, String> {
+        connection::release_name(&self.release, self.namespace.as_deref(), default)
     }
 }
 
@@ -200,7 +212,7 @@ pub async fn execute_with(
         let subject = subject(&rollout.release).await?;
         let edit = subject.prepare(&order, rollout.revision.as_deref(), clock.wall()).await?;
         subject.apply(&edit).await.map_err(|problem| subject.refusal(&problem))?;
-        Ok::<_, String>(solar_explain::escape::lines(&edit.effect))
+        Ok::<_, String>(effect(&edit))
     };
     let text = match command {
         RolloutCommand::Status { release, watch, timeout, output } => {
@@ -230,12 +242,26 @@ pub async fn execute_with(
         RolloutCommand::Skip { rollout, targets } => {
             give(rollout, Order::Skip { targets: targets.clone() }).await?
         }
-        RolloutCommand::Undo { rollout, to_revision, now } => {
+        RolloutCommand::Expedite { rollout, reason } => {
+            give(rollout, Order::Expedite { reason: reason.clone() }).await?
+        }
+        RolloutCommand::Undo { rollout, version_only: true, .. } => give(rollout, Order::UndoVersion).await?,
+        RolloutCommand::Undo { rollout, to_revision, now, .. } => {
             give(rollout, Order::Undo { to: to_revision.clone(), now: *now }).await?
         }
     };
     print(text.trim_end());
     Ok(0)
+}
+
+/// Returns what is true after `edit`, and each setting that it takes back.
+fn effect(edit: &Edit) -> String {
+    let mut lines = vec![solar_explain::escape::lines(&edit.effect)];
+    if !edit.taken_back.is_empty() {
+        lines.push("This is taken back:".to_owned());
+        lines.extend(edit.taken_back.iter().flat_map(|it| it.lines("  ", Terminal::of_stdout())));
+    }
+    lines.join("\n")
 }
 
 /// Returns the output of `-o json`.

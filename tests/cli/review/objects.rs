@@ -317,6 +317,44 @@ fn a_namespace_that_an_earlier_change_has_left_behind_is_named() {
 }
 
 #[test]
+fn an_object_that_exists_without_an_owner_is_not_simply_created() {
+    let Some(repository) = fleet() else { return };
+    let space = |name: &str| format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}}}\n");
+    let crd = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: pools.example.com}\n";
+    chart(&repository, &config_map("map", "text: a"));
+    repository.write("app/crds/pool.yaml", crd);
+    name(&repository, "web", json!({}));
+    repository.commit("Begin");
+    let rendered = || plan(&repository, "--render --fail-on danger,doubt");
+    let own = |folder: &str, more: serde_json::Value| {
+        let mut spec = json!({ "chart": { "url": format!("file://../{folder}") }, "targetNamespace": "new" });
+        json_patch::merge(&mut spec, &more);
+        name(&repository, folder, spec);
+    };
+
+    own("one", json!({}));
+    repository.write("one/object.yaml", crd);
+    rendered().is(2, &["Release fleet/web leaves CustomResourceDefinition pools.example.com behind"]);
+    repository.write("one/object.yaml", space("kube-system"));
+    rendered().is(1, &["every cluster has it already"]);
+    repository.write("one/object.yaml", space("new"));
+    rendered().is(0, &["1 created"]);
+    own("one", json!({ "helm": { "namespaceLabels": { "team": "a" } } }));
+    rendered().is(2, &["spec.helm.namespaceLabels of Release fleet/one makes it first"]);
+    own("one", json!({}));
+    repository.write("two/map.yaml", config_map("two", "text: a"));
+    own("two", json!({}));
+    rendered().is(1, &["if Release fleet/two arrives first"]);
+    own("two", json!({ "dependsOn": [{ "name": "one" }] }));
+    rendered().is(0, &["created"]);
+
+    repository.output("mv", &["app/crds/pool.yaml", "app/templates/pool.yaml"]);
+    rendered().is(1, &["it exists already, from the folder crds"]);
+    name(&repository, "web", json!({ "helm": { "takeOwnership": true } }));
+    rendered().is(0, &["pools.example.com"]);
+}
+
+#[test]
 fn random_fields_are_no_changes_and_the_data_of_a_secret_is_never_printed() {
     let Some(repository) = fleet() else { return };
     let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: login}\ndata:\n  given: {{ b64enc .Values.password }}\n  \

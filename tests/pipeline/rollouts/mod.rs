@@ -5,6 +5,7 @@ mod evidence;
 pub mod fleet;
 mod plan;
 mod predictions;
+mod recovery;
 mod stages;
 mod values;
 mod versions;

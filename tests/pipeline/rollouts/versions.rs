@@ -18,7 +18,7 @@ use crate::scene::{HERE, object, pass};
 use crate::support::{REGISTRY, Simulation, on_paused_time};
 
 /// Returns a fleet that follows `1.x`, and runs 1.0.0. The last stage has these further fields.
-async fn following(rest: Value) -> Simulation {
+pub(super) async fn following(rest: Value) -> Simulation {
     let sim = fleet(&TARGETS).await;
     user(&sim).chart("1.0.0", "").await;
     edit(&sim, chart("1.x")).await;
@@ -29,7 +29,7 @@ async fn following(rest: Value) -> Simulation {
 }
 
 /// Pushes a version, and asks for a lookup.
-async fn publish(sim: &Simulation, version: &str) {
+pub(super) async fn publish(sim: &Simulation, version: &str) {
     user(sim).chart(version, "").await;
     let request = json!({ "metadata": { "annotations": { RECONCILE_ANNOTATION: version } } });
     sim.patch("releases", "fleet", "web", request).await;
@@ -37,7 +37,7 @@ async fn publish(sim: &Simulation, version: &str) {
 }
 
 /// Lets `version` fail on the canary until it is withdrawn.
-async fn publish_bad(sim: &Simulation, version: &str) {
+pub(super) async fn publish_bad(sim: &Simulation, version: &str) {
     label(sim, "c-1", SIMULATE_LABEL, "failing").await;
     publish(sim, version).await;
     label(sim, "c-1", SIMULATE_LABEL, "running").await;
@@ -59,12 +59,12 @@ async fn rename(sim: &Simulation, change: Value) {
 }
 
 /// Returns the version that each cluster reports.
-fn reported(sim: &Simulation) -> [Value; 2] {
+pub(super) fn reported(sim: &Simulation) -> [Value; 2] {
     let report = |target| sim.server.get_object("TargetReport", "fleet", target).unwrap();
     TARGETS.map(|target| report(target)["spec"]["releases"][0]["chartVersion"].take())
 }
 
-fn revision(sim: &Simulation) -> String {
+pub(super) fn revision(sim: &Simulation) -> String {
     release(sim)["status"]["rollout"]["revision"].as_str().unwrap().to_owned()
 }
 

@@ -40,6 +40,8 @@ pub struct Attempt {
     began: Moment,
     /// Whether a user has asked for it without stages.
     pub is_at_once: bool,
+    /// Whether a user has let it skip its waits.
+    pub is_expedited: bool,
     pub approved: BTreeSet<usize>,
     pub skipped: BTreeSet<String>,
     /// For each Target, how long it had run the revision at its last healthy report.
@@ -61,12 +63,21 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// Starts a rollout. Approvals, skips and reports name the revision, so those of an `earlier` one stay valid.
+    /// Starts a rollout. Orders and reports name the revision, so those of an `earlier` one stay valid.
     pub fn new(revision: Revision, earlier: Option<Self>, Facts { sites, now, .. }: Facts<'_>) -> Self {
-        let Self { approved, skipped, healthy_for, .. } = earlier.unwrap_or_default();
+        let Self { is_expedited, approved, skipped, healthy_for, .. } = earlier.unwrap_or_default();
         let founders =
             sites.iter().filter_map(|(name, it)| Some((name.clone(), it.counts_in(now)?))).collect();
-        Self { revision, began: now, approved, skipped, healthy_for, founders, ..Self::default() }
+        Self {
+            revision,
+            began: now,
+            is_expedited,
+            approved,
+            skipped,
+            healthy_for,
+            founders,
+            ..Self::default()
+        }
     }
 
     pub fn has_reached_a_target(&self) -> bool {
@@ -140,8 +151,8 @@ impl Attempt {
         }
         self.note_manned(facts);
         for (at, stage) in facts.plan.stages.iter().enumerate().take(next) {
-            let (name, is_proof) = (stage.name, |age: &u64| *age >= stage.soak);
-            if stage.needs_reports && !stage.has_budget() {
+            let (name, is_proof) = (stage.name, |age: &u64| *age >= stage.soak || self.is_expedited);
+            if stage.needs_reports && !stage.has_budget() && !self.is_expedited {
                 let founders = self.founders.iter().filter(|(_, own)| **own == at).map(|(name, _)| name);
                 let mut founders =
                     founders.filter(|it| !self.skipped.contains(*it) && facts.sites.contains_key(*it));
@@ -157,14 +168,17 @@ impl Attempt {
             // A chart may pass the gate `Rendered` before the status of its Target shows it.
             let may_be_rendered =
                 !stage.needs_reports && facts.sites.values().any(|it| it.stage.may_be(at, facts.now));
-            let is_untouched = !(self.visited.contains(&at) || may_be_rendered || stage.has_budget());
+            let is_untouched = !(self.visited.contains(&at)
+                || may_be_rendered
+                || stage.has_budget()
+                || self.is_expedited && at > 0);
             if stage.min_targets > 0 && is_untouched {
                 return Err(format!("stage {name} has minTargets, and no Target has had it there"));
             }
             if !self.manned.contains(&at) {
                 continue;
             }
-            if stage.is_manual && !self.approved.contains(&at) {
+            if stage.is_manual && !self.approved.contains(&at) && !self.is_expedited {
                 return Err(format!("stage {name} was never approved"));
             }
             if is_untouched {
@@ -185,10 +199,10 @@ impl Attempt {
         let Facts { plan, sites, now, second, .. } = facts;
         let stage = &plan.stages[at];
         self.may_enter(at, facts)?;
-        if stage.is_manual && !self.approved.contains(&at) {
+        if stage.is_manual && !self.approved.contains(&at) && !self.is_expedited {
             return Err(format!("stage {} is not approved", stage.name));
         }
-        if !is_prompt(&sites[name], facts) {
+        if !is_prompt(&sites[name], facts) || self.is_expedited {
             return Ok(());
         }
         let is_open = |open: &std::ops::Range<u64>| (open.start..open.end + REACTION).contains(&second);

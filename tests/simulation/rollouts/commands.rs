@@ -104,6 +104,13 @@ impl World {
         }
     }
 
+    pub async fn expedite(&mut self) {
+        let Some((revision, id)) = self.shown() else { return };
+        if self.command("expedite", &["--revision", &id, "--reason", "it is urgent"]).await {
+            self.judge.attempt(revision).is_expedited = true;
+        }
+    }
+
     pub async fn skip(&mut self, name: &str) {
         let Some((revision, _)) = self.shown() else { return };
         if self.command("skip", &[name]).await {

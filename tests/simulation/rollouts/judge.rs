@@ -2,6 +2,7 @@
 //!
 //! - A revision only leaves a stage on evidence, so one that is unhealthy everywhere stays in its first stage.
 //! - No Target gets a revision before its approval, outside its window, beyond its batch, or in a pause or a stall.
+//! - An expedited revision may skip the waits. It still needs a healthy cluster, and stops on failures.
 //! - Only a revision that has failed on a cluster withdraws itself. A lost node or an old report never withdraws one.
 //! - No Target keeps a withdrawn revision, or changes in an undo that did not concern it.
 //!

@@ -56,6 +56,8 @@ pub struct Plan {
     pub has_api_faults: bool,
     /// Whether nodes fail, clusters leave an old report behind, and revisions restart.
     pub is_about_health: bool,
+    /// Whether users expedite a revision that waits.
+    pub is_urgent: bool,
 }
 
 impl Stage {
@@ -112,6 +114,8 @@ impl Plan {
             is_about_health,
             has_profile: rng.bool(),
             has_api_faults: seed % 2 == 1,
+            // The seed itself decides this, so that the known seeds draw the same numbers.
+            is_urgent: seed % 10 == 5,
         }
     }
 

@@ -41,6 +41,7 @@ impl World {
     async fn react(&mut self) -> bool {
         match self.rolled_out("reason").to_owned().as_str() {
             "Complete" => self.change().await,
+            _ if self.plan.is_urgent && self.judge.is_open() && self.rng.bool() => self.expedite().await,
             "AwaitingApproval" => self.approve().await,
             "Paused" | "Withdrawn" if self.is_settled() && self.rng.bool() => self.resume().await,
             "BudgetExceeded" => self.disturb_a_target().await,

@@ -77,6 +77,7 @@ pub enum Binding {
 }
 
 #[derive(Clone, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "they are independent choices of a team")]
 pub struct App {
     pub chart: &'static str,
     /// The number in the name of its Release.
@@ -95,6 +96,8 @@ pub struct App {
     pub is_copied: bool,
     /// Whether its chart is a folder in git, and its host name comes from a `format`.
     pub is_built: bool,
+    /// Whether it has `defaults: Safe`.
+    pub is_safe: bool,
     /// What it has in addition if it follows a range. Then `version` is that range.
     pub following: Option<Following>,
 }
@@ -119,6 +122,7 @@ impl App {
             mistake: None,
             is_copied: false,
             is_built: false,
+            is_safe: false,
             following: None,
         }
     }
@@ -191,6 +195,9 @@ impl App {
             Source::ComponentVersion => {
                 spec["componentVersionRef"] = json!({ "name": format!("{}-{version}", self.chart) });
             }
+        }
+        if self.is_safe {
+            spec["defaults"] = "Safe".into();
         }
         if self.keeps {
             spec["deletionPolicy"] = "Keep".into();

@@ -147,12 +147,14 @@ impl World {
             self.approve().await;
             self.record_checks("--pass").await;
             self.commit_again_if_asked();
+            self.accept_contents().await;
             self.delete_orphans().await;
             for chart in ALL {
                 self.finish_deletion(chart).await;
             }
         }
         self.require(self.difference());
+        self.require(self.accepted_contents_are_taken());
         self.require(self.ready_is_true());
         let rests = self.comes_to_rest().await;
         self.require(rests);

@@ -26,7 +26,8 @@ impl World {
     /// Lets one thing happen, and some time pass.
     pub async fn step(&mut self) {
         let kinds = 20 + self.versions.as_ref().map_or(0, |_| 30) + self.limits.as_ref().map_or(0, |_| 20);
-        match self.rng.u32(0..kinds) {
+        match self.rng.u32(0..kinds + self.recovery.as_ref().map_or(0, |_| 12)) {
+            20.. if self.recovery.is_some() => self.step_of_recovery().await,
             50.. => self.step_of_limits().await,
             20..50 => self.step_of_versions().await,
             0..11 => self.edit(),
@@ -42,10 +43,13 @@ impl World {
             self.end_api_faults();
         }
         self.require(self.ready_is_true());
+        if self.recovery.is_some() && self.rng.u32(0..4) == 0 {
+            self.accept_a_restore().await;
+        }
     }
 
     /// A team commits a change.
-    fn edit(&mut self) {
+    pub fn edit(&mut self) {
         let chart = self.rng.choice(ALL).unwrap();
         let what = change(self.apps.get_mut(chart).unwrap(), &mut self.rng);
         // The change may come at a bad time.
@@ -98,9 +102,13 @@ impl World {
             self.edit();
             self.pass(30).await;
         }
-        let is_plain = self.versions.is_none() && self.limits.is_none();
+        let is_plain = self.versions.is_none() && self.limits.is_none() && self.recovery.is_none();
         if is_plain && backup.len().is_multiple_of(3) {
             return self.overwrite(backup).await;
+        }
+        if self.recovery.is_some() {
+            // Without the label and without a status, a restored Release cannot be told from a new one.
+            backup = backup.split_off(|_| true);
         }
         self.lose_management_cluster();
         self.note("the backup is restored");

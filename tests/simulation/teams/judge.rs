@@ -102,7 +102,7 @@ impl Judge {
         losses.push((second, site));
         let recent: BTreeSet<_> =
             losses.iter().filter(|(at, _)| at + HOUR > second).map(|(_, site)| site).collect();
-        match app.max_uninstalls {
+        match app.max_uninstalls.or(app.is_safe.then_some(0)) {
             Some(limit) if recent.len() > limit => Err(format!(
                 "{recent:?} have lost {} without a confirmation, but maxUninstalls is {limit}",
                 app.chart

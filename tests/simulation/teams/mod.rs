@@ -11,6 +11,7 @@ mod git;
 mod judge;
 mod limits;
 mod platform;
+mod recovery;
 mod site;
 mod statuses;
 mod versions;
@@ -23,21 +24,25 @@ use world::World;
 /// The number of things that happen in a story before its ending.
 const STEPS: u32 = 10;
 
-/// What happens in a story. Each has all that the one before has.
+/// What happens in a story.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Plot {
     Mistakes,
     /// The events of [versions], too.
     Versions,
-    /// The events of [limits], too.
+    /// The events of [versions] and [limits], too.
     Limits,
+    /// The events of [recovery], too.
+    Recovery,
 }
 
 /// Runs the story of `seed`. Returns what has happened and the writes, or the message of the failed check.
 pub fn run(seed: u64, keep: Keep, plot: Plot) -> Result<(String, Vec<String>), String> {
     on_own_thread(seed, move || {
-        let (runtime, mut steps_left) =
-            (paused_runtime(), if plot == Plot::Mistakes { STEPS } else { 2 * STEPS });
+        let (runtime, mut steps_left) = (
+            paused_runtime(),
+            if matches!(plot, Plot::Mistakes | Plot::Recovery) { STEPS } else { 2 * STEPS },
+        );
         let mut world = in_system(&runtime, async {
             let mut world = World::new(seed, keep, plot).await;
             tell(&mut world, &mut steps_left).await;

@@ -76,14 +76,24 @@ pub async fn publish(store: &RegistryStore, built: bool) {
 
 /// Pushes one version of a chart.
 pub async fn push(store: &RegistryStore, name: &str, version: &str) {
+    push_as(store, name, version, &chart(name, version)).await;
+}
+
+/// Pushes `chart` under the tag of this version.
+pub async fn push_as(store: &RegistryStore, name: &str, version: &str, chart: &Artifact) {
     let (client, endpoint) = (store.client("publisher"), Endpoint::anonymous(REGISTRY, true));
-    let chart = chart(name, version);
-    client.push(&endpoint, &format!("charts/{name}"), &version.replace('+', "_"), &chart).await.unwrap();
+    client.push(&endpoint, &format!("charts/{name}"), &version.replace('+', "_"), chart).await.unwrap();
 }
 
 /// Returns one version of a chart.
 pub fn chart(name: &str, version: &str) -> Artifact {
-    let config = json!({ "apiVersion": "v2", "name": name, "version": version }).to_string();
+    build(name, version, 0)
+}
+
+/// Returns a version of a chart as its pipeline builds it for the `repetition`th time.
+pub fn build(name: &str, version: &str, repetition: usize) -> Artifact {
+    let config =
+        json!({ "apiVersion": "v2", "name": name, "version": version }).to_string() + &" ".repeat(repetition);
     let package = tgz(&[(&format!("{name}/Chart.yaml"), config.as_bytes())]);
     Artifact::chart(config, package, &Default::default())
 }

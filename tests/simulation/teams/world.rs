@@ -1,5 +1,6 @@
 //! The servers, the controller and the clusters of a story, and the passing of time.
 
+use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -14,6 +15,7 @@ use super::app::{ALL, App, SITES};
 use super::git::Git;
 use super::judge::{Apps, Judge, Verdict};
 use super::limits::{self, Limits};
+use super::recovery::Recovery;
 use super::site::Site;
 use super::statuses::Statuses;
 use super::versions::{self, Versions};
@@ -48,8 +50,10 @@ pub struct World {
     pub versions: Option<Versions>,
     /// What has passed the platform's check, if the story is about limits.
     pub limits: Option<Limits>,
+    /// The snapshots and their judge, if the story is about recovery.
+    pub recovery: Option<Recovery>,
+    pub seed: u64,
     statuses: Statuses,
-    seed: u64,
     clock: Arc<TokioClock>,
     commits: u64,
     controller: String,
@@ -57,29 +61,45 @@ pub struct World {
     looked: (u64, u64),
 }
 
-fn options(seed: u64) -> Options {
+fn options(seed: u64, checks_tags: bool) -> Options {
     let passivate_after = Duration::from_secs([1, 60, 60][(seed % 3) as usize]);
     let (mut target, max_concurrent_reconciles) = (Options::default().target, crate::slots(seed));
     // A story is much shorter than a day.
     target.restore_lasts = Duration::from_mins(4);
-    Options { seed, target, passivate_after, max_concurrent_reconciles, ..support::options() }
+    let mut options =
+        Options { seed, target, passivate_after, max_concurrent_reconciles, ..support::options() };
+    // The check after a start is how a Target without a change learns of a restore.
+    options.artifact.check_interval = checks_tags.then_some(Duration::from_hours(6));
+    options
 }
 
 /// Starts a controller that also reaches the Helm repository.
-fn start(server: &Server, store: &RegistryStore, seed: u64, name: &str) -> Running {
+fn start(server: &Server, store: &RegistryStore, options: Options, name: &str) -> Running {
     let registry = store.client(name).wrap_transport(|inner| versions::with_index(inner, store.clone()));
-    support::start_with(server, registry, options(seed), name, Default::default(), server.now())
+    support::start_with(server, registry, options, name, Default::default(), server.now())
 }
 
-/// Returns a management cluster without the objects from git.
-fn empty_server(clock: &Arc<TokioClock>, weather: &Arc<Mutex<Weather>>, seed: u64) -> Server {
-    let server = Server::builder().clock(clock.clone()).seed(seed).request_log_capacity(5).build();
-    install_crds(&server);
+/// Returns a management cluster that has the objects in `file`, or else none from git.
+fn server(
+    clock: &Arc<TokioClock>,
+    weather: &Arc<Mutex<Weather>>,
+    seed: u64,
+    file: Option<PathBuf>,
+) -> Server {
+    let builder = Server::builder().clock(clock.clone()).seed(seed).request_log_capacity(5);
+    let is_empty = file.as_ref().is_none_or(|it| !it.exists());
+    let server = match file {
+        Some(file) => builder.open(file).unwrap().server,
+        None => builder.build(),
+    };
+    if is_empty {
+        install_crds(&server);
+        for object in platform::foundations() {
+            server.install(object).unwrap();
+        }
+    }
     let weather = weather.clone();
     server.set_faults(FaultPlan::new().decide(move |request| weather.lock().unwrap().fault(request)));
-    for object in platform::foundations() {
-        server.install(object).unwrap();
-    }
     server
 }
 
@@ -98,14 +118,20 @@ impl World {
             let fails = fail.load(Ordering::Relaxed) && request.repository.starts_with("charts/");
             if fails { Fault::status(503, "") } else { Fault::None }
         });
-        let server = empty_server(&clock, &weather, seed);
-        let running = start(&server, &store, seed, "controller");
-        let app = |chart| (chart, App { is_built, ..App::random(chart, &mut rng) });
-        let mut apps = ALL.into_iter().map(app).collect();
+        let mut recovery = (plot == Plot::Recovery).then(Recovery::new);
+        let server = server(&clock, &weather, seed, recovery.as_mut().map(|it| it.next_store(None)));
+        let running = start(&server, &store, options(seed, recovery.is_some()), "controller");
+        let mut app = |chart| {
+            let is_safe = plot == Plot::Recovery && rng.bool();
+            (chart, App { is_built, is_safe, ..App::random(chart, &mut rng) })
+        };
+        let mut apps = ALL.into_iter().map(&mut app).collect();
         let mut world = Self {
             sim: Simulation { client: server.client("default"), server, store, running },
-            versions: (plot != Plot::Mistakes).then(|| Versions::new(seed, &mut apps, &mut rng)),
+            versions: matches!(plot, Plot::Versions | Plot::Limits)
+                .then(|| Versions::new(seed, &mut apps, &mut rng)),
             limits: (plot == Plot::Limits).then(Limits::default),
+            recovery,
             apps,
             git: Git::default(),
             sites: SITES.map(Site::new).into(),
@@ -202,13 +228,24 @@ impl World {
         self.note("the controller starts");
         self.weather.lock().unwrap().writes_left = None;
         (self.controller, self.is_down) = (format!("controller-{}", self.log.len()), false);
-        self.sim.running = start(&self.sim.server, &self.sim.store, self.seed, &self.controller);
+        self.sim.running = start(
+            &self.sim.server,
+            &self.sim.store,
+            options(self.seed, self.recovery.is_some()),
+            &self.controller,
+        );
     }
 
     /// Replaces the management cluster with an empty one. The registry and the clusters stay.
     pub fn lose_management_cluster(&mut self) {
+        self.replace_management_cluster(None);
+    }
+
+    /// Replaces the management cluster with one that has the objects in the file `snapshot`, or none.
+    pub fn replace_management_cluster(&mut self, snapshot: Option<PathBuf>) {
         self.kill();
-        self.sim.server = empty_server(&self.clock, &self.weather, self.rng.u64(..));
+        let file = self.recovery.as_mut().map(|it| it.next_store(snapshot));
+        self.sim.server = server(&self.clock, &self.weather, self.rng.u64(..), file);
         self.sim.client = self.sim.server.client("default");
         self.git.doubt();
         self.versions.iter_mut().for_each(|versions| versions.judge.doubt());
@@ -264,6 +301,10 @@ impl World {
                 self.require(verdict);
             }
             self.require(self.is_within_limits(name, &news));
+            if let Some(recovery) = &mut self.recovery {
+                let verdict = recovery.hear(&self.sites[at], &news);
+                self.require(verdict);
+            }
             let server = &self.sim.server;
             let Some(target) = server.get_object("Target", "fleet", name) else { continue };
             let is_lost = server.get_object("TargetReport", "fleet", name).is_none();

@@ -77,7 +77,7 @@ fn with_settings(mut spec: Value) -> Value {
         "releaseName": "web", "storageNamespace": "apps", "timeout": "20m", "test": false, "crds": "Skip",
         "takeOwnership": true, "serviceAccountName": "installer", "namespaceLabels": { "team": "web" },
         "driftDetection": { "mode": "warn", "ignore": [{ "paths": ["/spec/replicas"], "target": target }] },
-        "patches": [{ "patch": "[]", "target": target }], "disableWait": true,
+        "patches": [{ "patch": "[]", "target": target }], "disableWait": true, "keep": ["Namespace"],
         "healthCheckExprs": [{ "apiVersion": "a/v1", "kind": "A", "current": "true", "inProgress": "false", "failed": "false" }],
     });
     spec
@@ -136,9 +136,14 @@ fn rollout() -> Value {
         }],
         "approvals": [{ "revision": "r2", "stage": "canary", "time": "2026-01-02T03:04:05Z", "by": "a" }],
         "skips": [{ "revision": "r2", "target": "a/b", "time": "2026-01-02T03:04:05Z", "by": "a" }],
+        "expedite": expedite(),
         "undoAfter": "5m",
         "firstInstall": "Staged",
     })
+}
+
+fn expedite() -> Value {
+    json!({ "revision": "r2", "reason": "why", "time": "2026-01-02T03:04:05Z", "by": "a" })
 }
 
 fn rollout_status() -> Value {
@@ -158,11 +163,16 @@ fn rollout_status() -> Value {
         "soakPauseTime": "2026-01-02T03:04:05Z", "soakRepeats": 1, "stalledSeconds": 12,
         "unproven": true, "next": "r4", "withdrawnVersions": withdrawn_versions(),
         "passed": [{ "revision": "r8", "stages": ["canary"] }],
+        "expedited": true, "expedites": [{ "entry": expedite(), "late": true }], "acceptedContent": "1.0.0 sha256:00",
     })
 }
 
 fn withdrawn_versions() -> Value {
     json!([{ "chart": "web", "version": "1.1.0", "resumed": true }])
+}
+
+fn last_change() -> Value {
+    json!({ "hash": "0a1b2c3d", "time": "2026-01-02T03:04:05Z" })
 }
 
 fn chart_source() -> Value {
@@ -177,6 +187,7 @@ fn release_revision() -> Full {
             "releaseRef": { "name": "web" },
             "chart": chart_source(),
             "neverAdopts": true,
+            "defaults": "Safe",
             "componentVersionRef": reference("web-1"),
             "targetNamespace": "apps",
             "values": any(),
@@ -241,9 +252,12 @@ fn bootstrap_input() -> Value {
     release["withdrawnVersions"] = withdrawn_versions();
     release["borrowedLabels"] = json!(["team"]);
     release["inherited"] = json!(true);
+    release["settingsHash"] = json!("0a1b2c3d");
+    release["versionHash"] = json!("0a1b2c3d");
+    release["aheadSince"] = json!("2026-01-02T03:04:05Z");
     let removed = json!([{
         "name": "db", "release": "default/db", "identity": "db/release-db", "afterVersion": 2,
-        "time": "2026-01-02T03:04:05Z", "confirmed": true, "inherited": true, "keep": true,
+        "time": "2026-01-02T03:04:05Z", "confirmed": true, "inherited": true, "keep": true, "aheadSince": "2026-01-02T03:04:05Z",
     }]);
     json!({ "chart": chart(), "input": { "releases": { "web": release }, "userdata": any(), "removed": removed, "held": ["shop"] } })
 }
@@ -316,6 +330,7 @@ fn catalog() -> Vec<Full> {
                 "conditions": [condition("Available", "False", "DescriptorMissing")],
                 "descriptorMissingSince": "2026-01-02T03:04:05Z",
                 "observedRecheck": "now",
+                "tagDigest": "sha256:01",
             }),
             cells: json!(["web", "1.0.0", "False", "DescriptorMissing"]),
         },
@@ -359,6 +374,7 @@ fn catalog() -> Vec<Full> {
                 "failedJobTTL": 60,
                 "priority": -3,
                 "maxUninstalls": 2,
+                "defaults": "Safe",
                 "overrides": overrides(),
                 "valuesFromTarget": [{ "from": "labels.region", "to": "region", "optional": true }],
                 "rollout": rollout(),
@@ -375,6 +391,7 @@ fn catalog() -> Vec<Full> {
                     "message": "why", "link": "https://ci.example/1",
                 }],
                 "announced": ["AwaitingCheck"],
+                "changes": { "content": last_change(), "version": last_change(), "acceptance": last_change() },
             }),
             cells: json!(["web-1", "True", 4, 3, 2, 1, "Paused", "canary", "4/10", null]),
         },

@@ -252,6 +252,23 @@ fn each_rule_accepts_valid_values_and_names_the_field_of_invalid_ones() {
 }
 
 #[test]
+fn safe_defaults_need_a_namespace_and_no_other_value_exists() {
+    run(async |api| {
+        for (defaults, namespace, expected) in [
+            ("Safe", json!(null), Some("spec.defaults needs spec.targetNamespace")),
+            ("Safe", json!(""), Some("spec.defaults needs spec.targetNamespace")),
+            ("safe", json!("web"), Some("spec.defaults: Unsupported value")),
+            ("Safe", json!("web"), None),
+        ] {
+            let spec = json!({ "componentVersionRef": { "name": "a" }, "defaults": defaults, "targetNamespace": namespace });
+            let said = api.create("releases", &object("Release", "safe", &spec)).await.err();
+            assert_eq!(said.is_some(), expected.is_some(), "{spec}: {said:?}");
+            assert!(said.iter().zip(expected).all(|(said, part)| said.contains(part)), "{said:?}");
+        }
+    });
+}
+
+#[test]
 fn a_folder_is_refused_with_the_name_of_the_command_that_builds_it() {
     run(async |api| {
         for (chart, fault) in refused_charts() {

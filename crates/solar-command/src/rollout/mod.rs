@@ -1,7 +1,9 @@
 //! Reads and steers the staged rollout of a Release, for `rollout` and `ui`.
 
 pub mod check;
+mod expedite;
 mod order;
+mod range;
 mod revisions;
 mod skip;
 mod undo;

@@ -13,13 +13,14 @@ use solar_fleet::Problem;
 
 use super::Subject;
 use crate::cluster::json_patch;
+use crate::diff::Difference;
 
 /// What a person wants.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Order {
     /// Let the revision enter a stage.
     Approve {
-        /// By default the one that waits.
+        /// The stage. Without it, the stage that waits is approved.
         stage: Option<String>,
     },
     /// Keep the change from further Targets.
@@ -38,6 +39,13 @@ pub enum Order {
         /// Whether all Targets get it at once, without stages.
         now: bool,
     },
+    /// Withdraw the version of the open revision, and roll out its other edits without that.
+    UndoVersion,
+    /// Let the open revision skip its waits.
+    Expedite {
+        /// Why it is urgent.
+        reason: String,
+    },
 }
 
 /// A change of a Release that has not been sent yet.
@@ -48,15 +56,17 @@ pub struct Edit {
     pub effect: String,
     /// The revision that an undo returns to.
     pub destination: Option<String>,
+    /// The settings that an undo takes back.
+    pub taken_back: Vec<Difference>,
 }
 
 impl Edit {
     pub(super) fn new(fields: impl IntoIterator<Item = (&'static str, Value)>, effect: String) -> Self {
-        Self { fields: fields.into_iter().collect(), effect, destination: None }
+        Self { fields: fields.into_iter().collect(), effect, destination: None, taken_back: Vec::new() }
     }
 
-    pub(super) fn returning_to(self, revision: &str) -> Self {
-        Self { destination: Some(revision.to_owned()), ..self }
+    pub(super) fn returning_to(self, revision: &str, taken_back: Vec<Difference>) -> Self {
+        Self { destination: Some(revision.to_owned()), taken_back, ..self }
     }
 }
 
@@ -115,6 +125,8 @@ impl Subject<'_> {
             Order::Resume => Ok(self.resume().await),
             Order::Skip { targets } => self.skip(targets, time).await,
             Order::Undo { to, now } => self.undo(to.as_deref(), *now).await,
+            Order::UndoVersion => self.undo_version().await,
+            Order::Expedite { reason } => self.expedite(reason, time).await,
         }
     }
 
@@ -139,10 +151,15 @@ impl Subject<'_> {
     }
 
     /// Returns the field that asks the controller for `action`. It is an annotation, so no manager of the spec removes it.
-    pub(super) fn request(&self, action: Action, revision: &str, to: Option<&str>) -> (&'static str, Value) {
-        let id = self.release.resource_version().unwrap_or_default();
-        let request =
-            json!(Request { id, revision: revision.to_owned(), action, to: to.map(Into::into) }).to_string();
+    pub(super) fn request(
+        &self,
+        action: Action,
+        revision: &str,
+        to: Option<&str>,
+        versions: Vec<String>,
+    ) -> (&'static str, Value) {
+        let (id, revision) = (self.release.resource_version().unwrap_or_default(), revision.to_owned());
+        let request = json!(Request { id, revision, action, to: to.map(Into::into), versions }).to_string();
         match self.release.metadata.annotations {
             Some(_) => ("/metadata/annotations/solar.opendefense.cloud~1rollout-request", request.into()),
             None => ("/metadata/annotations", json!({ ROLLOUT_REQUEST_ANNOTATION: request })),
@@ -158,7 +175,7 @@ impl Subject<'_> {
         if withdrawn.is_none() && self.release.spec.rollout.as_ref().is_some_and(|it| !it.paused) {
             return Edit::new([], format!("The rollout of Release {} is not paused.", self.name));
         }
-        let request = withdrawn.map(|it| self.request(Action::Resume, &it.revision, None));
+        let request = withdrawn.map(|it| self.request(Action::Resume, &it.revision, None, Vec::new()));
         let again = withdrawn
             .map(|it| format!(" The withdrawn revision {} starts again at the first stage.", it.revision));
         let effect = format!("The rollout of Release {} is resumed.{}", self.name, again.unwrap_or_default());

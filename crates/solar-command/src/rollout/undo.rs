@@ -1,15 +1,17 @@
 //! `rollout undo`: withdraws a revision, and sets the Release back unless another manager owns its content.
 
-use serde_json::json;
+use kube::ResourceExt as _;
+use serde_json::{Value, json};
+use solar_api::names::RANGE_ANNOTATION;
 use solar_api::{
-    ChartSource, ComponentVersion, Release, ReleaseRevision, ReleaseRevisionSpec, ReleaseSpec, RolloutPhase,
-    RolloutStatus,
+    ChartSource, ComponentVersion, ObjectReference, Release, ReleaseRevision, ReleaseRevisionSpec,
+    ReleaseSpec, RolloutPhase, RolloutStatus,
 };
-use solar_core::discovery::{self, Range};
 use solar_core::object::ObjectName;
 use solar_core::rollout::{self, Action};
 
-use super::{Edit, Subject, get, stored};
+use super::{Edit, Subject, get, range, stored};
+use crate::diff::{self, Difference};
 
 /// Returns the manager that applies the content of `release` on the server. It could not remove a value that an edit adds.
 fn applier(release: &Release) -> Option<&str> {
@@ -78,6 +80,70 @@ fn targets(count: i32) -> String {
     }
 }
 
+/// Returns what a return from the revision `undone` to `earlier` changes. The version of a chart stands for its files.
+fn taken_back(
+    namespace: &str,
+    undone: &ReleaseRevisionSpec,
+    earlier: &ReleaseRevisionSpec,
+) -> Vec<Difference> {
+    let [before, after] = [undone, earlier].map(|it| diff::of_revision(namespace, it));
+    let mut all = diff::differences(Some(&before), &after);
+    if undone.chart != earlier.chart && earlier.chart.is_some() {
+        all.retain(|it| !it.path.starts_with("component") && !it.path.starts_with("resources."));
+    }
+    all
+}
+
+/// Returns the same `revision` with the `defaults` of the `live` spec. They also limit uninstalls and guard the stages, which an undo
+/// must not end. So it only opts out of the default that is content.
+fn keeping_guards(mut revision: ReleaseRevisionSpec, live: &ReleaseSpec) -> ReleaseRevisionSpec {
+    // The API server refuses `defaults` without a namespace.
+    let has_namespace = revision.target_namespace.as_ref().is_some_and(|it| !it.is_empty());
+    if live.defaults.is_some() && (revision.defaults.is_some() || has_namespace) {
+        if revision.defaults.is_none() {
+            revision.settings.helm.keep.get_or_insert_default();
+        }
+        revision.defaults = live.defaults;
+    }
+    revision
+}
+
+/// The stored revisions of a Release. An account that may not list them gets none.
+struct Revisions(Vec<ReleaseRevision>);
+
+impl Revisions {
+    fn find(&self, id: &str) -> Option<&ReleaseRevision> {
+        self.0.iter().find(|it| rollout::id_in(it.metadata.name.as_deref().unwrap_or_default()) == id)
+    }
+
+    /// Returns the versions that must be withdrawn, so that the range of `own` chooses that of `wanted`.
+    fn rivals(
+        &self,
+        own: Option<&ChartSource>,
+        wanted: Option<&ChartSource>,
+        chosen: Option<&str>,
+    ) -> Vec<String> {
+        let Some((own, wanted)) = own.zip(wanted).filter(|(own, wanted)| range::is_same_chart(own, wanted))
+        else {
+            return Vec::new();
+        };
+        let charts = self.0.iter().filter_map(|it| it.spec.chart.as_ref());
+        let tried = charts.filter(|it| range::is_same_chart(it, own)).map(|it| &*it.version);
+        range::rivals(&own.version, &wanted.version, tried.chain(chosen))
+    }
+}
+
+/// Returns a sentence about the `versions` that an undo withdraws.
+fn withdrawn_versions(versions: &[String], chart: Option<&ChartSource>) -> Option<String> {
+    let (range, all) = (&chart?.version, versions.join(", "));
+    let subject = match versions.len() {
+        0 => return None,
+        1 => format!("Version {all} is"),
+        _ => format!("Versions {all} are"),
+    };
+    Some(format!("{subject} withdrawn, and later versions in {range} still arrive."))
+}
+
 impl Subject<'_> {
     pub(super) async fn undo(&self, to: Option<&str>, now: bool) -> Result<Edit, String> {
         let (state, name) = (self.state()?, &self.name);
@@ -87,132 +153,192 @@ impl Subject<'_> {
                 "Revision {undone} is withdrawn, and reaches no further Target. No revision has been stable, so the Targets \
                  that have it keep it: unbind them to uninstall it."
             );
-            return Ok(Edit::new([self.request(Action::Undo, undone, None)], effect));
+            return Ok(Edit::new([self.request(Action::Undo, undone, None, Vec::new())], effect));
         }
         let is_complete = self.condition().is_some_and(|it| it.status == "True");
         let id = destination(state, is_complete, to, now)
             .map_err(|why| format!("Release {name} stays as it is: {why}"))?;
-        let revision = stored(self.client, name, id).await?;
+        let (revision, all) = (stored(self.client, name, id).await?, self.revisions().await);
+        let revision = keeping_guards(revision, &self.release.spec);
         let (undone, manager) = (&state.revision, applier(&self.release));
         let withdraws = undone != id && (now || state.phase == RolloutPhase::Staged);
         let mut spec = match manager {
-            Some(manager) if !withdraws => {
-                return Err(format!(
-                    "{manager} applies Release {name}, and there is nothing to withdraw: revert the commit"
-                ));
-            }
             Some(_) => self.release.spec.clone(),
-            None => self.set_back(id, &revision).await?,
+            None => self.set_back(id, &revision, &all, withdraws).await?,
         };
-        // A range skips a withdrawn version by itself, so it can go on following newer ones.
-        let range = self.release.spec.chart.as_ref().filter(|own| {
-            let is_same = spec.chart.as_ref().is_some_and(|it| (&it.url, &it.name) == (&own.url, &own.name));
-            let admits = |it: &ChartSource| {
-                Range::parse(&own.version)
-                    .ok()
-                    .zip(discovery::version(&it.version))
-                    .is_some_and(|(range, it)| range.contains(&it))
-            };
-            is_same && spec.chart.as_ref().is_some_and(admits)
-        });
-        let current =
-            self.release.status.as_ref().and_then(|it| it.chart.as_ref()).map(|it| &it.component_version);
-        let has_other_version = current.is_some_and(|it| *it != revision.component_version_ref.name);
-        if range.is_some()
-            && (!has_other_version
-                || withdraws && id == state.stable && self.has_introduced_version(state).await)
-        {
-            spec.chart = range.cloned();
-        }
-        if spec == self.release.spec
-            && manager.is_none()
-            && !(withdraws && spec.chart.is_some())
-            && (!now || id == state.stable)
-        {
-            return Ok(Edit::new([], format!("Release {name} already has revision {id}.")));
-        }
-        if let Some(rollout) = spec.rollout.as_mut().filter(|_| undone != id) {
-            rollout.approvals.retain(|approval| approval.revision != *undone);
-            rollout.skips.retain(|skip| skip.revision != *undone);
-        }
-        let edit =
-            if manager.is_some() { ("/spec/rollout", json!(spec.rollout)) } else { ("/spec", json!(spec)) };
-        let request = self.request(if now { Action::UndoNow } else { Action::Undo }, undone, Some(id));
-        let edits = (spec != self.release.spec)
-            .then_some(edit)
-            .into_iter()
-            .chain((withdraws || now).then_some(request));
-
-        let count = |counts: &dyn Fn(&str) -> bool| {
-            targets(state.revisions.iter().filter(|it| counts(&it.revision)).map(|it| it.targets).sum())
-        };
-        let mut said = Vec::new();
-        if withdraws && rollout::withdrawal(state, undone).is_none() {
-            said.push(format!("Revision {undone} is withdrawn from {}.", count(&|it| it == undone)));
-        }
-        let is_proven = rollout::was_stable(state, id);
-        if withdraws && !is_proven && !state.stable.is_empty() {
-            let stable = &state.stable;
-            said.push(format!(
-                "They get revision {id} where it has passed their stage, and otherwise revision {stable}."
+        let versions =
+            all.rivals(spec.chart.as_ref(), revision.chart.as_ref(), self.version_of(spec.chart.as_ref()));
+        let has_other_version = !versions.is_empty() && undone != id
+            || self
+                .version_of(spec.chart.as_ref())
+                .zip(revision.chart.as_ref())
+                .is_some_and(|(chosen, wanted)| chosen != wanted.version && manager.is_none());
+        let is_requested =
+            withdraws || now || has_other_version || !versions.is_empty() && spec != self.release.spec;
+        if let Some(manager) = manager.filter(|_| !withdraws && !has_other_version) {
+            return Err(format!(
+                "{manager} applies Release {name}, and there is nothing to withdraw: revert the commit"
             ));
         }
-        let others = targets(to_change(state, id, (withdraws && is_proven).then_some(undone)));
-        said.push(match manager {
+        let has_effect = withdraws && (spec.chart.is_some() || manager.is_some())
+            || has_other_version
+            || now && id != state.stable;
+        if spec == self.release.spec && !has_effect {
+            return Ok(Edit::new([], format!("Release {name} already has revision {id}.")));
+        }
+        let keeps_spec = spec == self.release.spec;
+        if undone != id {
+            forget_orders(&mut spec, undone);
+        }
+
+        let mut said = Self::of_withdrawal(state, id, withdraws);
+        let count = targets(state.revisions.iter().filter(|it| it.revision != id).map(|it| it.targets).sum());
+        let others =
+            targets(to_change(state, id, (withdraws && rollout::was_stable(state, id)).then_some(undone)));
+        let taken_back =
+            all.find(undone).map(|it| taken_back(&name.namespace, &it.spec, &revision)).unwrap_or_default();
+        let is_only_version = !versions.is_empty() && taken_back.iter().all(|it| it.path == "chart.version");
+        said.push(match manager.filter(|_| !is_only_version) {
             Some(manager) => format!("{manager} applies Release {name}, so its content stays: revert the commit."),
-            None if has_other_version && spec.chart == self.release.spec.chart && !now => {
-                format!("Release {name} skips that version of its chart, and follows the next one.")
-            }
-            None if withdraws && spec.chart.is_some() && spec == self.release.spec && !now => {
+            None if withdraws && keeps_spec && id == state.stable && !now => {
                 format!("The spec of Release {name} is as it was, so it stays.")
             }
             None if rollout::withdrawal(state, id).is_some() && !now => {
                 format!("Release {name} is set to revision {id}, which was withdrawn: `rollout resume` rolls it out.")
             }
             None if now || id == state.stable => {
-                format!("Release {name} is set to revision {id}. That changes {}, without stages.", count(&|it| it != id))
+                format!("Release {name} is set to revision {id}. That changes {count}, without stages.")
             }
             None => format!("Release {name} is set to revision {id}. It goes through the stages, which changes {others}."),
         });
-        Ok(Edit::new(edits, said.join(" ")).returning_to(id))
+        let ranges = self
+            .release
+            .spec
+            .chart
+            .as_ref()
+            .zip(spec.chart.as_ref())
+            .map(|(old, new)| (&old.version, &new.version));
+        if let Some((old, new)) = ranges.filter(|(old, new)| old != new) {
+            said.push(format!("Its spec.chart.version changes from {old} to {new}."));
+        }
+        said.extend(withdrawn_versions(&versions, spec.chart.as_ref()));
+
+        let action = if now { Action::UndoNow } else { Action::Undo };
+        let request = is_requested.then(|| self.request(action, undone, Some(id), versions));
+        let edits = self.edit_to(&spec).into_iter().chain(request);
+        Ok(Edit::new(edits, said.join(" ")).returning_to(id, taken_back))
     }
 
-    /// Returns whether the open revision is known to be the first with its version. Only then is that withdrawn with it.
-    async fn has_introduced_version(&self, state: &RolloutStatus) -> bool {
-        let selector = format!("spec.releaseRef.name={}", self.name.name);
-        let Ok(all) = self.list::<ReleaseRevision>(&self.name.namespace, &selector).await else {
-            return false;
+    /// Withdraws the version of the open revision. The range then has the stable version with the current settings.
+    pub(super) async fn undo_version(&self) -> Result<Edit, String> {
+        let (state, name) = (self.state()?, &self.name);
+        let refusal = |why: &str| format!("Release {name} stays as it is: {why}");
+        if state.phase != RolloutPhase::Staged || state.stable.is_empty() {
+            return Err(refusal("--version-only needs an open rollout, and a stable revision"));
+        }
+        let (stable, own) =
+            (stored(self.client, name, &state.stable).await?, self.release.spec.chart.as_ref());
+        let (chosen, all) = (self.version_of(own), self.revisions().await);
+        let versions = all.rivals(own, stable.chart.as_ref(), chosen);
+        let Some(earlier) = stable.chart.as_ref().filter(|_| versions.iter().any(|it| Some(&**it) == chosen))
+        else {
+            return Err(refusal(
+                "--version-only needs a range that has chosen a higher version than the stable one, and admits both. Edit \
+                 the version instead",
+            ));
         };
-        let id =
-            |it: &ReleaseRevision| rollout::id_in(it.metadata.name.as_deref().unwrap_or_default()).to_owned();
-        let version = |it: &ReleaseRevision| it.spec.chart.as_ref().map(|chart| chart.version.clone());
-        let (open, others): (Vec<_>, Vec<_>) = all.iter().partition(|it| id(it) == state.revision);
-        let mut valid = others.into_iter().filter(|it| rollout::withdrawal(state, &id(it)).is_none());
-        open.first().is_some_and(|open| !valid.any(|it| version(it) == version(open)))
+        let mut said = Self::of_withdrawal(state, &state.stable, true);
+        said.extend(withdrawn_versions(&versions, own));
+        said.push(format!("The other edits go through the stages with version {}.", earlier.version));
+        let mut spec = self.release.spec.clone();
+        forget_orders(&mut spec, &state.revision);
+        let request = self.request(Action::UndoVersion, &state.revision, Some(&state.stable), versions);
+        Ok(Edit::new(self.edit_to(&spec).into_iter().chain([request]), said.join(" ")))
     }
 
-    /// Returns the spec with the content of the revision `id`.
-    async fn set_back(&self, id: &str, revision: &ReleaseRevisionSpec) -> Result<ReleaseSpec, String> {
+    /// Returns sentences about the Targets of the open revision, if a return to `id` `withdraws` it.
+    fn of_withdrawal(state: &RolloutStatus, id: &str, withdraws: bool) -> Vec<String> {
+        let (undone, stable) = (&state.revision, &state.stable);
+        let mut said = Vec::new();
+        if withdraws && rollout::withdrawal(state, undone).is_none() {
+            let count = state.revisions.iter().filter(|it| it.revision == *undone).map(|it| it.targets).sum();
+            said.push(format!("Revision {undone} is withdrawn from {}.", targets(count)));
+        }
+        if withdraws && !rollout::was_stable(state, id) && !stable.is_empty() {
+            said.push(format!(
+                "They get revision {id} where it has passed their stage, and otherwise revision {stable}."
+            ));
+        }
+        said
+    }
+
+    /// Returns the field that gives the Release this `spec`. It leaves the content to a manager that applies it.
+    fn edit_to(&self, spec: &ReleaseSpec) -> Option<(&'static str, Value)> {
+        (*spec != self.release.spec).then(|| match applier(&self.release) {
+            Some(_) => ("/spec/rollout", json!(spec.rollout)),
+            None => ("/spec", json!(spec)),
+        })
+    }
+
+    /// Returns the version that the range has chosen, if the Release follows this `chart`.
+    fn version_of(&self, chart: Option<&ChartSource>) -> Option<&str> {
+        let is_followed = range::is_same_chart(self.release.spec.chart.as_ref()?, chart?);
+        Some(&*self.release.status.as_ref()?.chart.as_ref()?.version).filter(|_| is_followed)
+    }
+
+    async fn revisions(&self) -> Revisions {
+        let selector = format!("spec.releaseRef.name={}", self.name.name);
+        Revisions(self.list(&self.name.namespace, &selector).await.unwrap_or_default())
+    }
+
+    /// Returns the spec with the content of the revision `id`. `withdraws` says that Targets return to it without the spec.
+    async fn set_back(
+        &self,
+        id: &str,
+        revision: &ReleaseRevisionSpec,
+        all: &Revisions,
+        withdraws: bool,
+    ) -> Result<ReleaseSpec, String> {
         let (name, spec) = (&self.name, revision.release(self.release.spec.clone()));
         let version = ObjectName::referred(&spec.component_version_ref, &name.namespace);
         let current = get::<ComponentVersion>(self.client, &version).await?;
-        // The versions of `spec.chart` belong to the controller, which edits one when it moves its copy.
-        if spec.chart.is_none()
-            && rollout::id_of_spec(
-                &name.namespace,
-                &ReleaseRevisionSpec::of(&name.name, &spec, &current.spec),
-            ) != id
-        {
+        let now = ReleaseRevisionSpec::of(&name.name, &spec, &current.spec);
+        let Some(chart) = &revision.chart else {
+            return if rollout::id_of_spec(&name.namespace, &now) == id {
+                Ok(spec)
+            } else {
+                Err(format!(
+                    "ComponentVersion {version} was edited since revision {id}: set it back to what ReleaseRevision {} contains",
+                    rollout::name(name, id)
+                ))
+            };
+        };
+        // The address may differ, because the controller moves its copies.
+        let digest = |it: &ReleaseRevisionSpec| {
+            it.resources.get(&it.entrypoint.resource_name).map(|it| it.tag.clone())
+        };
+        if digest(&now) != digest(revision) && !withdraws {
             return Err(format!(
-                "ComponentVersion {version} was edited since revision {id}: set it back to what ReleaseRevision {} contains",
-                rollout::name(name, id)
+                "version {} has other content than in revision {id}, so no spec leads there: add --now to send that \
+                 revision to all Targets at once",
+                chart.version
             ));
         }
-        Ok(if spec.chart.is_some() {
-            ReleaseSpec { component_version_ref: Default::default(), ..spec }
-        } else {
-            spec
-        })
+        let own = self.release.spec.chart.as_ref().filter(|own| range::is_same_chart(own, chart));
+        let earlier = all.find(id).and_then(|it| it.annotations().get(RANGE_ANNOTATION));
+        let range =
+            range::for_return(&chart.version, own.map(|it| &*it.version), earlier.map(String::as_str));
+        let chart = Some(ChartSource { version: range.to_owned(), ..chart.clone() });
+        Ok(ReleaseSpec { component_version_ref: ObjectReference::default(), chart, ..spec })
+    }
+}
+
+/// Removes what people have allowed `revision`. If it is tried again, they have to decide again.
+fn forget_orders(spec: &mut ReleaseSpec, revision: &str) {
+    if let Some(rollout) = &mut spec.rollout {
+        rollout.approvals.retain(|approval| approval.revision != revision);
+        rollout.skips.retain(|skip| skip.revision != revision);
+        rollout.expedite.take_if(|entry| entry.revision == revision);
     }
 }
 

@@ -148,6 +148,7 @@ pub fn bootstrap_input(
             time: _,
             confirmed: _,
             inherited: _,
+            ahead_since: _,
         } = record;
         lines.text("removed", &json!([name, release, identity, after_version, keep]).to_string());
     }

@@ -74,6 +74,11 @@ fn check_helm(helm: &HelmSettings, target_namespace: &str) -> Result<(), String>
         );
     }
     helm.service_account_name.iter().try_for_each(|name| object_name("serviceAccountName", name))?;
+    let is_kind =
+        |it: &str| it.starts_with(char::is_uppercase) && it.chars().all(|it| it.is_ascii_alphanumeric());
+    if let Some(wrong) = helm.keep.iter().flatten().find(|it| !is_kind(it)) {
+        return Err(format!("keep has {wrong:?}, which is not a kind such as Namespace"));
+    }
     for (key, value) in &helm.namespace_labels {
         if target_namespace.is_empty() {
             return Err("namespaceLabels needs spec.targetNamespace: set it".to_owned());

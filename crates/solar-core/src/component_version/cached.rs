@@ -6,8 +6,8 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use crate::actor::ActorKind;
-use crate::discovery::{ARCHIVE_HOST_ANNOTATION, Origin};
-use crate::hash::PayloadHash;
+use crate::discovery::{self, ARCHIVE_HOST_ANNOTATION, Change, Origin};
+use crate::hash::{PayloadHash, hash8};
 use crate::hostname::{self, Hostname};
 use crate::identity;
 use crate::interner::Interner;
@@ -37,6 +37,8 @@ pub struct CachedComponentVersion {
     pub chart: Box<str>,
     /// The version of that chart, or else the tag.
     pub chart_version: Box<str>,
+    /// Identifies what it installs, wherever that is stored: the version of the chart, and the tags or digests of all resources.
+    pub version_hash: Box<str>,
     /// Whether that chart is named by its digest.
     pub is_pinned: bool,
     /// Address of the component descriptor.
@@ -45,6 +47,10 @@ pub struct CachedComponentVersion {
     pub copy: Option<Box<ChartCopy>>,
     /// The host that its archive was downloaded from, unless that is the host of its Helm repository.
     pub archive_host: Option<Box<str>>,
+    /// The digest that the index of its Helm repository had for it.
+    pub index_digest: Option<Box<str>>,
+    /// Whether it has an owner reference. A restore drops these.
+    pub has_owner: bool,
     /// Value of the availability recheck annotation.
     pub recheck: Option<Box<str>>,
     /// Who has written it.
@@ -124,7 +130,10 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
         let helm = chart.and_then(|chart| chart.helm.as_ref()).filter(|helm| !helm.version.is_empty());
         let is_pinned = chart.is_some_and(|chart| chart.tag.contains('@'));
         let chart = chart.map(|chart| identity::chart_name(&chart.repository, chart.helm.as_ref()));
+        // A revision has no tag of its own, so that does not count.
+        let tags = spec.resources.values().map(|it| &*it.tag).chain(helm.map(|it| &*it.version));
         Self {
+            version_hash: hash8(&tags.collect::<Vec<_>>().join(" ")).into(),
             chart: chart.unwrap_or_default().into(),
             chart_version: helm.map_or(&spec.tag, |helm| &helm.version).as_str().into(),
             is_pinned,
@@ -135,6 +144,8 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
             entrypoint: spec.entrypoint.clone(),
             descriptor: DescriptorLocation::from(spec),
             archive_host: annotation(&version.metadata, ARCHIVE_HOST_ANNOTATION),
+            index_digest: annotation(&version.metadata, api::names::INDEX_DIGEST_ANNOTATION),
+            has_owner: version.metadata.owner_references.as_ref().is_some_and(|owners| !owners.is_empty()),
             recheck: annotation(&version.metadata, api::names::AVAILABILITY_RECHECK_ANNOTATION),
             origin,
             copy: copy.map(Box::new),
@@ -145,6 +156,20 @@ impl From<&api::ComponentVersion> for CachedComponentVersion {
 }
 
 impl CachedComponentVersion {
+    /// Returns whether discovery has made it from the tag, or from the entry of an index, with this `digest`.
+    pub fn was_made_from(&self, digest: &str) -> bool {
+        let Origin::Discovery(label) = &self.origin else { return false };
+        match &self.index_digest {
+            Some(own) => **own == *digest,
+            None => discovery::change(self.descriptor.digest.as_deref(), label, digest) == Change::Same,
+        }
+    }
+
+    /// Returns the other digest that its repository has for it now.
+    pub fn moved_to(&self) -> Option<String> {
+        self.status.get().tag_digest.filter(|digest| !self.was_made_from(digest))
+    }
+
     /// Returns the RenderArtifact of its chart, if that is a copy from a Helm repository.
     pub fn copy_artifact(&self) -> Option<ObjectName> {
         let (name, copy) =

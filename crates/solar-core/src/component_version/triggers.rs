@@ -31,6 +31,9 @@ impl Triggers for CachedComponentVersion {
         if has_changed || old.map(|v| &v.recheck) != new.map(|v| &v.recheck) {
             add(to, COMPONENT_VERSION, &name);
         }
+        if let Some(new) = new.filter(|new| old.is_some_and(|old| old.moved_to() != new.moved_to())) {
+            crate::release::shorthand::wake(cache, &new.component, to);
+        }
         if !has_changed {
             return;
         }

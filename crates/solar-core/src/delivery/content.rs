@@ -39,6 +39,7 @@ pub struct Content {
 impl Content {
     /// Returns the content of a Release in `namespace`.
     pub fn of(spec: &ReleaseSpec, namespace: &Arc<str>) -> Self {
+        let spec = &*spec.with_defaults();
         // No `..`: a new field belongs to one of these groups.
         let ReleaseSpec {
             chart,
@@ -53,6 +54,8 @@ impl Content {
             depends_on: _,
             deletion_policy: _,
             helm: _,
+            // It only counts through the fields that it fills.
+            defaults: _,
             // Not content: these reach all Targets at once.
             target_selector: _,
             unique_name: _,

@@ -87,6 +87,8 @@ pub struct Baseline {
     pub replaces: Option<String>,
     /// The withdrawn versions in the workload's entry that the Release has no record of.
     pub withdrawn: Vec<WithdrawnVersion>,
+    /// The stable revision, if it comes from a backup, and the Target has got a revision since that the Release does not know.
+    pub outdated: Option<String>,
 }
 
 /// How far a Release has come on a Target.

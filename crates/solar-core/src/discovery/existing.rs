@@ -138,6 +138,15 @@ pub fn deleted(
         .collect()
 }
 
+/// Returns whether the Release of `version` has accepted the content with this `digest`, which the version lacks.
+pub fn takes_content(cache: &Cache, version: &CachedComponentVersion, digest: &str) -> bool {
+    let owner =
+        cache.components.get(&version.component).and_then(|it| cache.releases.get(&it.release.as_ref()?.0));
+    let chart = owner.and_then(|it| it.chart.as_ref()).filter(|chart| chart.component == version.component);
+    chart.is_some_and(|it| it.accepted_content() == Some((&version.tag, digest)))
+        && !version.was_made_from(digest)
+}
+
 /// What the digest of a tag means for its discovered ComponentVersion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {

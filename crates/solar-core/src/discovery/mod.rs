@@ -28,7 +28,8 @@ mod status;
 pub(crate) use copy_target::wake_copiers;
 pub use copy_target::{copy_target, new_copy_target};
 pub use existing::{
-    Change, Origin, best_two, change, components_at, deleted, location_key, versions_at, worth_reading,
+    Change, Origin, best_two, change, components_at, deleted, location_key, takes_content, versions_at,
+    worth_reading,
 };
 pub use hints::{Hint, Hints, copier_of, forwarded, hint_for, parse_event, receivers};
 pub use range::{Range, content_version, names_content, version};

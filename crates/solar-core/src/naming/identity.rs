@@ -17,6 +17,11 @@ pub const FLUX_NAMESPACE: &str = "flux-system";
 /// The longest name of a Helm release.
 const MAX_RELEASE_NAME: usize = 53;
 
+/// Returns whether two values of `targetNamespace` mean the same. An empty one stands for the namespace of Flux.
+pub fn is_same_namespace(one: &str, other: &str) -> bool {
+    one == other || [one, other].iter().all(|it| it.is_empty() || *it == FLUX_NAMESPACE)
+}
+
 /// The names that must not change while a workload runs.
 ///
 /// RenderTasks, charts and annotations contain it as `NAME/RELEASE CHART/COMPONENT/NAMESPACE/CHART`.

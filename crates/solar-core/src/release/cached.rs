@@ -46,6 +46,8 @@ pub struct CachedRelease {
     pub is_undecided: bool,
     /// Value of the rollout annotation.
     pub cursor_copy: Option<Box<str>>,
+    /// Value of the annotation of `accept-restore`.
+    pub accepted_restore: Option<Box<str>>,
     /// `spec.maxUninstalls` as text.
     pub max_uninstalls: Option<Box<str>>,
     /// Priority; the highest wins.
@@ -93,6 +95,7 @@ impl CachedRelease {
 
 impl From<&api::Release> for CachedRelease {
     fn from(release: &api::Release) -> Self {
+        let release = &*release.with_defaults();
         let meta = Meta::of(&release.metadata);
         let spec = &release.spec;
         let mut content = Content::of(spec, &meta.name.namespace);
@@ -103,6 +106,7 @@ impl From<&api::Release> for CachedRelease {
             chart.is_chosen = chosen.is_some();
             chart.withdrawn = last.map(|last| last.withdrawn_versions.clone()).unwrap_or_default();
             chart.request = annotation(&release.metadata, api::names::RECONCILE_ANNOTATION);
+            chart.accepted = annotation(&release.metadata, api::names::ACCEPT_CONTENT_ANNOTATION);
             // No ComponentVersion has the name of the Component.
             content.component_version = chosen.unwrap_or_else(|| chart.component.clone());
             Box::new(chart)
@@ -118,6 +122,7 @@ impl From<&api::Release> for CachedRelease {
             rollout: CachedRollout::of(release).map(Arc::new),
             is_undecided: has_rollout(release) && !meta.terminating && !is_decided(release),
             cursor_copy: annotation(&release.metadata, api::names::ROLLOUT_ANNOTATION),
+            accepted_restore: annotation(&release.metadata, api::names::ACCEPT_RESTORE_ANNOTATION),
             max_uninstalls: spec.max_uninstalls.as_ref().map(|limit| match limit {
                 IntOrString::Int(count) => count.to_string().into(),
                 IntOrString::String(text) => fit(text, 32).into(),

@@ -1,7 +1,7 @@
 //! The condition `Following`: whether a Release still gets the highest version in its range.
 
 use solar_api::conditions::following::{
-    HIGHEST_MATCH, LOOKUP_FAILING, TYPE, VERSION_GONE, VERSION_SKIPPED, VERSION_UNUSABLE,
+    HIGHEST_MATCH, LOOKUP_FAILING, TAG_MOVED, TYPE, VERSION_GONE, VERSION_SKIPPED, VERSION_UNUSABLE,
 };
 
 use super::lookup::Lookup;
@@ -11,12 +11,16 @@ use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::condition::Wanted;
 use crate::discovery::version;
-use crate::rollout::blame;
+use crate::object::ObjectName;
+use crate::rollout::{self, blame};
 
 /// What the condition depends on.
 struct Facts<'a> {
+    release: &'a ObjectName,
     chosen: &'a str,
     is_gone: bool,
+    /// The chosen version, the highest or the stable one, with the digest to which its tag has moved.
+    moved: Option<(&'a str, String)>,
     /// The highest version that is listed and usable, and whether it is withdrawn.
     highest: Option<(&'a str, bool)>,
     lookup: Lookup,
@@ -32,10 +36,23 @@ pub(super) fn condition(
     chosen: &CachedComponentVersion,
 ) -> Option<Wanted> {
     let is_withdrawn = |version| blame::is_withdrawn(release.withdrawn_versions(), &chosen.chart, version);
+    let (known, highest) = (versions::known(cache, chart), versions::listed(cache, chart).first().copied());
+    // Until the rollout is complete, new Targets get the stable version.
+    let stable = release
+        .rollout_state()
+        .and_then(|it| rollout::find(cache, &rollout::name(&release.meta.name, &it.stable)));
+    let stable = stable.and_then(|it| it.chosen.as_deref());
+    let moved = [&*chosen.tag]
+        .into_iter()
+        .chain(highest)
+        .chain(stable)
+        .find_map(|it| Some((it, known.get(it)?.moved_to()?)));
     decide(&Facts {
+        release: &release.meta.name,
+        moved,
         chosen: &chosen.tag,
         is_gone: versions::is_gone(cache, chart, &chosen.tag),
-        highest: versions::listed(cache, chart).first().map(|it| (*it, is_withdrawn(it))),
+        highest: highest.map(|it| (it, is_withdrawn(it))),
         lookup: Lookup::of(cache, chart),
         has_stages: release.rollout.as_ref().is_some_and(|it| !it.lacks_stages()),
     })
@@ -65,6 +82,15 @@ fn decide(facts: &Facts<'_>) -> Option<Wanted> {
                  fail to pull it: push it again, or exclude it from spec.chart.version"
             ),
         ),
+        _ if let Some((moved, digest)) = &facts.moved => (
+            TAG_MOVED,
+            format!(
+                "The repository has other content for version {moved} now. The Release keeps the earlier content, which \
+                 clusters may fail to pull. To roll out the new content, run `solar-controller accept-content {} {moved} \
+                 --digest {digest}`",
+                facts.release
+            ),
+        ),
         (_, Some((highest, true))) => (
             VERSION_SKIPPED,
             format!(
@@ -90,6 +116,34 @@ fn decide(facts: &Facts<'_>) -> Option<Wanted> {
 mod tests {
     use super::*;
 
+    fn plain(release: &ObjectName) -> Facts<'_> {
+        let highest = Some(("1.1.0", false));
+        Facts {
+            release,
+            chosen: "1.1.0",
+            is_gone: false,
+            moved: None,
+            highest,
+            lookup: Lookup::Done,
+            has_stages: true,
+        }
+    }
+
+    #[test]
+    fn a_moved_tag_is_named_with_its_command_unless_it_is_gone() {
+        let release = ObjectName::new("fleet", "web");
+        for (moved, is_gone, highest, expected) in [
+            ("1.1.0", false, ("1.1.0", false), TAG_MOVED),
+            ("1.2.0", false, ("1.2.0", true), TAG_MOVED),
+            ("1.1.0", true, ("1.0.0", false), VERSION_GONE),
+        ] {
+            let command = format!("accept-content fleet/web {moved} --digest sha256:a`");
+            let moved = Some((moved, "sha256:a".to_owned()));
+            let found = decide(&Facts { moved, is_gone, highest: Some(highest), ..plain(&release) }).unwrap();
+            assert_eq!((found.reason, found.message.contains(&command)), (expected, expected == TAG_MOVED));
+        }
+    }
+
     #[test]
     fn a_release_that_has_stopped_following_says_why() {
         let unusable = |version: &str| Lookup::Unusable { version: version.into(), cause: "no chart".into() };
@@ -109,8 +163,12 @@ mod tests {
             (Lookup::Done, false, ("1.2.0", true), Some((VERSION_SKIPPED, "1.2.0 is withdrawn"))),
             (Lookup::Done, false, ("1.2.0", false), Some((VERSION_SKIPPED, "settings that were undone"))),
         ] {
-            let found =
-                decide(&Facts { chosen: "1.1.0", is_gone, highest: Some(highest), lookup, has_stages: true });
+            let found = decide(&Facts {
+                is_gone,
+                highest: Some(highest),
+                lookup,
+                ..plain(&ObjectName::new("fleet", "web"))
+            });
             assert_eq!(found.as_ref().map(|it| it.reason), expected.map(|(reason, _)| reason), "{found:?}");
             assert!(found.iter().zip(expected).all(|(it, (_, part))| it.message.contains(part)), "{found:?}");
         }
@@ -120,7 +178,8 @@ mod tests {
     fn only_a_release_with_stages_is_told_to_resume() {
         for (is_withdrawn, has_stages) in [(true, true), (true, false), (false, true), (false, false)] {
             let highest = Some(("1.2.0", is_withdrawn));
-            let facts = Facts { chosen: "1.1.0", is_gone: false, highest, lookup: Lookup::Done, has_stages };
+            let release = ObjectName::new("fleet", "web");
+            let facts = Facts { highest, has_stages, ..plain(&release) };
             let message = decide(&facts).unwrap().message;
             assert_eq!(message.contains("`rollout resume`"), has_stages, "{message}");
         }

@@ -15,7 +15,7 @@ use crate::target::{HoldReason, message_of};
 /// Returns the reason of the condition for a Release that a Target holds, if that keeps it from being ready.
 fn reason_for(hold: HoldReason) -> Option<&'static str> {
     match hold {
-        HoldReason::Faulty | HoldReason::Blocked => Some(HELD),
+        HoldReason::Faulty | HoldReason::Blocked | HoldReason::Restored => Some(HELD),
         HoldReason::TooManyUninstalls | HoldReason::UnbindingNotSeen | HoldReason::MaybeBound => {
             Some(REMOVAL_UNCONFIRMED)
         }

@@ -8,9 +8,10 @@
 //! | `resolve` | whether the ComponentVersion can be used |
 //! | `shorthand`, `steps` | the objects that the Release owns: which to create, correct and delete |
 //! | `progress` | which revision to store, and how the rollout goes on |
-//! | `status`, `following`, `held`, `counts` | the status |
+//! | `status`, `following`, `held`, `counts`, `changes` | the status |
 
 mod cached;
+pub(crate) mod changes;
 mod choice;
 mod counts;
 mod following;

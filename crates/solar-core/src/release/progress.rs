@@ -15,6 +15,7 @@ use super::{CachedRelease, Resolved};
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
 use crate::condition::{self, Wanted};
+use crate::discovery::Range;
 use crate::profile;
 use crate::rollout::{self, CachedRollout, Decision, Failures, Handout, Running, Sample, Stages, blame};
 
@@ -135,7 +136,7 @@ pub(super) fn decide(
         }
     };
     if let Some(state) = &mut decision.state {
-        blame::assign(cache, &release.meta.name, state, &memory.roster);
+        blame::assign(cache, release, state, &memory.roster);
         if state.phase == RolloutPhase::Staged
             && !state.stable.is_empty()
             && !progress.is_stored(&state.stable)
@@ -146,6 +147,9 @@ pub(super) fn decide(
                 state.stable
             );
             decision.condition.message.push_str(&lost);
+        }
+        if [BUDGET_EXCEEDED, CHECK_FAILED, WITHDRAWN].contains(&decision.condition.reason) {
+            decision.condition.message.extend(progress.way_without_version(state));
         }
         // A withdrawal may change the version.
         if rollout.state.as_ref().is_some_and(|before| before.withdrawn != state.withdrawn) {
@@ -179,6 +183,25 @@ struct Progress<'a> {
 impl Progress<'_> {
     fn is_stored(&self, id: &str) -> bool {
         rollout::find(self.cache, &rollout::name(&self.release.meta.name, id)).is_some()
+    }
+
+    /// Returns a sentence with the command that rolls out the other edits of the open revision, if that also has a higher version.
+    fn way_without_version(&self, state: &RolloutStatus) -> Option<String> {
+        let name = &self.release.meta.name;
+        let find = |id: &str| rollout::find(self.cache, &rollout::name(name, id));
+        let (open, stable) = (find(&state.revision)?, find(&state.stable)?);
+        let (version, earlier) = (open.chosen.as_deref()?, stable.chosen.as_deref()?);
+        let range = Range::parse(&self.release.chart.as_ref()?.source.version).ok()?;
+        let helps = range.candidates([version, earlier]) == [version, earlier]
+            && open.version.component == stable.version.component
+            && !open.content.has_settings_of(&stable.content);
+        helps.then(|| {
+            format!(
+                ". To roll out the other edits without version {version}, run `solar-controller rollout undo {name} \
+                 --version-only --revision {}`",
+                state.revision
+            )
+        })
     }
 
     fn advance(&self, resolved: &Resolved, memory: &mut Memory) -> Result<Decision, Stop> {
@@ -268,6 +291,12 @@ impl Progress<'_> {
             withdrawn_versions: self.release.withdrawn_versions().to_vec(),
             // It was meant for another rollout.
             last_request: self.rollout.request.as_ref().map(|request| request.id.clone()),
+            accepted_content: self
+                .release
+                .chart
+                .as_ref()
+                .and_then(|it| it.accepted.as_deref())
+                .map(str::to_owned),
             ..RolloutStatus::default()
         };
         name_owner(&mut state, self.release);

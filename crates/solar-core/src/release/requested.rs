@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use solar_api::RolloutStatus;
+use solar_api::{RolloutPhase, RolloutStatus};
 
-use super::CachedRelease;
+use super::{CachedRelease, versions};
 use crate::cache::Cache;
-use crate::rollout::{self, Action, CachedRollout, Roster, blame};
+use crate::rollout::{self, CachedRollout, Roster, blame};
 
 /// The seconds after which all bindings of a new Release have arrived, even in a rebuild.
 const ESTABLISHED_AFTER: i64 = 3_600;
@@ -31,18 +31,41 @@ pub fn as_requested(
     state.next = None;
     blame::merge(&mut state.withdrawn_versions, roster.withdrawn_on_targets());
     if let Some(request) = &rollout.request {
-        if request.action == Action::Resume && state.last_request.as_ref() != Some(&request.id) {
-            blame::resume(cache, name, &request.revision, &mut state.withdrawn_versions);
+        if state.last_request.as_ref() != Some(&request.id) {
+            blame::follow(cache, name, request, &mut state.withdrawn_versions);
         }
         request.apply(&mut state, now);
+    }
+    allow_corrected_version(cache, release, &mut state);
+    // As after a takeover, an undo then leaves the Targets as they are.
+    if state.phase == RolloutPhase::Staged && roster.has_outdated(&state.stable) {
+        (state.stable, state.unproven) = (String::new(), false);
     }
     if let Some(stages) = rollout.stages.as_ref().ok().filter(|_| roster.takes_over()) {
         state.unproven &= !is_established(cache, release, &state, now);
         rollout::stage_takeover(&mut state, stages, now);
     }
-    blame::assign(cache, name, &mut state, roster);
+    blame::assign(cache, release, &mut state, roster);
     let rollout = CachedRollout { state: Some(state), ..rollout.clone() };
     Some(CachedRelease { rollout: Some(Arc::new(rollout)), ..release.clone() })
+}
+
+/// Ends the withdrawal of a version once it has the content that a person has accepted. If that fails, too, it stays withdrawn.
+fn allow_corrected_version(cache: &Cache, release: &CachedRelease, state: &mut RolloutStatus) {
+    let Some(chart) =
+        release.chart.as_deref().filter(|it| it.accepted.as_deref() != state.accepted_content.as_deref())
+    else {
+        return;
+    };
+    let Some((version, digest)) = chart.accepted_content() else { return };
+    if versions::known(cache, chart).get(version).is_some_and(|it| it.was_made_from(digest)) {
+        state
+            .withdrawn_versions
+            .iter_mut()
+            .filter(|it| it.version == version)
+            .for_each(|it| it.resumed = true);
+        state.accepted_content = chart.accepted.as_deref().map(str::to_owned);
+    }
 }
 
 /// Returns whether Targets have had the first revision for so long that it counts as stable, like any that has passed the stages.

@@ -31,6 +31,8 @@ pub struct Chart {
     pub(super) withdrawn: Vec<api::WithdrawnVersion>,
     /// The annotation that requests a lookup.
     pub(super) request: Option<Box<str>>,
+    /// The annotation of `accept-content`.
+    pub(super) accepted: Option<Box<str>>,
 }
 
 impl Chart {
@@ -39,7 +41,19 @@ impl Chart {
         let ChartSource { url, name: chart, .. } = source;
         let subject = format!("{} {}", url.trim_end_matches('/'), chart.as_deref().unwrap_or_default());
         let component = owned_name(name, &subject);
-        Self { component, source: source.clone(), is_chosen: false, withdrawn: Vec::new(), request: None }
+        Self {
+            component,
+            source: source.clone(),
+            is_chosen: false,
+            withdrawn: Vec::new(),
+            request: None,
+            accepted: None,
+        }
+    }
+
+    /// Returns the version whose new content a person has accepted, and the digest of that content.
+    pub fn accepted_content(&self) -> Option<(&str, &str)> {
+        self.accepted.as_deref()?.trim().split_once(' ')
     }
 
     /// Returns the ComponentVersion that `status` names, if it was chosen for these fields. A Release whose stages are

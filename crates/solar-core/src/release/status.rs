@@ -7,7 +7,7 @@ use solar_api::conditions::{
 use solar_api::{ChartStatus, ReleaseStatus};
 
 use super::resolve::{self, Resolved};
-use super::{counts, following, held, lookup, shorthand};
+use super::{changes, counts, following, held, lookup, shorthand};
 use crate::cache::Cache;
 use crate::condition::{self, Wanted};
 use crate::release::CachedRelease;
@@ -92,8 +92,11 @@ pub fn status(
     }
     status.effective_unique_name =
         effective_unique_name(cache, release, resolved).or(status.effective_unique_name);
+    status.changes = Some(changes::of(cache, release, now));
+    // An outdated CRD drops the changes, so their absence is no difference.
+    let changes = stored.changes.clone().or_else(|| status.changes.clone());
     let is_same = condition::same(&stored.conditions, &status.conditions)
-        && ReleaseStatus { conditions: status.conditions.clone(), ..stored } == status;
+        && ReleaseStatus { conditions: status.conditions.clone(), changes, ..stored } == status;
     (!is_same).then_some(ReleaseStatus { observed_generation: Some(generation), ..status })
 }
 

@@ -9,6 +9,7 @@ use solar_api as api;
 use super::{CachedRelease, Resolved, shorthand, versions};
 use crate::cache::Cache;
 use crate::component_version::CachedComponentVersion;
+use crate::discovery::Origin;
 use crate::object::{Meta, ObjectName};
 use crate::table::IndexKey;
 use crate::{rollout, rollout_check};
@@ -22,6 +23,10 @@ pub enum ReleaseStep {
     CorrectComponent(Meta, Box<api::ComponentSpec>),
     /// Pass the annotation `reconcile` on to the Component, which starts a lookup.
     RequestLookup(Meta, Box<str>),
+    /// Give a restored ComponentVersion of that Component the Release as its owner.
+    AdoptVersion(Meta),
+    /// The same for a ReleaseRevision.
+    AdoptRevision(Meta),
     /// Add the finalizer that protects the ComponentVersion.
     ProtectVersion(Meta),
     /// Create the Profile for `spec.targetSelector`.
@@ -50,7 +55,26 @@ pub(super) fn preparations(cache: &Cache, release: &CachedRelease, resolved: &Re
     let is_unprotected = !release.meta.terminating && *resolved == Resolved::Found { unprotected: true };
     let version = cache.component_versions.get(&release.content.component_version).filter(|_| is_unprotected);
     let protection = version.map(|version| ReleaseStep::ProtectVersion(version.meta.clone()));
-    [component(cache, release), protection, profile(cache, release)].into_iter().flatten().collect()
+    let steps = [component(cache, release), protection, profile(cache, release)];
+    steps.into_iter().flatten().chain(adoptions(cache, release)).collect()
+}
+
+/// Returns the steps for the versions and revisions from a backup. Without an owner, they would outlive the Release.
+fn adoptions(cache: &Cache, release: &CachedRelease) -> Vec<ReleaseStep> {
+    if release.meta.terminating {
+        return Vec::new();
+    }
+    let name = &release.meta.name;
+    let components = shorthand::components(cache, name).filter(|it| it.belongs_to(&release.meta));
+    let versions = components
+        .flat_map(|it| cache.component_versions.by(&IndexKey::Component(it.meta.name.clone())))
+        .filter(|it| !it.has_owner && !it.meta.terminating && matches!(it.origin, Origin::Discovery(_)))
+        .map(|it| ReleaseStep::AdoptVersion(it.meta.clone()));
+    let revisions = cache.revisions.by(&IndexKey::Release(name.clone()));
+    let revisions = revisions
+        .filter(|it| !it.has_owner && !it.meta.terminating)
+        .map(|it| ReleaseStep::AdoptRevision(it.meta.clone()));
+    versions.chain(revisions).collect()
 }
 
 /// A Release that is being deleted runs until it is unbound. So it still follows its range, but creates and adopts nothing.

@@ -54,11 +54,16 @@ impl Triggers for CachedRelease {
             new.chart.iter().for_each(|chart| add(to, COMPONENT_DISCOVERY, &chart.component));
         }
         let annotations = |it: &Self| {
-            let lookup = it.chart.as_ref().map(|chart| chart.request.clone());
+            let lookup = it.chart.as_ref().map(|chart| (chart.request.clone(), chart.accepted.clone()));
             (it.cursor_copy.clone(), it.rollout.as_ref().map(|it| it.request.clone()), lookup)
         };
         if old.map(annotations) != new.map(annotations) {
             add(to, RELEASE, &name);
+        }
+        if old.map(|it| &it.accepted_restore) != new.map(|it| &it.accepted_restore) {
+            add(to, RELEASE, &name);
+            let holders = cache.targets.by(&IndexKey::holds(HoldReason::Restored, &name));
+            holders.for_each(|it| add(to, TARGET, &it.meta.name));
         }
         let is_same = old.zip(new).is_some_and(|(old, new)| {
             old.labels == new.labels
@@ -87,6 +92,11 @@ impl Triggers for CachedRelease {
 
 /// Adds the Targets on which dependents may have waited for the rollout of a Release, and need not any more.
 fn wake_for_dependents(cache: &Cache, old: &CachedRelease, new: &CachedRelease, to: &mut Affected) {
+    // An expedited revision no longer waits for its own dependencies.
+    let is_expedited = |it: &CachedRelease| it.rollout_state().is_some_and(|state| state.expedited);
+    if is_expedited(new) && !is_expedited(old) && !new.content.settings().depends_on.is_empty() {
+        targets_of_release(cache, &new.meta.name, to);
+    }
     let (before, after) = ((old.is_undecided, open_revision(old)), (new.is_undecided, open_revision(new)));
     if before == after || before == (false, None) {
         return;

@@ -15,7 +15,7 @@ use crate::component_version::CachedComponentVersion;
 use crate::condition::Wanted;
 use crate::discovery::{self, Range};
 use crate::protection::Protected;
-use crate::rollout::{self, CachedRevision, blame};
+use crate::rollout::{self, Action, CachedRevision, Request, blame};
 use crate::table::IndexKey;
 
 /// Why `spec.chart` has no version.
@@ -28,7 +28,10 @@ pub struct NoVersion {
 }
 
 /// Returns the versions that have a ComponentVersion in the Component of `chart`.
-fn known<'a>(cache: &'a Cache, chart: &Chart) -> BTreeMap<&'a str, &'a Arc<CachedComponentVersion>> {
+pub(super) fn known<'a>(
+    cache: &'a Cache,
+    chart: &Chart,
+) -> BTreeMap<&'a str, &'a Arc<CachedComponentVersion>> {
     let versions = cache.component_versions.by(&IndexKey::Component(chart.component.clone()));
     versions.map(|it| (&*it.tag, it)).collect()
 }
@@ -110,6 +113,38 @@ impl<'a> History<'a> {
         rollout::find(self.cache, &rollout::name(&self.release.meta.name, id))
     }
 
+    /// Returns the last request of a person, if it is about the revision `id`.
+    fn request_about(&self, id: &str) -> Option<&'a Request> {
+        self.release.rollout.as_ref()?.request.as_ref().filter(|it| it.revision == id)
+    }
+
+    /// Returns the revision that replaces the stable one, while an undo goes back from the stable version.
+    fn going_back(&self) -> Option<&'a Arc<CachedRevision>> {
+        let request = self.release.rollout.as_ref()?.request.as_ref()?;
+        let (stable, to) =
+            (self.revision(&self.release.rollout_state()?.stable)?, self.revision(request.to.as_ref()?)?);
+        let version = stable.chosen.as_deref()?;
+        let is_withdrawn =
+            blame::is_withdrawn(self.release.withdrawn_versions(), &stable.version.chart, version);
+        (is_withdrawn && request.versions.iter().any(|it| it == version)).then_some(to)
+    }
+
+    /// Returns whether an undo that is under way has to pass `version`. It goes to the version that it has named, even if the range
+    /// has an untried one in between.
+    fn is_on_the_way_back(&self, version: &str) -> bool {
+        let Some((request, state)) =
+            self.release.rollout.as_ref().and_then(|it| it.request.as_ref().zip(it.state.as_ref()))
+        else {
+            return false;
+        };
+        let awaits_other_edits =
+            request.action == Action::UndoVersion && request.to.as_ref() == Some(&state.stable);
+        let to = request.to.as_ref().and_then(|id| self.revision(id));
+        (awaits_other_edits || self.going_back().is_some())
+            && to.is_some_and(|to| self.range.is_lower(&to.version.chart_version, version))
+            && request.versions.iter().any(|left| self.range.is_lower(version, left))
+    }
+
     /// Returns the names of the ComponentVersions that Targets have, or are getting.
     fn running(&self) -> BTreeSet<String> {
         let Some(state) = self.release.rollout_state() else {
@@ -119,6 +154,7 @@ impl<'a> History<'a> {
         let on_targets = state.revisions.iter().map(|it| &it.revision);
         let ids = on_targets.chain([&state.stable]).chain(has_begun.then_some(&state.revision));
         ids.filter_map(|id| self.revision(id))
+            .chain(self.going_back())
             .map(|it| it.content.component_version.name.to_string())
             .collect()
     }
@@ -127,7 +163,12 @@ impl<'a> History<'a> {
         let failure = self.release.rollout_state().and_then(|state| self.failure(state, version));
         let is_withdrawn =
             blame::is_withdrawn(self.release.withdrawn_versions(), &version.chart, &version.tag);
-        failure.unwrap_or(if is_withdrawn { Reputation::Withdrawn } else { Reputation::Clean })
+        let is_passed_over = self.is_on_the_way_back(&version.tag);
+        failure.unwrap_or(if is_withdrawn || is_passed_over {
+            Reputation::Withdrawn
+        } else {
+            Reputation::Clean
+        })
     }
 
     /// Returns the reputation of `version`, if the spec is a withdrawn revision with it.
@@ -151,7 +192,9 @@ impl<'a> History<'a> {
         }
         // A takeover has no stable revision to return to, so only another version repairs its Targets.
         let needs_another = stable.is_none() && withdrawal.blame.is_some_and(|blame| blame.version);
-        (is_current && !needs_another).then_some(Reputation::Failed)
+        let request = self.request_about(&withdrawal.revision);
+        let is_left = request.is_some_and(|it| matches!(it.action, Action::UndoNow | Action::UndoVersion));
+        (is_current && !needs_another && !is_left).then_some(Reputation::Failed)
     }
 
     fn demand(&self, matches: &[&str]) -> Demand {

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{self as api, JsonObject};
 
-use crate::hash::PayloadHash;
+use crate::hash::{ContentHash, PayloadHash};
 use crate::identity::{Identity, Workload};
 use crate::interner::Interner;
 use crate::object::ObjectName;
@@ -139,6 +139,31 @@ impl InstalledRelease {
         }
     }
 
+    /// Returns when its Target was restored to a state from before it, in seconds since 1970.
+    pub fn ahead_since(&self) -> Option<i64> {
+        // Most entries need not be parsed.
+        let entry = self.entry.contains("\"aheadSince\"").then(|| self.entry())?;
+        entry.ahead_since.map(|time| time.0.as_second())
+    }
+
+    /// Notes that its Target was restored at this time, to a state from before it.
+    pub(crate) fn set_ahead_since(&mut self, time: Timestamp) {
+        let stored = serde_json::from_str(&self.entry).unwrap_or_default();
+        let entry = api::BootstrapRelease { ahead_since: Some(Time(time)), ..stored };
+        self.entry = serde_json::to_string(&entry).unwrap_or_default().into();
+    }
+
+    /// Returns the hash of its release chart's content. Unlike the digest, it does not depend on the generation in the tag.
+    pub(crate) fn content(&self) -> Option<ContentHash> {
+        layout::parse_release_tag(&self.entry().tag).map(|(_, hash)| hash)
+    }
+
+    /// Returns the hash of the values that it has taken from userdata, if it takes any.
+    pub(crate) fn taken_values(&self) -> Option<PayloadHash> {
+        let text = self.entry().held_values.or_else(|| Some(self.taken.as_ref()?.values.to_string()))?;
+        Some(PayloadHash::of_object(Some(&serde_json::from_str(&text).ok()?)))
+    }
+
     /// Returns the entry that leaves the workload as it is, in a chart with this `userdata`.
     pub fn held(&self, userdata: PayloadHash) -> api::BootstrapRelease {
         let mut entry = self.entry();
@@ -207,6 +232,8 @@ pub struct RemovedRelease {
     pub inherited: bool,
     /// Whether the workload stayed as a plain Helm release.
     pub keep: bool,
+    /// When the Target was restored to a state from before the removal, in seconds since 1970.
+    pub(crate) ahead_since: Option<i64>,
 }
 
 impl RemovedRelease {
@@ -251,8 +278,17 @@ impl RemovedRelease {
 
 impl From<&api::RemovalRecord> for RemovedRelease {
     fn from(record: &api::RemovalRecord) -> Self {
-        let api::RemovalRecord { name, release, identity, after_version, time, confirmed, inherited, keep } =
-            record;
+        let api::RemovalRecord {
+            name,
+            release,
+            identity,
+            after_version,
+            time,
+            confirmed,
+            inherited,
+            keep,
+            ahead_since,
+        } = record;
         Self {
             names: format!("{name} {} {identity}", release.as_deref().unwrap_or_default()).into(),
             after_version: *after_version,
@@ -260,18 +296,21 @@ impl From<&api::RemovalRecord> for RemovedRelease {
             confirmed: *confirmed,
             inherited: *inherited,
             keep: *keep,
+            ahead_since: ahead_since.as_ref().map(|time| time.0.as_second()),
         }
     }
 }
 
 impl From<&RemovedRelease> for api::RemovalRecord {
     fn from(record: &RemovedRelease) -> Self {
+        let time = |second| Timestamp::from_second(second).ok().map(Time);
         Self {
             name: record.name().to_owned(),
             release: record.release().map(|release| release.to_string()),
             identity: record.identity().to_owned(),
             after_version: record.after_version,
-            time: record.time.and_then(|second| Timestamp::from_second(second).ok()).map(Time),
+            time: record.time.and_then(time),
+            ahead_since: record.ahead_since.and_then(time),
             confirmed: record.confirmed,
             inherited: record.inherited,
             keep: record.keep,

@@ -408,7 +408,7 @@ impl<'a> Run<'a> {
         let mut approvals = self.stages.approvals.iter();
         let is_approved = self.records[at].phase != StagePhase::Waiting
             || approvals.any(|it| it.revision == self.state.revision && it.stage == stage.name);
-        if stage.is_manual && !is_approved {
+        if stage.is_manual && !is_approved && !self.state.expedited {
             self.state.awaits_approval = Some(stage.name.clone());
             let what = format!(
                 "waits for the approval of stage {}: run `rollout approve`, or add it to spec.rollout.approvals",
@@ -437,6 +437,28 @@ impl<'a> Run<'a> {
         })
     }
 
+    /// Waits for the interval since the last batch of the stage at `at`, and for its window.
+    fn await_schedule(&mut self, at: usize) -> Flow {
+        let stage = &self.stages.list[at];
+        let is_current = position(self.stages, &self.state) == Some(at);
+        let is_first = is_current && self.state.cursor.is_none() && self.members[at].done.is_empty();
+        let began = self.batch_time();
+        if let Some(end) = stage.batch_interval.filter(|_| !is_first).and_then(|it| self.until(began, it)) {
+            let what = format!(
+                "starts the next batch of stage {} at {end}, unless you shorten batchInterval",
+                stage.name
+            );
+            return self.waits(PROGRESSING, &what);
+        }
+        if let Some(opens) = stage.window.as_ref().and_then(|window| window.opens(self.now)) {
+            self.until(opens, SignedDuration::ZERO);
+            let what =
+                format!("waits for the window of stage {} until {opens}, unless you change it", stage.name);
+            return self.waits(OUTSIDE_WINDOW, &what);
+        }
+        Ok(())
+    }
+
     /// Starts batches until one is on its way, or the stage has no waiting Target. Only this hands out the revision.
     fn batches(&mut self, at: usize) -> Flow {
         let stage = &self.stages.list[at];
@@ -457,23 +479,8 @@ impl<'a> Run<'a> {
             }
             // A Target that joins the stage may bring a check with it.
             self.await_checks(at)?;
-            let is_first = is_current && self.state.cursor.is_none() && self.members[at].done.is_empty();
-            let began = self.batch_time();
-            if let Some(end) = stage.batch_interval.filter(|_| !is_first).and_then(|it| self.until(began, it))
-            {
-                let what = format!(
-                    "starts the next batch of stage {} at {end}, unless you shorten batchInterval",
-                    stage.name
-                );
-                return self.waits(PROGRESSING, &what);
-            }
-            if let Some(opens) = stage.window.as_ref().and_then(|window| window.opens(self.now)) {
-                self.until(opens, SignedDuration::ZERO);
-                let what = format!(
-                    "waits for the window of stage {} until {opens}, unless you change it",
-                    stage.name
-                );
-                return self.waits(OUTSIDE_WINDOW, &what);
+            if !self.state.expedited {
+                self.await_schedule(at)?;
             }
             let batch: Vec<_> =
                 self.queue(at).take(stage.batch.of(self.members[at].all.len()).max(1)).collect();

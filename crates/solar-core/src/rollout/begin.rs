@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde::{Deserialize, Serialize};
-use solar_api::{PassedStages, RolloutPhase, RolloutStatus, StagePhase, StageRecord, Withdrawal};
+use solar_api::{Blame, PassedStages, RolloutPhase, RolloutStatus, StagePhase, StageRecord, Withdrawal};
 
 use super::stages::Stages;
 use crate::condition;
@@ -30,6 +30,9 @@ pub struct Request {
     /// The revision that replaces it in an undo; the stable one by default.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<String>,
+    /// The versions of its chart that an undo withdraws, so that the range need not change.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub versions: Vec<String>,
 }
 
 /// What a [`Request`] does to its revision.
@@ -39,6 +42,8 @@ pub enum Action {
     Undo,
     /// Makes an earlier stable revision the stable one again, and withdraws both it and all stable ones since.
     UndoNow,
+    /// Withdraws it, and only blames its version. The rest of the spec is rolled out without that.
+    UndoVersion,
     /// Ends its withdrawal.
     Resume,
 }
@@ -77,6 +82,10 @@ impl Request {
             }
         }
         withdraw(state, &self.revision, self.to.clone(), BY_COMMAND, now);
+        let own = state.withdrawn.iter_mut().find(|it| it.revision == self.revision);
+        if let Some(own) = own.filter(|_| self.action == Action::UndoVersion) {
+            own.blame = Some(Blame { version: true, settings: false });
+        }
     }
 }
 
@@ -142,6 +151,8 @@ fn restart(state: &mut RolloutStatus, now: Timestamp) {
         withdrawn_versions: old.withdrawn_versions,
         passed: old.passed,
         last_request: old.last_request,
+        expedites: old.expedites,
+        accepted_content: old.accepted_content,
         revisions: old.revisions,
         records: old.records.into_iter().map(begin_again).collect(),
         ..RolloutStatus::default()
@@ -162,8 +173,9 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
         restart(&mut state, now);
     } else if state.phase == RolloutPhase::Staged && state.stages_hash.as_ref() != Some(&stages.hash) {
         // An edit of the stages forgives no failure and no lost Target.
-        let records = std::mem::take(&mut state.records).into_iter();
+        let (records, expedited) = (std::mem::take(&mut state.records).into_iter(), state.expedited);
         restart(&mut state, now);
+        state.expedited = expedited;
         state.records = records.map(|it| StageRecord { phase: StagePhase::Waiting, ..it }).collect();
     }
     // The names may stand for other Targets now.
@@ -174,6 +186,7 @@ pub fn begin(mut state: RolloutStatus, wanted: &str, stages: &Stages, now: Times
         other.cause = None;
     }
     state.stages_hash = (state.phase != RolloutPhase::Complete).then(|| stages.hash.clone());
+    super::expedite::apply(&mut state, stages.expedite.as_ref());
     state
 }
 

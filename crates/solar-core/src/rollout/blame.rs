@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 
 use solar_api::{Blame, RolloutStatus, WithdrawnVersion};
 
-use super::begin::withdrawal;
+use super::begin::{Action, Request, withdrawal};
 use super::revision::{self, CachedRevision};
 use crate::cache::Cache;
+use crate::discovery::{self, Range};
 use crate::object::ObjectName;
+use crate::release::CachedRelease;
 use crate::rollout::Roster;
 use crate::table::IndexKey;
 
@@ -64,7 +66,8 @@ fn of_revision(
 }
 
 /// Gives each new withdrawal its blame, and withdraws the versions that are to blame. The stable version is allowed again.
-pub fn assign(cache: &Cache, release: &ObjectName, state: &mut RolloutStatus, roster: &Roster) {
+pub fn assign(cache: &Cache, cached: &CachedRelease, state: &mut RolloutStatus, roster: &Roster) {
+    let release = &cached.meta.name;
     for at in (0..state.withdrawn.len()).rev() {
         if state.withdrawn[at].blame.is_some() {
             continue;
@@ -73,18 +76,46 @@ pub fn assign(cache: &Cache, release: &ObjectName, state: &mut RolloutStatus, ro
         state.withdrawn[at].blame = of_revision(cache, release, state, &id, roster.replaced());
         let is_blamed = state.withdrawn[at].blame.is_some_and(|blame| blame.version);
         if let Some(version) = version_of(cache, release, &id).filter(|_| is_blamed) {
-            state.withdrawn_versions.retain(|it| !is_same(it, &version));
-            state.withdrawn_versions.insert(0, version);
-            state.withdrawn_versions.truncate(MAX_VERSIONS);
+            record(version, &mut state.withdrawn_versions);
         }
     }
-    if !state.unproven && !state.withdrawn_versions.is_empty() {
+    if !state.unproven && !state.withdrawn_versions.is_empty() && !leaves_stable_version(cache, cached, state)
+    {
         resume(cache, release, &state.stable, &mut state.withdrawn_versions);
     }
 }
 
+fn record(version: WithdrawnVersion, records: &mut Vec<WithdrawnVersion>) {
+    records.retain(|it| !is_same(it, &version));
+    records.insert(0, version);
+    records.truncate(MAX_VERSIONS);
+}
+
+/// Returns whether the undo of a complete rollout is about to begin, or is under way. The range must not return to the stable version
+/// meanwhile.
+fn leaves_stable_version(cache: &Cache, release: &CachedRelease, state: &RolloutStatus) -> bool {
+    let version = |id: &str| version_of(cache, &release.meta.name, id).map(|it| it.version);
+    let Some(stable) = version(&state.stable) else { return false };
+    let range = release.chart.as_ref().and_then(|chart| Range::parse(&chart.source.version).ok());
+    let request = release.rollout.as_ref().and_then(|it| it.request.as_ref());
+    let is_requested = request.is_some_and(|it| it.versions.contains(&stable));
+    let goes_down =
+        version(&state.revision).is_some_and(|open| discovery::version(&open) < discovery::version(&stable));
+    range.is_some_and(|range| !range.names(&stable)) && (is_requested || goes_down)
+}
+
+/// Withdraws or allows the versions that a new `request` is about.
+pub fn follow(cache: &Cache, release: &ObjectName, request: &Request, records: &mut Vec<WithdrawnVersion>) {
+    let wanted = if request.action == Action::Resume { Some(&request.revision) } else { request.to.as_ref() };
+    let Some(wanted) = wanted.and_then(|id| version_of(cache, release, id)) else { return };
+    records.iter_mut().filter(|it| is_same(it, &wanted)).for_each(|it| it.resumed = true);
+    for version in &request.versions {
+        record(WithdrawnVersion { version: version.clone(), ..wanted.clone() }, records);
+    }
+}
+
 /// Allows the version of the revision `id` again. Its record stays, so that no bootstrap chart brings the withdrawal back.
-pub fn resume(cache: &Cache, release: &ObjectName, id: &str, records: &mut [WithdrawnVersion]) {
+fn resume(cache: &Cache, release: &ObjectName, id: &str, records: &mut [WithdrawnVersion]) {
     if let Some(version) = version_of(cache, release, id) {
         records.iter_mut().filter(|it| is_same(it, &version)).for_each(|it| it.resumed = true);
     }

@@ -4,7 +4,7 @@ use solar_api::conditions::rolled_out::{
     AWAITING_APPROVAL, AWAITING_CHECK, BUDGET_EXCEEDED, CHECK_FAILED, COMPLETE, INVALID, TOO_FEW_TARGETS,
     TYPE, WITHDRAWN,
 };
-use solar_api::{CheckRecord, CheckResult, ReleaseStatus};
+use solar_api::{CheckRecord, CheckResult, Expedite, ReleaseStatus};
 
 use super::{Action, CachedRollout, was_stable};
 use crate::condition;
@@ -21,6 +21,7 @@ const COMPLETE_EVENT: &str = "RolloutComplete";
 const CHECK_EVENT: &str = "AwaitingCheck";
 const APPROVED_EVENT: &str = "StageApproved";
 const TARGET_SKIPPED_EVENT: &str = "TargetSkipped";
+const EXPEDITED_EVENT: &str = "RolloutExpedited";
 const UNDONE_EVENT: &str = "RolloutUndone";
 const PASSED_EVENT: &str = "CheckPassed";
 const FAILED_EVENT: &str = "CheckFailed";
@@ -88,6 +89,16 @@ fn undo(rollout: Option<&CachedRollout>, old: &ReleaseStatus, new: &ReleaseStatu
     Some(event(false, UNDONE_EVENT, &format!("Revision {undone} is undone")))
 }
 
+/// Returns the event for an entry in `spec.rollout.expedite` that has just taken effect.
+fn expedited(old: &ReleaseStatus, new: &ReleaseStatus) -> Option<NewEvent> {
+    let record = new.rollout.as_ref()?.expedites.first().filter(|it| !it.late)?;
+    let Expedite { revision, reason, by, .. } = &record.entry;
+    let claim = by.as_ref().map(|by| format!(". The entry claims to be from {by}")).unwrap_or_default();
+    let is_known = old.rollout.as_ref().is_some_and(|it| it.expedites.contains(record));
+    (!is_known)
+        .then(|| event(true, EXPEDITED_EVENT, &format!("Revision {revision} is expedited: {reason}{claim}")))
+}
+
 /// Returns the events about the step from `old` to `new`, which has skipped `empty_stages`: first what people have done.
 pub fn events(
     rollout: Option<&CachedRollout>,
@@ -97,7 +108,8 @@ pub fn events(
 ) -> Vec<NewEvent> {
     let orders = orders(rollout, new).into_iter().filter(|it| !old.announced.contains(&hash8(&it.note)));
     let checks = new.checks.iter().filter(|it| !old.checks.contains(it)).map(of_check);
-    orders.chain(checks).chain(undo(rollout, old, new)).chain(progress(old, new, empty_stages)).collect()
+    let steered = [expedited(old, new), undo(rollout, old, new)].into_iter().flatten();
+    orders.chain(checks).chain(steered).chain(progress(old, new, empty_stages)).collect()
 }
 
 fn progress(old: &ReleaseStatus, new: &ReleaseStatus, empty_stages: &[String]) -> Vec<NewEvent> {

@@ -10,6 +10,7 @@ use super::{installed, revision};
 use crate::cache::Cache;
 use crate::discovery;
 use crate::hash::PayloadHash;
+use crate::identity;
 use crate::layout;
 use crate::object::{Meta, ObjectName};
 use crate::release::CachedRelease;
@@ -142,8 +143,16 @@ pub fn recover(
     if accounts.any(|it| Some(it) == settings.helm.service_account_name.as_deref()) {
         settings.helm.service_account_name.clone_from(&own.service_account_name);
     }
+    let defaults = live.defaults.filter(|_| settings.helm.keep == release.content.settings().helm.keep);
+    if defaults.is_some() {
+        settings.helm.keep.clone_from(&own.keep);
+    }
     Ok(ReleaseRevisionSpec {
-        target_namespace: Some(namespace.clone()).filter(|it| !it.is_empty()),
+        defaults,
+        target_namespace: match &live.target_namespace {
+            Some(named) if identity::is_same_namespace(named, namespace) => Some(named.clone()),
+            _ => Some(namespace.clone()).filter(|it| !it.is_empty()),
+        },
         values_from_target: rules,
         settings,
         resources,

@@ -8,6 +8,7 @@
 //! | `begin` | what an edit or a request does to the status: new, withdrawn and stable revisions |
 //! | `blame` | the versions that are withdrawn with their revisions |
 //! | `advance`, `stalls` | the gates, and the next status |
+//! | `expedite` | whether an urgent revision skips its waits |
 //! | `checks` | how RolloutChecks gate the stages |
 //! | `roster` | the deliveries of a Release, for its counts and its gates |
 //! | `members`, `tally` | the Targets of a stage, and how they count |
@@ -21,6 +22,7 @@ mod begin;
 pub mod blame;
 mod checks;
 mod events;
+mod expedite;
 mod first;
 pub(crate) mod members;
 mod pick;

@@ -89,7 +89,7 @@ impl CachedRollout {
         if !has_rollout(release) {
             return None;
         }
-        let stages = Stages::of_spec(release.spec.rollout.as_ref());
+        let stages = Stages::of_spec(release.spec.with_defaults().rollout.as_ref());
         let metadata = &release.metadata;
         let (state, request) = (stored_state(release), last_request(release));
         let is_restored = state.as_ref().is_some_and(|state| state.release_uid != metadata.uid);

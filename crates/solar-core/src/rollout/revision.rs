@@ -32,6 +32,8 @@ pub struct CachedRevision {
     pub meta: Meta,
     /// When it was created, in seconds since 1970.
     pub created: i64,
+    /// Whether it has an owner reference. A restore drops these.
+    pub has_owner: bool,
     /// Why it was made.
     pub change_cause: Option<String>,
     /// Its Release.
@@ -123,6 +125,7 @@ impl From<&api::ReleaseRevision> for CachedRevision {
         let version = CachedComponentVersion::from(&version);
         Self {
             created: creation_time(&revision.metadata),
+            has_owner: revision.metadata.owner_references.as_ref().is_some_and(|owners| !owners.is_empty()),
             change_cause: change_cause(&revision.metadata),
             release: meta.name.sibling(revision.spec.release_ref.name.as_str()),
             id: content.id(&version),

@@ -40,6 +40,8 @@ pub struct Roster {
     takeovers: i32,
     /// The withdrawn versions that Targets know from earlier Releases.
     withdrawn_on_targets: Vec<WithdrawnVersion>,
+    /// A stable revision from a backup that Targets have left behind.
+    outdated: Option<String>,
     /// The charts that Targets have run for earlier Releases, as `NAME:VERSION`.
     replaced: BTreeSet<String>,
     /// The number of Targets that run the current content, and do not report its health.
@@ -85,7 +87,13 @@ impl Roster {
     pub fn insert(&mut self, target: ObjectName, delivery: Delivery) {
         rollout::blame::merge(&mut self.withdrawn_on_targets, &delivery.baseline.withdrawn);
         self.replaced.extend(delivery.baseline.replaces.clone());
+        self.outdated = delivery.baseline.outdated.clone().or(self.outdated.take());
         self.received.insert(target, delivery);
+    }
+
+    /// Returns whether Targets have left the revision `stable` behind after the backup that it comes from.
+    pub fn has_outdated(&self, stable: &str) -> bool {
+        self.outdated.as_deref() == Some(stable)
     }
 
     /// Returns the charts that a takeover replaces, as `NAME:VERSION`.
@@ -139,6 +147,7 @@ impl Roster {
     /// Notes how the Targets get the current content, for the next update.
     pub fn set_phase(&mut self, phase: RolloutPhase) {
         let is_for_all = phase != RolloutPhase::Staged;
+        self.outdated.take_if(|_| is_for_all);
         if std::mem::replace(&mut self.is_for_all, is_for_all) != is_for_all {
             self.bookmark = Bookmark::default();
         }

@@ -57,7 +57,7 @@ impl<'a> Run<'a> {
     /// Waits for the time of the soak, and then for reports from its end.
     pub(super) fn soak(&mut self, at: usize, tally: &Tally<'_>) -> Flow {
         let stage = &self.stages.list[at];
-        let Some(soak) = stage.soak else { return Ok(()) };
+        let Some(soak) = stage.soak.filter(|_| !self.state.expedited) else { return Ok(()) };
         let since = self.state.soak_time.get_or_insert(Time(self.now)).0;
         if let Some(end) = self.until(since, soak) {
             self.state.report_request_time = None;

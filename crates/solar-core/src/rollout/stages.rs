@@ -105,6 +105,8 @@ pub struct Stages {
     pub approvals: Vec<api::StageApproval>,
     /// The skips of all revisions.
     pub skips: Vec<api::TargetSkip>,
+    /// The entry for an urgent revision.
+    pub(super) expedite: Option<api::Expedite>,
     pub(super) undo_after: Option<SignedDuration>,
     /// The last one selects all Targets.
     pub(crate) list: Vec<Stage>,
@@ -152,6 +154,7 @@ impl Stages {
             stages_first_install: rollout.first_install == Some(api::FirstInstall::Staged),
             approvals: rollout.approvals.clone(),
             skips: rollout.skips.clone(),
+            expedite: rollout.expedite.clone(),
             undo_after: duration("spec.rollout.undoAfter", rollout.undo_after.as_deref())?,
             list,
             hash,

@@ -118,6 +118,10 @@ impl<'a> Run<'a> {
 
     /// Returns whether a stage before the one at `at` has passed. Until then, no budget replaces a Target that is done.
     pub(super) fn is_proven_before(&self, at: usize) -> bool {
+        // A stage whose Targets were all skipped has passed, too. Without its soaks, an expedited revision has no other evidence.
+        if self.state.expedited {
+            return (0..at).any(|earlier| self.tally(earlier).done > 0);
+        }
         self.state.phase != RolloutPhase::Staged
             || self.records[..at].iter().any(|it| it.phase == StagePhase::Passed)
     }
@@ -151,7 +155,9 @@ impl<'a> Run<'a> {
     pub(super) fn check_silence(&mut self, at: usize) -> Flow<Tally<'a>> {
         let tally = self.tally(at);
         let most = self.stages.list[at].max_silent.of(tally.total);
-        let Some((first, why)) = tally.silent.first().filter(|_| tally.silent.len() > most) else {
+        let Some((first, why)) =
+            tally.silent.first().filter(|_| tally.silent.len() > most && !self.state.expedited)
+        else {
             return Ok(tally);
         };
         let names = listed(tally.silent.iter().map(|it| it.0));

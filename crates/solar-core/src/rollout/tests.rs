@@ -116,6 +116,37 @@ fn the_deadline_of_a_target_that_was_done_begins_when_it_falls_behind() {
 }
 
 #[test]
+fn an_expedited_revision_skips_every_wait_but_no_failure_and_needs_one_canary() {
+    let window = json!({ "days": ["Sun"], "from": "10:00", "to": "11:00", "timeZone": "UTC" });
+    let urgent = |skips: Value| {
+        let rest = json!({ "approval": "Manual", "batchSize": 1, "batchInterval": "1h", "soak": "1h", "window": window });
+        stages(
+            json!({ "soak": "1h" }),
+            rest,
+            json!({ "expedite": { "revision": "new", "reason": "why" }, "skips": skips }),
+        )
+    };
+    let stories: [&[(i64, &str, &str)]; 4] = [
+        &[
+            (0, "w ww", "Progressing canary +a"),
+            (1, "p ww", "Progressing canary"),
+            (2, "d ww", "Progressing rest +b"),
+            (3, "d dw", "Progressing rest +c"),
+            (4, "d dd", "Complete"),
+        ],
+        &[(0, "w ww", "Progressing canary +a"), (1, "f ww", "BudgetExceeded canary")],
+        &[(0, "d ww", "Progressing rest +b"), (1, "d fw", "BudgetExceeded rest")],
+        &[(0, "dz ww", "Progressing rest +c"), (1, "dz dz", "Complete")],
+    ];
+    for steps in stories {
+        check(&urgent(json!([])), steps);
+    }
+    check(&urgent(json!([])), &[(0, "z w", "Progressing canary")]);
+    let skipped = urgent(json!([{ "revision": "new", "target": "n/a" }]));
+    check(&skipped, &[(0, "z z", "Progressing rest"), (1, "z d", "Complete")]);
+}
+
+#[test]
 fn batches_follow_each_other_and_targets_that_are_done_take_no_place() {
     check(
         &plain(json!({}), json!({ "batchSize": "40%" })),
@@ -442,7 +473,13 @@ fn a_withdrawn_revision_only_starts_again_on_request() {
             (62, "w w", "Withdrawn"),
         ],
     );
-    let resume = Request { id: "1".into(), revision: "new".into(), action: Action::Resume, to: None };
+    let resume = Request {
+        id: "1".into(),
+        revision: "new".into(),
+        action: Action::Resume,
+        to: None,
+        versions: Vec::new(),
+    };
     let mut at_once = withdrawn.clone();
     resume.apply(&mut at_once, at(63));
     go_on(&stages, at_once, &[(63, "- w", "TooFewTargets")]);
@@ -464,7 +501,13 @@ fn a_request_withdraws_no_stable_revision_unless_an_earlier_one_takes_its_place(
     ] {
         let state = json!({ "phase": "Staged", "revision": revision, "stable": "c", "previous": "b", "earlier": ["a"] });
         let mut state: RolloutStatus = serde_json::from_value(state).unwrap();
-        let request = Request { id: "1".into(), revision: revision.into(), action, to: Some(to.into()) };
+        let request = Request {
+            id: "1".into(),
+            revision: revision.into(),
+            action,
+            to: Some(to.into()),
+            versions: Vec::new(),
+        };
         request.apply(&mut state, at(0));
         let found: Vec<_> = state.withdrawn.iter().map(|it| (&it.revision, &it.to)).collect();
         assert_eq!((&*state.stable, json!(found)), (stable, withdrawn), "{request:?}");

@@ -20,6 +20,8 @@ use crate::target::{CachedTarget, HoldReason};
 const MAX_RECORDS: usize = 32;
 /// The most held Targets that are asked for their checks. Most need the same ones.
 const MAX_TARGETS: usize = 100;
+/// For how many revisions a Release without stages keeps the passes of each check.
+const KEPT_PASSES: usize = 10;
 /// The seconds for which a check may precede its revision.
 const GRACE: i64 = 120;
 
@@ -82,6 +84,19 @@ fn content_id(cache: &Cache, release: &CachedRelease) -> Option<String> {
     Some(release.content.id(cache.component_versions.get(release.version()?)?))
 }
 
+/// Returns the last revisions that have passed each check. `records` begin with the oldest. Each check counts by itself, so that a
+/// team's own passes do not push out those of a grant.
+fn last_passed<'a>(records: impl DoubleEndedIterator<Item = &'a CheckRecord>) -> BTreeSet<&'a String> {
+    let mut by_check: BTreeMap<_, BTreeSet<&String>> = BTreeMap::new();
+    for CheckRecord { check, .. } in records.rev().filter(|it| it.result == CheckResult::Passed) {
+        let revisions = by_check.entry((&check.namespace, &check.name)).or_default();
+        if revisions.len() < KEPT_PASSES {
+            revisions.insert(&check.revision);
+        }
+    }
+    by_check.into_values().flatten().collect()
+}
+
 /// The checks whose revisions are gone.
 #[derive(Debug, Default, PartialEq)]
 pub struct Cleanup {
@@ -104,13 +119,11 @@ pub fn cleanup(
         return cleanup;
     }
     let current = release.map(|it| content_id(cache, it));
-    // Without stages there are no revisions, but production still runs the last content that has passed.
-    let has_no_stages = release.is_some_and(|it| it.rollout.is_none());
-    let passes = all
-        .iter()
-        .filter(|it| has_no_stages && it.record.result == CheckResult::Passed)
-        .map(|it| &it.record.check);
-    let last_passed: BTreeMap<_, _> = passes.map(|it| ((&it.namespace, &it.name), &it.revision)).collect();
+    // Without stages there are no revisions, but a rollback must not wait for the approver again.
+    let passed = match release.filter(|it| it.rollout.is_none()) {
+        Some(_) => last_passed(all.iter().map(|it| &it.record)),
+        None => BTreeSet::new(),
+    };
     for check in &all {
         let id = &check.record.check.revision;
         let revision = rollout::name(name, id);
@@ -118,7 +131,7 @@ pub fn cleanup(
         let is_kept = current.as_ref().is_some_and(|current| {
             current.as_ref().is_none_or(|it| it == id) || cache.revisions.get(&revision).is_some()
         });
-        let is_kept = is_kept || last_passed.values().any(|it| *it == id);
+        let is_kept = is_kept || passed.contains(id);
         let left =
             Duration::from_secs((check.created() + GRACE - now.as_second()).try_into().unwrap_or_default());
         if deleted.contains(&&revision) || !is_kept && left.is_zero() {
@@ -128,4 +141,34 @@ pub fn cleanup(
         }
     }
     cleanup
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn the_last_ten_revisions_that_have_passed_a_check_keep_their_results() {
+        let record = |namespace: &str, revision: usize, result: &str| -> CheckRecord {
+            let mut record = json!(CheckRecord::default());
+            (record["result"], record["author"]) = (result.into(), "ann".into());
+            let mut record: CheckRecord = serde_json::from_value(record).unwrap();
+            (record.check.namespace, record.check.revision) = (namespace.into(), format!("{revision:02}"));
+            record
+        };
+        let many = |namespace, revisions: std::ops::Range<usize>, result| {
+            revisions.map(|it| record(namespace, it, result)).collect::<Vec<_>>()
+        };
+        for (records, oldest, count) in [
+            (many("fleet", 0..2, "Passed"), "00", 2),
+            (many("fleet", 0..12, "Passed"), "02", 10),
+            ([many("fleet", 0..1, "Passed"), many("fleet", 1..20, "Failed")].concat(), "00", 1),
+            ([many("fleet", 0..1, "Passed"), many("team", 1..20, "Passed")].concat(), "00", 11),
+        ] {
+            let kept = last_passed(records.iter());
+            assert_eq!((kept.first().unwrap().as_str(), kept.len()), (oldest, count));
+        }
+    }
 }

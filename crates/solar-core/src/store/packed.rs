@@ -308,8 +308,10 @@ pack_fields! {
     api::NoticedRestore { namespace, name, time, over }
     api::ReleaseStatus {
         observed_generation, conditions, effective_unique_name, chart, render_task_ref, targets, rollout, open_checks, checks,
-        announced
+        announced, changes
     }
+    api::ReleaseChanges { content, version, acceptance }
+    api::LastChange { hash, time }
     api::CheckReference { revision, stage, namespace, name, scope }
     api::CheckRecord { check, result, author, time, message, link }
     api::ChartStatus { component, range, component_version, version, digest, last_lookup_time, withdrawn_versions }
@@ -318,8 +320,10 @@ pack_fields! {
         phase, revision, stable, previous, earlier, stage, cursor, previous_cursor, stages_hash, batch_time, soak_time,
         report_request_time, stall_time, release, release_uid, restore_time, awaits_approval, progress, stages, records,
         withdrawn, withdrawn_versions, passed, last_request, revisions, without_health, unproven, next, soak_pause_time,
-        soak_repeats, stalled_seconds
+        soak_repeats, stalled_seconds, expedited, expedites, accepted_content
     }
+    api::ExpediteRecord { entry, late }
+    api::Expedite { revision, reason, time, by }
     api::StageRecord { name, phase, targets, failed, start_time, pass_time, without_health }
     api::Withdrawal { revision, to, cause, blame }
     api::Blame { version, settings }
@@ -327,7 +331,7 @@ pack_fields! {
     api::RevisionCount { revision, targets, pending }
     api::StageStatus { name, total, done, pending, failed, silent }
     api::TargetCounts { installed, installing, failed, unknown }
-    api::ComponentVersionStatus { observed_generation, conditions, descriptor_missing_since, observed_recheck }
+    api::ComponentVersionStatus { observed_generation, conditions, descriptor_missing_since, observed_recheck, tag_digest }
     api::ProfileStatus { observed_generation, matched_targets, conditions, cause }
     api::RenderTaskStatus {
         observed_generation, conditions, cause, chart_url, digest, attempts, observed_render_request, signed_with,

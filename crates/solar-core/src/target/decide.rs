@@ -112,7 +112,7 @@ fn next_status(
     let mut status = if view.target.suspended {
         status::suspended(view, next)
     } else {
-        status::of(view, owned, registry, examined.parts(), bootstrap_chart)
+        status::of(view, owned, past, registry, examined.parts(), bootstrap_chart)
     };
     status.restores.clone_from(restores);
     removing::set(view, past, next, &mut status);

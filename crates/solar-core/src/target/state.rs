@@ -113,6 +113,8 @@ pub struct TargetState {
     /// What the cluster runs, and the lowest bootstrap version whose task supersedes that.
     known: Option<(Known, i64)>,
     failed_lookup: Option<FailedLookUp>,
+    /// As in [`TargetMemory`], with the Registry that has it.
+    later: Option<(i64, ObjectName)>,
     /// Kept as long as possible, so that a deleted task is created again with the same version.
     given: Option<AssignedVersion>,
     /// The last answer of each RenderArtifact, with its time.
@@ -123,7 +125,7 @@ pub struct TargetState {
     missing: BTreeMap<Missing, Moment>,
     begun: Begun,
     /// As in [`TargetMemory`].
-    values: BTreeMap<PayloadHash, Option<String>>,
+    values: BTreeMap<PayloadHash, Result<PayloadHash, String>>,
     /// As in [`TargetMemory`], with the time of the answer.
     unwatched: Option<(Result<Vec<ObjectName>, String>, Moment)>,
     /// The number of ReleaseBindings at the last reconcile before the first bootstrap chart.
@@ -225,6 +227,8 @@ impl TargetState {
         if self.history.take_if(|history| history.former_names != target.former_names).is_some() {
             self.known = None;
         }
+        let given = self.given.map_or(0, |given| given.version);
+        self.later.take_if(|(version, registry)| *version <= given || *registry != target.registry);
         self.unwatched.take_if(|(_, at)| now >= *at + retry::AFTER_REFUSAL);
         self.known.take_if(|(_, superseded_by)| {
             let repository = layout::bootstrap_repository(&target.meta.name);
@@ -278,6 +282,7 @@ impl TargetState {
             refused: refused.collect(),
             history: history.map(|history| history.highest),
             known: self.known.as_ref().map(|(known, _)| known.clone()),
+            later: self.later.as_ref().map(|(version, _)| *version),
             history_failure: self.failed_lookup.as_ref().map(|failed| failed.cause.clone()),
             given: self.given,
             begun: self.begun.clone(),
@@ -358,6 +363,16 @@ impl TargetState {
     /// Notes that a request did not reach the RenderArtifact `artifact`.
     pub fn undelivered(&mut self, artifact: &str) {
         self.recent.retain(|action, _| action.receiver().is_none_or(|asked| **asked != *artifact));
+    }
+
+    /// Notes that `registry` has a bootstrap chart with this `version`, which the Target does not know.
+    pub fn saw_later_chart(&mut self, version: i64, registry: ObjectName) {
+        self.later = Some((version, registry));
+    }
+
+    /// Returns whether this process has made a chart for the Target.
+    pub fn has_assigned(&self) -> bool {
+        self.given.is_some()
     }
 
     /// Notes the bootstrap version that is about to be created.
@@ -461,6 +476,7 @@ impl TargetState {
             && self.begun == Begun::default()
             && self.known.as_ref().is_none_or(|(known, _)| known.installation.is_none())
             && self.failed_lookup.is_none()
+            && self.later.is_none()
             && self.answers.is_empty()
             && self.refused.is_empty()
             && self.recent.is_empty()

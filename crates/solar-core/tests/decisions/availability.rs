@@ -43,6 +43,7 @@ fn status(available: Option<(&str, &str)>, since: Option<i64>) -> ComponentVersi
         conditions: condition.into_iter().collect(),
         descriptor_missing_since: since.map(|since| Time(at(since))),
         observed_recheck: None,
+        tag_digest: None,
         observed_generation: None,
     }
 }

@@ -4,7 +4,7 @@ use solar_api::{BootstrapRelease, HelmResource, RemovalRecord};
 use solar_core::identity::{self, Identity, Workload};
 use solar_core::object::ObjectName;
 use solar_core::render_task::{InstalledRelease, RemovedRelease};
-use solar_core::target::identities::{Claim, Hold, Running, assign, collision};
+use solar_core::target::identities::{Claim, Hold, Running, assign, collision, held_elsewhere};
 
 /// A release as `RELEASE UNIQUE-NAME` and its identity or workload.
 type Row = (&'static str, &'static str);
@@ -81,6 +81,42 @@ fn a_workload_keeps_its_identity_or_the_change_is_held_back() {
         ("a successor with another chart", ("green web", "nginx/shop/nginx"), "held with chart app"),
     ] {
         assert_eq!(outcome(Some(&[BLUE]), &[], &[claim]), [expected], "{what}");
+    }
+}
+
+#[test]
+fn naming_the_namespace_of_flux_is_no_move() {
+    for (running, claim) in [
+        ("web/release-blue/app//app", "app/flux-system/app"),
+        ("web/release-blue/app/flux-system/app", "app//app"),
+    ] {
+        assert_eq!(outcome(Some(&[("blue web", running)]), &[], &[("blue web", claim)]), [running]);
+    }
+}
+
+#[test]
+fn a_new_target_does_not_install_an_edit_that_all_others_hold_back() {
+    const MOVED: &str = "web/release-blue/app/moved/app";
+    let release = ObjectName::new("edge", "blue");
+    for (workload, elsewhere, is_held) in [
+        ("app/shop/app", &[KEPT][..], false),
+        ("app/moved/app", &[], false),
+        ("app/moved/app", &[KEPT], true),
+        ("app/moved/app", &[KEPT, MOVED], false),
+        ("app/shop/nginx", &[KEPT, MOVED], true),
+    ] {
+        let claim = Claim {
+            has_chart: false,
+            release: &release,
+            unique_name: "web",
+            repository: "edge/edge/release-blue",
+            workload: Workload::parse(workload).unwrap(),
+        };
+        assert_eq!(
+            held_elsewhere(&claim, elsewhere.iter().copied()).is_some(),
+            is_held,
+            "{workload} {elsewhere:?}"
+        );
     }
 }
 

@@ -116,12 +116,14 @@ rollout: Some(api::RolloutStatus { phase: api::RolloutPhase::AtOnce, stages: vec
             open_checks: a.iter().map(|name| api::CheckReference { name: name.clone(), ..Default::default() }).collect(),
             checks: vec![api::CheckRecord { result: api::CheckResult::Passed, link: b.clone(), ..Default::default() }, api::CheckRecord::default()],
             announced: b.iter().cloned().collect(),
+            changes: a.clone().map(|hash| api::ReleaseChanges { version: api::LastChange { hash, time: time.clone() }, ..Default::default() }),
         })?;
         comes_back(api::ComponentVersionStatus {
             observed_generation: Some(numbers.0),
             conditions: conditions.clone(),
             descriptor_missing_since: time,
             observed_recheck: a.clone(),
+            tag_digest: b.clone(),
         })?;
         comes_back(api::ProfileStatus {
             cause: cause.clone(),

@@ -27,7 +27,7 @@ struct Revision<'a> {
 
 impl<'a> Revision<'a> {
     fn of(stored: &'a ReleaseRevisionSpec) -> Self {
-        let spec = stored.release(ReleaseSpec::default());
+        let spec = stored.release(ReleaseSpec::default()).with_defaults().into_owned();
         Self { stored, per_cluster: PerCluster::of(&spec), spec, setups: BTreeMap::new() }
     }
 

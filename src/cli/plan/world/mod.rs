@@ -149,7 +149,9 @@ impl TargetOutcome {
 impl Objects {
     fn add(&mut self, kind: &str, raw: &Raw) {
         match kind {
-            "Release" => self.releases.extend(raw.parse().map(|it| (raw.name(), Arc::new(it)))),
+            "Release" if let Ok(release) = raw.parse::<api::Release>() => {
+                self.releases.insert(raw.name(), Arc::new(release.with_defaults().into_owned()));
+            }
             "Profile" => self.profiles.extend(raw.parse().map(|it| (raw.name(), it))),
             "Target" if let Ok(api::Target { spec, .. }) = raw.parse() => {
                 self.userdata.insert(raw.name(), spec.userdata.unwrap_or_default());
@@ -445,6 +447,22 @@ impl Outcome {
     pub(super) fn earlier(&self, target: &CachedTarget) -> Option<&TargetOutcome> {
         let former = target.former_names.iter().rev().filter(|_| self.is_assumed);
         [&target.meta.name].into_iter().chain(former).find_map(|name| self.targets.get(name))
+    }
+
+    /// Returns a warning for each Release that gains or loses `spec.defaults`, which looks harmless in a diff.
+    pub(super) fn changed_defaults(&self, before: &Self) -> Vec<String> {
+        let is_changed = |name: &ObjectName, new: &api::ReleaseSpec| {
+            before
+                .releases
+                .get(name)
+                .is_some_and(|old| old.spec.defaults != new.defaults && old.spec.helm.keep != new.helm.keep)
+        };
+        let changed = self.releases.iter().filter(|(name, new)| is_changed(name, &new.spec));
+        changed
+            .map(|(name, _)| {
+                format!("spec.defaults changes helm.keep of Release {name}. That is a Helm upgrade, which runs the hooks of its chart")
+            })
+            .collect()
     }
 
     /// Returns a warning for each rollout that keeps Targets from what `self` shows, if `manifests` or the step from `before`

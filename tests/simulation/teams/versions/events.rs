@@ -159,8 +159,14 @@ impl World {
         for release in releases.filter(|_| self.versions.is_some()).collect::<Vec<_>>() {
             let (name, state) =
                 (release["metadata"]["name"].as_str().unwrap(), &release["status"]["rollout"]);
-            if let Some(id) = state["revision"].as_str().filter(|_| state["awaitsApproval"].is_string())
-                && self.command(name, "approve", &["--revision", id, "--stage", "production"]).await
+            // An expedited revision needs no approval, but still the platform's check.
+            let is_urgent = self.limits.is_some() && self.seed % 5 == 1 && self.seed > 1;
+            let [verb, detail] =
+                if is_urgent { ["expedite", "--reason=urgent"] } else { ["approve", "--stage=production"] };
+            if let Some(id) = state["revision"]
+                .as_str()
+                .filter(|_| state["awaitsApproval"].is_string() || is_urgent && state["phase"] == "Staged")
+                && self.command(name, verb, &["--revision", id, detail]).await
             {
                 self.versions.as_mut().unwrap().judge.approved(&self.sim, name, id);
             }

@@ -30,6 +30,8 @@ pub(crate) enum Cause {
     HeldBack,
     /// It contradicts other Releases, or the Target.
     Contradicts,
+    /// Its cluster has got a change that the restored objects lack.
+    Restored,
     /// No ReferenceGrant has limits that allow it.
     OutsideLimits,
     /// A check of its ReferenceGrant has no result.
@@ -75,6 +77,8 @@ pub enum HoldReason {
     Faulty,
     /// Something else is wrong.
     Blocked,
+    /// A restore has made it older than its workload.
+    Restored,
     /// A check of its ReferenceGrant has failed.
     CheckFailed,
     /// More Targets would uninstall it than `maxUninstalls` allows.
@@ -97,9 +101,10 @@ pub enum HoldReason {
 
 impl HoldReason {
     /// All reasons, the most urgent first.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 12] = [
         Self::Faulty,
         Self::Blocked,
+        Self::Restored,
         Self::CheckFailed,
         Self::TooManyUninstalls,
         Self::UnbindingNotSeen,
@@ -120,6 +125,7 @@ impl HoldReason {
         match self {
             Self::Faulty => "Faulty",
             Self::Blocked => "Blocked",
+            Self::Restored => "Restored",
             Self::TooManyUninstalls => removing::TOO_MANY_UNINSTALLS,
             Self::UnbindingNotSeen => removing::UNBINDING_NOT_SEEN,
             Self::MaybeBound => removing::MAYBE_BOUND,
@@ -216,6 +222,7 @@ impl Cause {
             Self::NoValue           => (Reason::Blocked,           Effect::Fails,  Shown::Failed,      Blame::Nobody),
             Self::HeldBack          => (Reason::Faulty,            Effect::Holds,  Shown::HeldBack,    Blame::Release),
             Self::Contradicts       => (Reason::Blocked,           Effect::Holds,  Shown::HeldBack,    Blame::Release),
+            Self::Restored          => (Reason::Restored,          Effect::Holds,  Shown::HeldBack,    Blame::Release),
             Self::OutsideLimits     => (Reason::Blocked,           Effect::Lacks,  Shown::HeldBack,    Blame::Release),
             Self::Unchecked         => (Reason::AwaitingCheck,     Effect::Holds,  Shown::Pending,     Blame::Nobody),
             Self::CheckFailed       => (Reason::CheckFailed,       Effect::Holds,  Shown::HeldBack,    Blame::Nobody),
@@ -290,7 +297,7 @@ pub(crate) fn state_of(held: &api::HeldRelease) -> State {
     let message = message_of(held).into();
     match HoldReason::of(held) {
         HoldReason::Faulty => State::Blocked(message),
-        HoldReason::Blocked | HoldReason::CheckFailed => State::Stopped(message),
+        HoldReason::Blocked | HoldReason::Restored | HoldReason::CheckFailed => State::Stopped(message),
         _ => State::Waiting(message),
     }
 }

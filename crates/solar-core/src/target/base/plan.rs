@@ -97,6 +97,8 @@ pub struct TargetMemory {
     /// What the cluster runs according to that look-up, or to the last [`TargetStep::CreateBootstrapTask`]. It is dropped once
     /// the cache shows a task that supersedes it.
     pub known: Option<Known>,
+    /// The version of a later chart that a check has seen in the registry. The next chart follows it.
+    pub later: Option<i64>,
     /// Why the last such look-up failed.
     pub history_failure: Option<FailedCheck>,
     /// The last assigned bootstrap version. It is set before [`TargetStep::CreateBootstrapTask`], whatever its result,
@@ -110,8 +112,8 @@ pub struct TargetMemory {
     /// The rest of the grace periods of replaced charts, by the time of the replacement. Without an entry the wall clock
     /// decides.
     pub grace_left: BTreeMap<Timestamp, Duration>,
-    /// The answers to [`Question::Userdata`]: what the Target lacks, if anything.
-    pub values: BTreeMap<PayloadHash, Option<String>>,
+    /// The answers to [`Question::Userdata`]: the hash of the values, or what the Target lacks.
+    pub values: BTreeMap<PayloadHash, Result<PayloadHash, String>>,
     /// A recent answer to [`Question::UnwatchedBindings`], or why the API server refuses it.
     pub unwatched: Option<Result<Vec<ObjectName>, String>>,
 }
@@ -306,6 +308,8 @@ pub struct NewReleaseTask {
     pub component_version_revision: Revision,
     /// The component in the name of the workload's HelmRelease.
     pub component: String,
+    /// The namespace of the workload; empty for that of Flux.
+    pub target_namespace: String,
     /// The settings of the Release, with their defaults.
     pub settings: Box<api::WorkloadSettings>,
     /// The pull secret for the address of each resource.

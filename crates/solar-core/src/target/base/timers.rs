@@ -9,6 +9,9 @@ use super::cached::CachedTarget;
 use super::plan::Missing;
 use crate::object::ObjectName;
 
+/// How often a Target looks whether other Targets still hold a Release. The end of their hold does not wake it.
+pub(crate) const ASK_OTHERS_AFTER: Duration = Duration::from_mins(1);
+
 /// How long the next chart waits for a Release that usually needs a moment, so that one commit makes one version.
 const PATIENCE: Duration = Duration::from_secs(10);
 

@@ -11,13 +11,15 @@ use crate::object::ObjectName;
 use crate::profile::{self, CachedProfile};
 use crate::reference_grant::limits;
 use crate::registry::CachedRegistry;
+use crate::release::changes;
 use crate::render_task::InstalledRelease;
 use crate::table::IndexKey;
 use crate::target::base::confirm::{self, StillBound};
 use crate::target::base::view::View;
 use crate::target::charts::release_charts::{ReleaseChart, ReleaseCharts};
-use crate::target::next::facts::{Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
+use crate::target::next::facts::{Changes, Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
 use crate::target::next::limit::LEAVING;
+use crate::target::past::history;
 use crate::target::wanted::releases::{BoundRelease, Releases};
 use crate::target::wanted::unaccepted::Names;
 use crate::target::wanted::{baseline, rivals};
@@ -86,6 +88,18 @@ impl Fleet for Lookups<'_> {
         })
     }
 
+    fn changes(&self, release: &ObjectName) -> Changes {
+        let Some(release) = self.view.cache.releases.get(release) else { return Changes::default() };
+        let changes = changes::of(self.view.cache, release, self.view.now);
+        let [content, version, acceptance] = [changes.content, changes.version, changes.acceptance]
+            .map(|it| it.time.map(|time| time.0.as_second()));
+        Changes { content, version, acceptance }
+    }
+
+    fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool {
+        history::is_held_elsewhere_after_restore(self.view.cache, self.view.name(), release)
+    }
+
     fn unique_name(&self, release: &ObjectName) -> Option<String> {
         Names::of(&self.view, self.view.cache.releases.get(release)?).unique_name
     }
@@ -130,11 +144,14 @@ impl Fleet for Lookups<'_> {
         last: Option<&InstalledRelease>,
         is_affected: &dyn Fn(&InstalledRelease) -> bool,
     ) -> Option<BootstrapRelease> {
-        let (ReleaseChart { bound, assigned, state, .. }, registry) = (self.chart(release)?, self.registry?);
+        let (chart @ ReleaseChart { bound, assigned, state, .. }, registry) =
+            (self.chart(release)?, self.registry?);
         let (coordinates, settings, pull) =
             (&state.chart.coordinates, bound.release.content.settings(), registry.pull.as_ref());
         Some(BootstrapRelease {
             chart: baseline::chart(bound),
+            settings_hash: Some(chart.settings_hash()),
+            version_hash: Some(bound.version.version_hash.to_string()),
             withdrawn_versions: baseline::next_records(&bound.release, last, is_affected),
             repository: format!("{}/{}", coordinates.base_url, coordinates.repository),
             insecure: registry.plain_http,

@@ -11,26 +11,26 @@ mod lookups;
 
 use std::time::Duration;
 
-use solar_api::NoticedRestore;
+use solar_api::{NoticedRestore, TargetValues};
 
 use self::lookups::Lookups;
-use crate::hash::PayloadHash;
+use crate::hash::{ContentHash, PayloadHash};
 use crate::registry::CachedRegistry;
 use crate::render_task::InstalledRelease;
 use crate::rollout;
 use crate::target::base::held::Cause;
 use crate::target::base::plan::Question;
-use crate::target::base::timers::Timers;
+use crate::target::base::timers::{ASK_OTHERS_AFTER, Timers};
 use crate::target::base::view::View;
-use crate::target::charts::release_charts::ReleaseCharts;
+use crate::target::charts::release_charts::{ReleaseChart, ReleaseCharts};
 use crate::target::next::facts::Facts;
 use crate::target::next::next_chart::{self, NextChart};
-use crate::target::next::slot::{self, AcceptedRelease};
+use crate::target::next::slot::{self, AcceptedRelease, Likeness};
 use crate::target::past::Past;
 use crate::target::wanted::baseline;
 use crate::target::wanted::identities::Hold;
 use crate::target::wanted::releases::{BoundRelease, Releases};
-use crate::target::wanted::target_values::{Checked, Checks};
+use crate::target::wanted::target_values::{self, Checked, Checks};
 use crate::target::wanted::workloads::Workloads;
 
 /// The result of the rules, and what the actor has to do for it.
@@ -64,6 +64,9 @@ pub(crate) fn decide(
         if let Some(left) = until_window(view, bound, last) {
             timers.wake_after(left);
         }
+        if matches!(workloads.held_back.get(release), Some(Hold::Elsewhere(_))) {
+            timers.wake_after(ASK_OTHERS_AFTER);
+        }
         accepted.push(AcceptedRelease {
             release,
             unique_name: bound.unique_name(),
@@ -74,6 +77,7 @@ pub(crate) fn decide(
             chart: chart.map(|it| &it.state.progress),
             identity: chart.map(|it| &*it.assigned.identity),
             checked: values.as_ref().map_or(Checked::Usable, |wanted| checks.check(view, wanted, last)),
+            likeness: chart.zip(last).and_then(|(chart, last)| likeness(view, chart, values.as_ref(), last)),
             values,
             probation: baseline::probation(view, past, bound),
             has_limits: bound.grant.is_some(),
@@ -113,7 +117,10 @@ fn obstacle(
     let release = &bound.release.meta.name;
     if let Some(hold) = workloads.held_back.get(release) {
         // A conflict with another Release may be the fault of that one.
-        let is_own = matches!(hold, Hold::Namespace { .. } | Hold::Chart { .. } | Hold::HelmRelease { .. });
+        let is_own = matches!(
+            hold,
+            Hold::Namespace { .. } | Hold::Chart { .. } | Hold::HelmRelease { .. } | Hold::Elsewhere(_)
+        );
         return Some((if is_own { Cause::HeldBack } else { Cause::Contradicts }, hold.to_string()));
     }
     if let Some(lack) = charts.lacking.get(release) {
@@ -121,6 +128,40 @@ fn obstacle(
     }
     let objection = baseline::objection(view, bound, last.filter(|it| !it.presence().is_dropped()))?;
     Some((Cause::Contradicts, objection))
+}
+
+/// Compares a `chart` and the `values` from the Target with the entry `last`, if that is ahead of a restore.
+fn likeness(
+    view: &View<'_>,
+    chart: &ReleaseChart,
+    values: Option<&TargetValues>,
+    last: &InstalledRelease,
+) -> Option<Likeness> {
+    last.ahead_since()?;
+    let (bound, entry) = (&chart.bound, last.entry());
+    let live = view.cache.releases.get(&bound.release.meta.name)?;
+    let of_spec =
+        live.version().and_then(|it| view.cache.component_versions.get(it)).map(|it| live.content.id(it));
+    let has_its_values = target_values::are_running(view, values, last);
+    let is_on_a_target = live.rollout_state().is_some_and(|state| {
+        state
+            .revisions
+            .iter()
+            .any(|it| it.revision == state.revision && it.targets > it.pending.unwrap_or_default())
+    });
+    Some(Likeness {
+        is_running: last.content() == Some(ContentHash::of(chart.state.chart.content)) && has_its_values,
+        continues_rollout: is_on_a_target
+            && has_its_values
+            && entry.settings_hash == Some(chart.settings_hash())
+            && baseline::chart(bound).is_some_and(|new| baseline::is_behind(last, &new)),
+        has_running_version: match &entry.version_hash {
+            Some(running) => **running == *bound.version.version_hash,
+            // An earlier controller has written the entry.
+            None => entry.chart.is_some() && entry.chart == baseline::chart(bound),
+        },
+        is_of_spec: !chart.is_superseded && of_spec == Some(bound.release.content.id(&bound.version)),
+    })
 }
 
 /// Returns when the window opens for which a revision of `bound` waits on this Target.

@@ -38,6 +38,8 @@ pub(crate) struct ReleaseChart {
     secrets: BTreeMap<Box<str>, Option<PullAccess>>,
     drops_secret: bool,
     pub(crate) is_superseded: bool,
+    /// The hashes of its values and of its settings.
+    settings: [Option<PayloadHash>; 2],
 }
 
 /// A host without a RegistryBinding, for which a chart has to wait.
@@ -159,6 +161,11 @@ impl ReleaseCharts {
 }
 
 impl ReleaseChart {
+    /// Returns `settingsHash` for its entry.
+    pub(crate) fn settings_hash(&self) -> String {
+        crate::hash::hash8(&self.settings.iter().flatten().map(|it| it.to_hex()).collect::<String>())
+    }
+
     fn create(&self) -> TargetStep {
         let Chart { coordinates, registry, task, .. } = &self.state.chart;
         let (release, version) = (&self.bound.release, &self.bound.version);
@@ -174,6 +181,7 @@ impl ReleaseChart {
             pull_secrets: self.secrets.clone(),
             drops_secret: self.drops_secret,
             component: self.assigned.component.clone(),
+            target_namespace: self.assigned.namespace.clone(),
             settings: Box::new(
                 self.bound
                     .amended_settings(&self.assigned)
@@ -334,7 +342,7 @@ fn release_chart(
         resources: bound.version.resources,
         entrypoint: &bound.version.entrypoint,
         values,
-        target_namespace: &bound.release.content.target_namespace,
+        target_namespace: &assigned.namespace,
         settings: (bound.amended_settings(assigned).map(|it| PayloadHash::of(&it)))
             .or_else(|| bound.release.content.settings.as_ref().map(|it| it.hash)),
         pull_secrets: &secrets,
@@ -349,6 +357,7 @@ fn release_chart(
     ReleaseChart {
         bound: bound.clone(),
         assigned: assigned.clone(),
+        settings: [Some(values), bound.release.content.settings.as_ref().map(|it| it.hash)],
         is_superseded: begun.is_some(),
         state: begun.unwrap_or(newest),
         secrets,

@@ -37,7 +37,7 @@ pub fn release_task(
             resources: resources.collect(),
             entrypoint: version.spec.entrypoint.clone(),
         },
-        target_namespace: release.spec.target_namespace.clone().unwrap_or_default(),
+        target_namespace: order.target_namespace.clone(),
         values: values::merged(&release.spec, &target.labels),
         settings: (*order.settings).clone(),
     };

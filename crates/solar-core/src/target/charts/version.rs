@@ -75,14 +75,16 @@ pub(crate) fn of_input(
 ) -> Version {
     let stored = stored(view);
     // After a restore, the registry has later charts than the status and the tasks know.
-    let found = provenance.found_version();
+    let found = provenance.found_version().max(view.memory.later.unwrap_or_default());
     let current = current(owned, registry, repository).filter(|current| current.version >= stored.max(found));
     if let Some(current) = current.filter(|current| current.input == input) {
         return Version::Is(current.version);
     }
     let tasks = task_versions(view, repository).max().unwrap_or_default();
     let given = view.memory.given;
-    if let Some(given) = given.filter(|given| given.input == input && given.version >= stored.max(tasks)) {
+    if let Some(given) =
+        given.filter(|given| given.input == input && given.version >= stored.max(tasks).max(found))
+    {
         return Version::Is(given.version);
     }
     let fresh = stored == 0 && given.is_none();

@@ -3,13 +3,15 @@
 
 use std::collections::BTreeMap;
 
+use jiff::Timestamp;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use solar_api::{BootstrapRelease, RemovalStep};
 
-use super::backups;
 use super::departure::Departure;
 use super::facts::Facts;
 use super::outcome::{Bound, Outcome};
 use super::removal::Removals;
+use super::{backups, later};
 use crate::fit::fit;
 use crate::object::ObjectName;
 use crate::render_task::InstalledRelease;
@@ -105,6 +107,9 @@ fn new_entry<'a>(
         target_values: accepted.values.clone(),
         former_dependents: removals.former_dependents(accepted.unique_name),
         inherited: backups::has_restored_rival(facts, bound),
+        ahead_since: later::ahead_since(facts, bound)
+            .and_then(|it| Timestamp::from_second(it).ok())
+            .map(Time),
         ..facts.fleet.new_entry(bound.release, bound.last, &is_affected)?
     };
     Some((accepted.unique_name, entry))

@@ -45,6 +45,14 @@ pub(crate) struct LiveRelease<'a> {
     pub(crate) rollout: Option<&'a RolloutStatus>,
 }
 
+/// When the parts of a Release were last changed, in seconds since 1970.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Changes {
+    pub(crate) content: Option<i64>,
+    pub(crate) version: Option<i64>,
+    pub(crate) acceptance: Option<i64>,
+}
+
 /// A check of a ReferenceGrant that a revision has not passed.
 #[derive(Clone)]
 pub(crate) struct OpenCheck {
@@ -78,6 +86,9 @@ pub(crate) struct Losses {
 pub(crate) trait Fleet {
     /// Returns the Release, or `None` if it does not exist.
     fn release(&self, release: &ObjectName) -> Option<LiveRelease<'_>>;
+    fn changes(&self, release: &ObjectName) -> Changes;
+    /// Returns whether another Target holds the Release with the reason `Restored`.
+    fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool;
     /// Returns the unique name of a Release that exists, as far as it is known.
     fn unique_name(&self, release: &ObjectName) -> Option<String>;
     /// Returns whether a selector keeps the two from running together on this Target.
@@ -93,8 +104,8 @@ pub(crate) trait Fleet {
     fn open_check(&self, release: &ObjectName) -> Option<OpenCheck>;
     /// Returns the second since which the binding of an accepted Release says `Accepted`, if it does.
     fn accepted_since(&self, release: &ObjectName) -> Option<i64>;
-    /// Returns the entry for the chart of an accepted Release, without what the rules decide. `is_affected` says whether it changes
-    /// the workload of the `last` entry.
+    /// Returns the entry for the chart of an accepted Release. The rules fill in its other fields. `is_affected` says whether the new
+    /// entry changes the workload of the `last` one.
     fn new_entry(
         &self,
         release: &ObjectName,

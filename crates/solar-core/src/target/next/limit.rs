@@ -63,7 +63,7 @@ pub(super) fn verdict(facts: &Facts<'_>, release: &ObjectName, entry: &Installed
     }
 }
 
-/// A percentage refers to all Targets that had the workload: the bound ones, and the `unbound` ones that are losing it.
+/// A percentage refers to all Targets that had the workload. These are the bound Targets, and the `unbound` Targets that are losing it.
 fn judge(
     limit: Share,
     Losses { losing, bound, is_announced }: Losses,

@@ -96,7 +96,7 @@ impl<'a> Neighbours<'a> {
     }
 
     /// Returns whether `bound` would change a running workload ahead of the open rollout of `dependency`. No canary has run that
-    /// pair. An undo never waits.
+    /// pair. An undo never waits, nor does an expedited revision.
     fn overtakes(&self, bound: &Bound<'_>, dependency: &Bound<'_>) -> bool {
         let (Some(_), Outcome::Deliver(_)) = (bound.last, &bound.outcome) else { return false };
         if !self.facts.fleet.is_on_its_way(dependency.release, dependency.next_revision()) {
@@ -108,7 +108,13 @@ impl<'a> Neighbours<'a> {
         let goes_back = state
             .zip(bound.next_revision())
             .is_some_and(|(state, id)| id != state.stable && rollout::was_stable(state, id));
-        !(keeps_revision || goes_back || bound.is_undone(self.facts) || bound.is_unchanged(self.facts))
+        let is_expedited =
+            state.is_some_and(|it| it.expedited && Some(&*it.revision) == bound.next_revision());
+        !(keeps_revision
+            || goes_back
+            || is_expedited
+            || bound.is_undone(self.facts)
+            || bound.is_unchanged(self.facts))
     }
 
     /// Returns the hold for `bound` if no bound Release has the unique name of its dependency.

@@ -11,7 +11,7 @@ use super::facts::Facts;
 use super::outcome::{self, Bound, Outcome};
 use super::removal::{self, Removals};
 use super::wait::{self, Wait};
-use super::{backups, exclusion, holds, neighbours, records, successors};
+use super::{backups, exclusion, holds, later, neighbours, records, successors};
 use crate::object::ObjectName;
 use crate::target::base::held::Held;
 use crate::target::base::timers::Timers;
@@ -51,7 +51,8 @@ pub(crate) struct NextChart {
 fn apply_rules<'a>(facts: &Facts<'a>, timers: &mut Timers) -> (Vec<Bound<'a>>, Vec<Departure<'a>>) {
     // 1. Each bound Release by itself: its chart, its values and its checks.
     let mut bound = outcome::of_each(facts, timers);
-    // 2. A restored Release loses an outdated entry. All later rules ask whether a Release has an entry.
+    // 2. A restored Release undoes nothing, and loses an outdated entry. All later rules ask whether a Release has an entry.
+    later::hold_outdated(facts, &mut bound, timers);
     backups::forget_outdated_entries(facts, &mut bound);
     // 3. A Release that takes over an unbound workload waits for the removal delay.
     successors::delay(facts, &mut bound, timers);

@@ -33,6 +33,7 @@ pub(super) fn of_entry(facts: &Facts<'_>, entry: &InstalledRelease, keep: bool) 
         confirmed: confirmed.is_some(),
         inherited: facts.past.provenance.has_found_leaving(entry),
         keep,
+        ahead_since: None,
     }
 }
 

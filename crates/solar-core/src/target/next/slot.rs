@@ -52,6 +52,8 @@ pub(crate) struct AcceptedRelease<'a> {
     pub(crate) values: Option<TargetValues>,
     /// Whether the Target has that.
     pub(crate) checked: Checked,
+    /// How its chart compares with its entry, if that has `aheadSince`.
+    pub(crate) likeness: Option<Likeness>,
     /// How long other Targets still have to say that its first revision takes a workload over.
     pub(crate) probation: Option<Duration>,
     /// Whether a ReferenceGrant limits it.
@@ -60,6 +62,19 @@ pub(crate) struct AcceptedRelease<'a> {
     pub(crate) bound_since: i64,
     /// Whether its binding was edited since.
     pub(crate) is_binding_edited: bool,
+}
+
+/// How the content that a Release has for this Target compares with its workload, and with its spec.
+#[derive(Clone, Copy)]
+#[allow(clippy::struct_excessive_bools, reason = "they are the columns of a table")]
+pub(crate) struct Likeness {
+    /// Whether it has the version, the values and the settings of the workload.
+    pub(crate) is_running: bool,
+    pub(crate) has_running_version: bool,
+    /// Whether it only has a higher version, and other Targets have got that already.
+    pub(crate) continues_rollout: bool,
+    /// Whether it is what the spec says. A rollout may pick an earlier revision.
+    pub(crate) is_of_spec: bool,
 }
 
 pub(super) fn unaccepted_of<'a>(

@@ -2,13 +2,17 @@
 
 use std::sync::Arc;
 
-use super::predecessors;
+use jiff::Timestamp;
+
+use super::{predecessors, provenance};
 use crate::cache::Cache;
 use crate::layout;
 use crate::object::ObjectName;
 use crate::registry::CachedRegistry;
+use crate::render_task::InstalledRelease;
 use crate::table::IndexKey;
 use crate::target::base::cached::CachedTarget;
+use crate::target::base::held::HoldReason;
 use crate::target::base::installation::{Installation, Known};
 
 /// The bootstrap charts of one Target name in a registry.
@@ -66,6 +70,62 @@ impl HistoryLookUp {
         let known = Known { up_to, installation: installation.map(Arc::new), is_own: false };
         Self { address, former_names: target.former_names.clone(), highest, known }
     }
+
+    /// Marks the workloads that have changed since the last chart that `target` knows, if a later one was found. All objects of the
+    /// backup were edited before `since`.
+    pub fn mark_later(&mut self, cache: &Cache, target: &CachedTarget, since: Timestamp) {
+        let Some(found) = &mut self.known.installation else { return };
+        let own = Self::of_own_tasks(cache, target);
+        let stored = layout::assigned_version(target.status.get().bootstrap_version);
+        let version = own.as_ref().map_or(0, |it| it.version);
+        let is_later =
+            provenance::is_later(found.version, stored.max(version), target.meta.restored.is_some());
+        // The backup lacks a Target that has joined after it, so only the other Targets can tell.
+        let is_suspect = |entry: &InstalledRelease| {
+            is_later || is_held_elsewhere_after_restore(cache, &target.meta.name, &entry.release())
+        };
+        if !is_later && !found.releases.iter().any(is_suspect) {
+            return;
+        }
+        let found = Arc::make_mut(found);
+        let second = if is_later { since.as_second().max(target.created) } else { since.as_second() };
+        let since = Timestamp::from_second(second).unwrap_or(since);
+        let own = own.map(|it| it.releases).unwrap_or_default();
+        for entry in &mut found.releases {
+            if is_suspect(entry)
+                && !own.iter().any(|it| !it.presence().is_dropped() && installs_the_same(it, entry))
+            {
+                entry.set_ahead_since(since);
+            }
+        }
+        for record in
+            Arc::make_mut(&mut found.removed).iter_mut().filter(|it| is_later && it.after_version >= version)
+        {
+            record.ahead_since = Some(since.as_second());
+        }
+    }
+
+    /// Returns what the tasks of this Target object say that its cluster runs.
+    pub fn of_own_tasks(cache: &Cache, target: &CachedTarget) -> Option<Installation> {
+        let tasks = cache.render_tasks.by(&IndexKey::Owner(target.meta.name.clone())).map(AsRef::as_ref);
+        let own = tasks.filter(|task| {
+            predecessors::is_of_its_owner(task)
+                && task.controller.as_ref().is_none_or(|it| it.uid == target.meta.uid)
+        });
+        Installation::of_tasks(&own.collect::<Vec<_>>())
+    }
+}
+
+/// Returns whether another Target than `own` holds `release`, because a restore has taken that back.
+pub(crate) fn is_held_elsewhere_after_restore(cache: &Cache, own: &ObjectName, release: &ObjectName) -> bool {
+    cache.targets.by(&IndexKey::holds(HoldReason::Restored, release)).any(|it| it.meta.name != *own)
+}
+
+fn installs_the_same(one: &InstalledRelease, other: &InstalledRelease) -> bool {
+    one.name == other.name
+        && one.content() == other.content()
+        && one.entry().target_values == other.entry().target_values
+        && one.taken_values() == other.taken_values()
 }
 
 /// Returns the newest installation for the Targets with this name: in the registry, in tasks, or in tasks that were deleted.

@@ -13,6 +13,9 @@
 //! | 6. an entry says `inherited` | an own chart has copied it from a found one | [`has_found`](Provenance::has_found) |
 //! | 7. a record of a removal says `inherited`, or is older than the Target | an earlier Target has removed that workload | [`predates`](Provenance::predates) |
 //! | 8. objects have the label of a restore | a restore has overwritten objects, which keep their uids | [`restores`](Provenance::restores) |
+//! | 9. the registry has a later chart than the tasks and the status | the objects are older than the workloads, even if nothing else shows a restore | [`is_later`], which gives entries and records their `aheadSince` |
+//!
+//! A snapshot of the API server's store only leaves the last sign. So each process reads the registry before its first chart for a Target.
 
 use solar_api as api;
 
@@ -46,8 +49,12 @@ pub(crate) struct Provenance {
     remembered: Remembered,
     /// The chart in `status.chartURL`, unless the status comes from a backup.
     published: Option<i64>,
-    /// Whether the status has a version, although the actor has assigned none since it started.
-    has_unassigned_version: bool,
+    /// The version in the status.
+    stored: i64,
+    /// Whether the actor has assigned a version since it started.
+    has_assigned: bool,
+    /// Whether the Target has the label of a restore.
+    is_labelled: bool,
     /// The highest version in the registry, which is 0 without charts. `None` until the actor has looked.
     in_registry: Option<i64>,
     /// When this Target object was created, in seconds since 1970.
@@ -58,6 +65,12 @@ pub(crate) struct Provenance {
 /// Returns whether the Target object that owns a bootstrap `task` has also created it.
 pub(super) fn is_original(task: &CachedRenderTask) -> bool {
     task.bootstrap.as_ref().is_some_and(|it| it.is_original)
+}
+
+/// Returns whether the chart with the version `found` is later than the objects of a Target, which know of version `own`. A Target
+/// that knows of none is new or comes from git, unless it has the label of a restore.
+pub(super) fn is_later(found: i64, own: i64, is_labelled: bool) -> bool {
+    found > own && (own > 0 || is_labelled)
 }
 
 /// Returns the version in `status.chartURL`, unless the `status` is older than its Target.
@@ -89,8 +102,9 @@ impl Provenance {
                 Some(known) => Remembered::Found(known.installation.as_ref().map(|it| it.version)),
             },
             published: published(status, view.target.created),
-            has_unassigned_version: layout::assigned_version(status.bootstrap_version) > 0
-                && view.memory.given.is_none(),
+            stored: layout::assigned_version(status.bootstrap_version),
+            has_assigned: view.memory.given.is_some(),
+            is_labelled: view.target.meta.restored.is_some(),
             in_registry: view.memory.history,
             target_created: view.target.created,
             restores: Restores::of(view, status, entries),
@@ -108,10 +122,18 @@ impl Provenance {
         self.newest.is_some_and(|version| (1..=own_up_to).contains(&version))
     }
 
-    /// Returns whether only restored tasks say what the cluster runs. The registry may have later charts than that backup.
+    /// Returns whether only tasks that may come from a backup say what the cluster runs. The registry may have later charts.
     pub(crate) fn must_read_registry(&self) -> bool {
-        let has_only_restored_tasks = self.of_tasks.is_some() && self.of_original_tasks.is_none();
-        has_only_restored_tasks && self.remembered == Remembered::Nothing && self.in_registry.is_none()
+        let has_made_a_task = self.has_assigned && self.of_original_tasks.is_some();
+        self.of_tasks.is_some()
+            && !has_made_a_task
+            && self.remembered == Remembered::Nothing
+            && self.in_registry.is_none()
+    }
+
+    /// Returns whether a look-up has found a [later](is_later) chart, and no task follows it yet.
+    pub(crate) fn has_found_later_chart(&self) -> bool {
+        is_later(self.found_version(), self.stored.max(self.of_tasks.unwrap_or_default()), self.is_labelled)
     }
 
     /// Returns the highest version in the registry, or `None` until the actor has looked.
@@ -134,7 +156,7 @@ impl Provenance {
 
     /// Returns whether a cluster may run charts of a Target whose status names none.
     pub(crate) fn had_earlier_charts(&self) -> bool {
-        self.has_unassigned_version || self.in_registry.is_some_and(|highest| highest > 0)
+        self.stored > 0 && !self.has_assigned || self.in_registry.is_some_and(|highest| highest > 0)
     }
 
     /// Returns whether `entry` is as this Target object has found it in the chart of another one.
@@ -176,7 +198,9 @@ mod tests {
             of_original_tasks: find("original"),
             remembered,
             published: find("published"),
-            has_unassigned_version: words.contains("unassigned"),
+            stored: find("stored").unwrap_or_default(),
+            has_assigned: words.contains("assigned"),
+            is_labelled: words.contains("labelled"),
             in_registry: find("registry"),
             ..Provenance::default()
         }
@@ -188,17 +212,28 @@ mod tests {
             ("a new Target", "", ""),
             ("a new Target that has looked", "registry=0 found-nothing", ""),
             ("its first task is not in the cache yet", "registry=0 made=1", "own ahead"),
-            ("an ordinary day", "tasks=3 original=3 published=3", "own"),
-            ("a restart", "tasks=3 original=3 published=3 unassigned", "own earlier"),
-            ("its tasks were deleted", "published=3 found=3", "own ahead found=3"),
+            ("an ordinary day", "tasks=3 original=3 published=3 stored=3 assigned", "own"),
+            ("a restart", "tasks=3 original=3 published=3 stored=3", "own read earlier"),
+            (
+                "a restart, and nothing later",
+                "tasks=3 original=3 stored=3 registry=3 found=3",
+                "own earlier found=3",
+            ),
+            ("its tasks were deleted", "published=3 stored=3 assigned found=3", "own ahead found=3"),
+            ("its last task was deleted", "tasks=3 original=3 stored=4 assigned found=4", "ahead found=4"),
             ("restored tasks", "tasks=3", "read"),
             ("restored tasks, published again", "tasks=3 published=3", "own read"),
             ("restored tasks, and nothing later", "tasks=3 registry=3 found=3", "earlier found=3"),
             ("restored tasks, and the look-up is forgotten", "tasks=3 registry=3", "earlier"),
-            ("an outdated backup", "tasks=3 registry=5 found=5", "ahead earlier found=5"),
-            ("a snapshot, which keeps the uids", "tasks=3 original=3 published=3 found=5", "ahead found=5"),
+            ("an outdated backup", "tasks=3 registry=5 found=5", "ahead later earlier found=5"),
+            ("a backup without tasks", "labelled registry=5 found=5", "ahead later earlier found=5"),
+            (
+                "a snapshot, which keeps the uids",
+                "tasks=3 original=3 stored=3 found=5",
+                "ahead later earlier found=5",
+            ),
             ("the first chart after a restore", "tasks=3 made=6", "own ahead"),
-            ("a restored task that was deleted again", "unassigned", "earlier"),
+            ("a restored task that was deleted again", "stored=3", "earlier"),
             ("a rebuild from git", "registry=5 found=5", "ahead earlier found=5"),
             ("a renamed Target, whose versions begin again", "registry=0 found=0", "ahead"),
         ] {
@@ -208,6 +243,7 @@ mod tests {
                 (it.is_own(), "own"),
                 (it.must_read_registry(), "read"),
                 (it.is_ahead_of_tasks(), "ahead"),
+                (it.has_found_later_chart(), "later"),
                 (it.had_earlier_charts(), "earlier"),
                 (it.found_version() > 0, &found),
             ];

@@ -17,12 +17,14 @@ use crate::target::bootstrap::chart::{BootstrapState, Parts};
 use crate::target::charts::chart::ChartProgress;
 use crate::target::charts::version;
 use crate::target::next::next_chart::NextChart;
+use crate::target::past::Past;
 use crate::target::wanted::registry::RenderRegistry;
 
 /// Returns the new status.
 pub(crate) fn of(
     view: &View<'_>,
     owned: &Owned,
+    past: &Past,
     registry: &RenderRegistry,
     Parts { releases, release_charts, next }: Parts<'_>,
     bootstrap_chart: &BootstrapState,
@@ -43,6 +45,8 @@ pub(crate) fn of(
     status.held = held::to_status(&next.holds);
     let wanted = bootstrap_chart.wanted();
     let given = wanted.filter(|bootstrap| bootstrap.is_given()).map(|bootstrap| bootstrap.version);
+    // Until a task has the holds for a later chart, only the low version in the status shows the restore to the next process.
+    let given = given.filter(|_| !past.provenance.has_found_later_chart());
     // Clusters may already run the chart of a task that is not needed any more. So its version must be in the status before
     // the task is deleted.
     if let Some(newest) = given.max(version::newest_task(owned)) {
@@ -135,7 +139,8 @@ pub(crate) fn suspended(view: &View<'_>, next: &NextChart) -> api::TargetStatus 
     // The workloads that it will lose count against their limits on other Targets, and a fault stays a fault.
     status.held = held::to_status(&next.holds);
     status.held.retain(|held| {
-        held.identity.is_some() || matches!(HoldReason::of(held), HoldReason::Faulty | HoldReason::Blocked)
+        held.identity.is_some()
+            || matches!(HoldReason::of(held), HoldReason::Faulty | HoldReason::Blocked | HoldReason::Restored)
     });
     let message = format!(
         "The Target is suspended: remove the annotation {} to continue",

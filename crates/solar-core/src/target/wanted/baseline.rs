@@ -11,7 +11,7 @@ use super::unaccepted::Names;
 use crate::delivery::Baseline;
 use crate::discovery::{self, Range};
 use crate::object::ObjectName;
-use crate::release::CachedRelease;
+use crate::release::{CachedRelease, changes};
 use crate::render_task::{CachedRenderTask, InstalledRelease};
 use crate::rollout::{self, blame};
 use crate::table::IndexKey;
@@ -64,7 +64,26 @@ pub(crate) fn of(
         && picked.is_some_and(|picked| rollout::id_in(&picked.name) == state.revision);
     let mut known = state.withdrawn_versions.clone();
     blame::merge(&mut known, &withdrawn_in(entry, name));
+    let is_edited_since = |restored: i64| {
+        let changes = changes::of(view.cache, release, view.now);
+        [changes.content, changes.acceptance]
+            .iter()
+            .filter_map(|it| it.time.as_ref())
+            .any(|it| it.0.as_second() >= restored)
+    };
+    // Once git is applied again, the Release knows the revision of its spec, but none between that and the backup.
+    // A range finds that revision by itself.
+    let is_overtaken = || {
+        let open = rollout::find(view.cache, &rollout::name(name, &state.revision));
+        open.and_then(|it| Some(format!("{}:{}", it.version.chart, it.chosen.as_deref()?)))
+            .is_some_and(|it| is_behind(entry, &it))
+    };
+    let has_lost_revision = state.phase == RolloutPhase::Staged
+        && id.is_some()
+        && !is_own()
+        && entry.ahead_since().is_some_and(|restored| is_edited_since(restored) || is_overtaken());
     Baseline {
+        outdated: Some(state.stable.clone()).filter(|stable| has_lost_revision && !stable.is_empty()),
         awaits_stages: state.unproven && !has_batch && (!is_own() || would_skip_stages()),
         replaces: (state.stable.is_empty() && !is_own()).then(|| entry.entry().chart).flatten(),
         withdrawn: known.split_off(state.withdrawn_versions.len()),
@@ -116,6 +135,14 @@ fn chosen(bound: &BoundRelease) -> Option<(&str, &str)> {
 /// Returns `chart` for the entry of `bound`.
 pub(crate) fn chart(bound: &BoundRelease) -> Option<String> {
     chosen(bound).map(|(name, version)| format!("{name}:{version}"))
+}
+
+/// Returns whether `entry` has a lower version of the same [`chart`].
+pub(crate) fn is_behind(entry: &InstalledRelease, chart: &str) -> bool {
+    let own = entry.entry().chart.unwrap_or_default();
+    own.split_once(':').zip(chart.split_once(':')).is_some_and(|((name, version), (other, later))| {
+        name == other && discovery::version(version) < discovery::version(later)
+    })
 }
 
 /// Returns why `bound` must not be installed, or replace the entry `last`. Its Release may be new or restored, and know less

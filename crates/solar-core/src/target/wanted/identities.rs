@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use solar_api::WorkloadSettings;
 
 use crate::fit::fit;
-use crate::identity::{FLUX_NAMESPACE, Identity, Workload};
+use crate::identity::{FLUX_NAMESPACE, Identity, Workload, is_same_namespace};
 use crate::layout;
 use crate::object::ObjectName;
 use crate::render_task::{InstalledRelease, RemovedRelease};
@@ -43,6 +43,8 @@ pub struct Assigned {
     pub release_chart: String,
     /// The component in the name of the workload's HelmRelease.
     pub component: String,
+    /// The namespace of the workload; empty for that of Flux.
+    pub namespace: String,
     /// Whether its Release has left this workload as a plain Helm release before, so that it may take it again.
     pub was_kept: bool,
 }
@@ -97,6 +99,9 @@ pub enum Hold {
         /// The value with which the workload runs.
         running: String,
     },
+    /// The Target lacks the workload, and the Targets that run it hold the Release back.
+    #[error("The Targets that run the workload hold this edit back, so no other Target installs it. {0}")]
+    Elsewhere(Box<Hold>),
     /// Two Releases need the same Helm release.
     #[error(
         "Releases {first} and {second} both use the Helm release {name} in namespace {namespace}, so each would \
@@ -206,6 +211,7 @@ impl Hold {
             | Self::SameHelmRelease { second: release, .. }
             | Self::NamespaceLabel { second: release, .. }
             | Self::SameName { second: release, .. } => Some(release),
+            Self::Elsewhere(hold) => hold.release(),
             Self::Cycle(releases) => releases.first(),
             Self::Annotation { .. } | Self::BootstrapName { .. } => None,
         }
@@ -288,6 +294,14 @@ pub fn assign<'a>(running: Running<'a>, claims: &[Claim<'a>]) -> Identities {
         hold_shared_releases(installed, claims, &continued, &mut assigned);
     }
     Identities { assigned, continued }
+}
+
+/// Returns the hold for a `claim` that starts a workload, if none of the workloads with the `identities` on other Targets could
+/// take it in place. Otherwise no value of the field would suit all Targets.
+pub fn held_elsewhere<'a>(claim: &Claim<'a>, identities: impl IntoIterator<Item = &'a str>) -> Option<Hold> {
+    let identities = identities.into_iter().filter_map(|text| claim.completed(text));
+    let holds: Vec<_> = identities.map(|it| in_place(it, claim).err()).collect::<Option<_>>()?;
+    holds.into_iter().next().map(|hold| Hold::Elsewhere(Box::new(hold)))
 }
 
 /// Returns the hold for two of these workloads that need the same HelmRelease. No chart may contain both.
@@ -378,6 +392,7 @@ impl Assigned {
             identity: identity.to_string(),
             release_chart: identity.release_chart.to_owned(),
             component: identity.workload.unwrap_or(claim.workload).component.to_owned(),
+            namespace: identity.workload.unwrap_or(claim.workload).namespace.to_owned(),
             was_kept: false,
         }
     }
@@ -422,7 +437,8 @@ fn in_place<'a>(identity: Identity<'a>, claim: &Claim<'a>) -> Result<Identity<'a
     let running = identity.workload.unwrap_or(claim.workload);
     let wanted = with_names(claim.workload, running.release_name, running.storage_namespace);
     let (release, unique_name) = (claim.release.clone(), claim.unique_name.to_owned());
-    if running.namespace != wanted.namespace {
+    // The chart keeps the running form, so nothing moves if Flux has another namespace than the usual one.
+    if !is_same_namespace(running.namespace, wanted.namespace) {
         return Err(Hold::Namespace { release, unique_name, running: running.namespace.to_owned() });
     }
     let renamed =

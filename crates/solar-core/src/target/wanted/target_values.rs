@@ -35,9 +35,27 @@ fn key(wanted: &TargetValues, userdata: PayloadHash) -> PayloadHash {
 pub fn check_values(
     wanted: &[TargetValues],
     userdata: &JsonObject,
-) -> impl Iterator<Item = (PayloadHash, Option<String>)> {
+) -> impl Iterator<Item = (PayloadHash, Result<PayloadHash, String>)> {
     let hash = PayloadHash::of_object(Some(userdata));
-    wanted.iter().map(move |wanted| (key(wanted, hash), values::from_target(wanted, userdata).err()))
+    wanted.iter().map(move |wanted| (key(wanted, hash), take(wanted, userdata)))
+}
+
+fn take(wanted: &TargetValues, userdata: &JsonObject) -> Result<PayloadHash, String> {
+    values::from_target(wanted, userdata).map(|values| PayloadHash::of_object(Some(&values)))
+}
+
+/// Returns whether the workload of `last` has the very values that are `wanted`. They must have been [checked](Checks::check).
+pub(crate) fn are_running(view: &View<'_>, wanted: Option<&TargetValues>, last: &InstalledRelease) -> bool {
+    let (target, has_its_rules) = (view.target, last.entry().target_values.as_ref() == wanted);
+    let Some(wanted) = wanted.filter(|it| has_its_rules && values::reads_userdata(it)) else {
+        return has_its_rules;
+    };
+    let taken = if target.has_userdata() {
+        view.memory.values.get(&key(wanted, target.userdata)).and_then(|it| it.clone().ok())
+    } else {
+        take(wanted, &JsonObject::new()).ok()
+    };
+    last.has_values(Some(wanted), target.userdata) || taken.is_some() && taken == last.taken_values()
 }
 
 impl Checks {
@@ -56,12 +74,12 @@ impl Checks {
         }
         let fault = if target.has_userdata() && values::reads_userdata(wanted) {
             let key = key(wanted, target.userdata);
-            let Some(fault) = view.memory.values.get(&key) else {
+            let Some(result) = view.memory.values.get(&key) else {
                 self.open.push(wanted.clone());
                 return Checked::Unknown;
             };
             self.used.push(key);
-            fault.clone()
+            result.clone().err()
         } else {
             values::from_target(wanted, &JsonObject::new()).err()
         };

@@ -8,10 +8,17 @@ use super::unaccepted::Standing;
 use super::{dependencies, namespace_labels};
 use crate::identity::Workload;
 use crate::object::ObjectName;
+use crate::render_task::Presence;
 use crate::resolver::FilterReason;
+use crate::rollout;
+use crate::table::IndexKey;
 use crate::target::base::cached::CachedTarget;
 use crate::target::base::view::View;
 use crate::target::past::Past;
+
+/// How many charts of a Release are asked for its Targets, and how many Targets of each.
+const SAMPLED_CHARTS: usize = 32;
+const SAMPLED_TASKS: usize = 3;
 
 /// The workloads of a Target.
 pub(crate) struct Workloads {
@@ -47,10 +54,16 @@ pub(crate) fn plan(view: &View<'_>, past: &Past, releases: &Releases) -> Workloa
         removed: past.removed(),
         stated: &view.target.stated_identities,
     };
-    let identities::Identities { assigned, continued } =
-        identities::assign(running, &claims.collect::<Vec<_>>());
+    let claims: Vec<_> = claims.collect();
+    let identities::Identities { assigned, continued } = identities::assign(running, &claims);
 
     let mut held_back = displaced(past, releases, &continued);
+    for (claim, _) in claims.iter().zip(&continued).filter(|(_, continued)| continued.is_none()) {
+        // To unbind and bind again is the way to move a workload, one cluster after the other.
+        let was_removed = || past.removed().iter().any(|it| it.name() == claim.unique_name);
+        let hold = identities::held_elsewhere(claim, on_other_targets(view, claim.release));
+        held_back.extend(hold.filter(|_| !was_removed()).map(|hold| (claim.release.clone(), hold)));
+    }
     for cycle in dependencies::cycles(accepted) {
         held_back.extend(cycle.iter().map(|release| (release.clone(), Hold::Cycle(cycle.clone()))));
     }
@@ -67,6 +80,23 @@ pub(crate) fn plan(view: &View<'_>, past: &Past, releases: &Releases) -> Workloa
         }
     }
     workloads
+}
+
+/// Returns the identities with which some other Targets run `release`. Each of its charts names a few, so the fleet is not scanned.
+fn on_other_targets<'a>(view: &View<'a>, release: &ObjectName) -> Vec<&'a str> {
+    let cache = view.cache;
+    let charts = cache.render_artifacts.by(&IndexKey::Release(release.clone())).take(SAMPLED_CHARTS);
+    let tasks = charts.flat_map(|chart| {
+        cache.render_tasks.by(&IndexKey::Artifact(chart.meta.name.clone())).take(SAMPLED_TASKS)
+    });
+    let is_bound = |target: &ObjectName| {
+        cache.release_bindings.by(&IndexKey::Target(target.clone())).any(|it| it.release == *release)
+    };
+    let identity = |target: &ObjectName| {
+        let entry = rollout::installed(cache, release, target)?;
+        (entry.presence() == Presence::Running && is_bound(target)).then_some(&*entry.identity)
+    };
+    tasks.map(|task| &task.owner).filter(|target| *target != view.name()).filter_map(identity).collect()
 }
 
 /// Returns the hold for a bootstrap chart that would get another name.

@@ -217,6 +217,10 @@ spec:
                 description: The last value of the recheck annotation that caused a check.
                 nullable: true
                 type: string
+              tagDigest:
+                description: The digest that its tag has now, while it has the condition `TagMoved`.
+                nullable: true
+                type: string
             type: object
         required:
         - spec

@@ -154,6 +154,12 @@ spec:
                 - name
                 type: object
                 x-kubernetes-map-type: atomic
+              defaults:
+                description: A fixed set of values for the fields that a Release leaves out.
+                enum:
+                - Safe
+                nullable: true
+                type: string
               deletionPolicy:
                 description: What happens to a workload when its Release is unbound.
                 enum:
@@ -313,6 +319,15 @@ spec:
                       - kind
                       type: object
                     maxItems: 64
+                    type: array
+                  keep:
+                    description: The kinds of objects that Helm never deletes, such as `Namespace`.
+                    items:
+                      maxLength: 63
+                      minLength: 1
+                      type: string
+                    maxItems: 16
+                    nullable: true
                     type: array
                   namespaceLabels:
                     additionalProperties:
@@ -534,6 +549,35 @@ spec:
                       - stage
                       type: object
                     type: array
+                  expedite:
+                    description: Lets one rollout of one revision skip its waits, but no failure and no check.
+                    nullable: true
+                    properties:
+                      by:
+                        description: >-
+                          Who gave it, as the client claims. Anyone who may edit the Release can write
+                          any name.
+                        maxLength: 512
+                        nullable: true
+                        type: string
+                      reason:
+                        description: Why it is urgent.
+                        maxLength: 256
+                        minLength: 1
+                        type: string
+                      revision:
+                        description: The revision, as in `status.rollout.revision`.
+                        maxLength: 63
+                        type: string
+                      time:
+                        description: When it was given, as the client states it.
+                        format: date-time
+                        nullable: true
+                        type: string
+                    required:
+                    - reason
+                    - revision
+                    type: object
                   firstInstall:
                     description: How the first revision of a Release reaches its Targets.
                     enum:
@@ -913,6 +957,8 @@ spec:
               rule: "!has(oldSelf.uniqueName) || has(self.uniqueName)"
             - message: "a Release needs either spec.chart or spec.componentVersionRef: set exactly one"
               rule: has(self.chart) != has(self.componentVersionRef)
+            - message: "spec.defaults needs spec.targetNamespace: set it, to flux-system if the workload already runs there"
+              rule: "!has(self.defaults) || has(self.targetNamespace) && self.targetNamespace != ''"
             - message: "the Release has not been built, and still has valuesFiles: apply the output of `solar-controller build` instead of this file"
               rule: "!has(self.valuesFiles)"
           status:
@@ -928,6 +974,54 @@ spec:
                 items:
                   type: string
                 type: array
+              changes:
+                description: >-
+                  When it was last changed. After a restore, Targets tell a new edit from the
+                  backup by these times.
+                nullable: true
+                properties:
+                  acceptance:
+                    default: {}
+                    description: >-
+                      Of the annotation that `accept-restore` sets. The creation of a Release counts
+                      as one.
+                    properties:
+                      hash:
+                        description: Identifies what the part is now.
+                        type: string
+                      time:
+                        description: When the controller saw the change. Absent if it has seen none.
+                        format: date-time
+                        nullable: true
+                        type: string
+                    type: object
+                  content:
+                    default: {}
+                    description: Of the fields that a revision stores, as they are written.
+                    properties:
+                      hash:
+                        description: Identifies what the part is now.
+                        type: string
+                      time:
+                        description: When the controller saw the change. Absent if it has seen none.
+                        format: date-time
+                        nullable: true
+                        type: string
+                    type: object
+                  version:
+                    default: {}
+                    description: Of the version or the range that it asks for.
+                    properties:
+                      hash:
+                        description: Identifies what the part is now.
+                        type: string
+                      time:
+                        description: When the controller saw the change. Absent if it has seen none.
+                        format: date-time
+                        nullable: true
+                        type: string
+                    type: object
+                type: object
               chart:
                 description: The version that `spec.chart` stands for.
                 nullable: true
@@ -1132,6 +1226,10 @@ spec:
                   withdrawal still counts.
                 nullable: true
                 properties:
+                  acceptedContent:
+                    description: The last value of the annotation of `accept-content` that was handled.
+                    nullable: true
+                    type: string
                   awaitsApproval:
                     description: The stage that waits for an approval.
                     nullable: true
@@ -1149,6 +1247,49 @@ spec:
                     description: The last few stable revisions before that, the newest first.
                     items:
                       type: string
+                    type: array
+                  expedited:
+                    description: Whether `spec.rollout.expedite` applies to this rollout.
+                    type: boolean
+                  expedites:
+                    description: The last values of `spec.rollout.expedite` that are used up, the newest first.
+                    items:
+                      description: A value of `spec.rollout.expedite` that serves no further rollout.
+                      properties:
+                        entry:
+                          description: The value.
+                          properties:
+                            by:
+                              description: >-
+                                Who gave it, as the client claims. Anyone who may edit the Release can write
+                                any name.
+                              maxLength: 512
+                              nullable: true
+                              type: string
+                            reason:
+                              description: Why it is urgent.
+                              maxLength: 256
+                              minLength: 1
+                              type: string
+                            revision:
+                              description: The revision, as in `status.rollout.revision`.
+                              maxLength: 63
+                              type: string
+                            time:
+                              description: When it was given, as the client states it.
+                              format: date-time
+                              nullable: true
+                              type: string
+                          required:
+                          - reason
+                          - revision
+                          type: object
+                        late:
+                          description: Whether it came after the end of its rollout, and has had no effect.
+                          type: boolean
+                      required:
+                      - entry
+                      type: object
                     type: array
                   lastRequest:
                     description: >-

@@ -87,6 +87,13 @@ spec:
                         additionalProperties:
                           description: A rendered release chart with its address and digest.
                           properties:
+                            aheadSince:
+                              description: >-
+                                When the Target was restored to a state from before this entry. The restored
+                                Release does not replace it.
+                              format: date-time
+                              nullable: true
+                              type: string
                             borrowedLabels:
                               description: The keys in `namespaceLabels` that only other Releases set.
                               items:
@@ -238,6 +245,10 @@ spec:
                               description: "`NAMESPACE/NAME` of its ReleaseRevision, if the Release has a rollout."
                               nullable: true
                               type: string
+                            settingsHash:
+                              description: Identifies its values and settings.
+                              nullable: true
+                              type: string
                             tag:
                               description: Tag of the chart.
                               maxLength: 256
@@ -292,6 +303,10 @@ spec:
                               - release
                               - rules
                               type: object
+                            versionHash:
+                              description: Identifies the version of the workload, with its digests.
+                              nullable: true
+                              type: string
                             withdrawnVersions:
                               description: >-
                                 The versions that were withdrawn from this workload. A Release that continues
@@ -338,6 +353,11 @@ spec:
                                 workload that a later version contains.
                               format: int64
                               type: integer
+                            aheadSince:
+                              description: When the Target was restored to a state from before the removal.
+                              format: date-time
+                              nullable: true
+                              type: string
                             confirmed:
                               description: Whether a person confirmed the removal.
                               type: boolean
@@ -747,6 +767,15 @@ spec:
                               - kind
                               type: object
                             maxItems: 64
+                            type: array
+                          keep:
+                            description: The kinds of objects that Helm never deletes, such as `Namespace`.
+                            items:
+                              maxLength: 63
+                              minLength: 1
+                              type: string
+                            maxItems: 16
+                            nullable: true
                             type: array
                           namespaceLabels:
                             additionalProperties:

@@ -123,6 +123,8 @@ fn a_running_dependent_does_not_overtake_the_rollout_of_its_dependency() {
         ),
         ("runs web rev=r1; accepts web needs=db rev=r2 changed; release web stable=r2 previous=r1", WAITS),
         ("runs web rev=r1; accepts web needs=db rev=r2 changed; release web stable=r1", WAITS),
+        ("runs web rev=r1; accepts web needs=db rev=r2 changed; release web expedited=r2", "new:db new:web"),
+        ("runs web rev=r1; accepts web needs=db rev=r2 changed; release web expedited=r3", WAITS),
     ] {
         check(&[(&format!("{DB}; {words}"), expected)]);
     }

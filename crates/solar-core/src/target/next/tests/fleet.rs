@@ -9,7 +9,7 @@ use super::scene::{NOW, Scene, Statement, parse, release_name};
 use crate::object::ObjectName;
 use crate::render_task::InstalledRelease;
 use crate::target::base::confirm::StillBound;
-use crate::target::next::facts::{Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
+use crate::target::next::facts::{Changes, Fleet, LiveRelease, Losses, OpenCheck, Unwatched};
 use crate::target_report::Observation;
 
 pub(super) struct FakeFleet<'a> {
@@ -25,8 +25,10 @@ impl<'a> FakeFleet<'a> {
             let withdrawn: Vec<_> =
                 it.list("withdrawn").into_iter().map(|id| json!({ "revision": id })).collect();
             let (stable, previous) = (it.get("stable").unwrap_or_default(), it.get("previous"));
+            let urgent = it.get("expedited");
             parse(
-                json!({ "phase": "Staged", "revision": "", "stable": stable, "previous": previous, "withdrawn": withdrawn }),
+                json!({ "phase": "Staged", "revision": urgent.unwrap_or_default(), "expedited": urgent.is_some(),
+                    "stable": stable, "previous": previous, "withdrawn": withdrawn }),
             )
         };
         let report = scene.all("report").next().map(|it| {
@@ -67,6 +69,15 @@ impl Fleet for FakeFleet<'_> {
             max_uninstalls: it.get("limit"),
             rollout: self.rollouts.get(release),
         })
+    }
+
+    fn changes(&self, release: &ObjectName) -> Changes {
+        let time = |part| Some(NOW - self.scene.about("change", release)?.number(part)?);
+        Changes { content: time("content"), version: time("version"), acceptance: time("acceptance") }
+    }
+
+    fn is_held_elsewhere_after_restore(&self, release: &ObjectName) -> bool {
+        self.says(release, "restored-elsewhere")
     }
 
     fn unique_name(&self, release: &ObjectName) -> Option<String> {

@@ -3,7 +3,7 @@
 //! | in a result | meaning |
 //! | --- | --- |
 //! | `new:db` | the workload gets a new entry |
-//! | `last:db` | its last entry is copied. `+inherited` and a step of its removal, such as `+HandOver@3`, may follow |
+//! | `last:db` | its last entry is copied. `+inherited`, `+ahead` and a step of its removal, such as `+HandOver@3`, may follow |
 //! | `gone:db` | it is dropped with a record |
 //! | `db:Delay` | an item of `status.held`, with its cause |
 //! | `wait:Charts` | the whole Target waits |
@@ -11,6 +11,7 @@
 mod bound;
 mod chart;
 mod fleet;
+mod later;
 mod leaving;
 mod restores;
 mod scene;
@@ -27,6 +28,9 @@ fn decisions(next: &NextChart, _: &Timers) -> String {
         let mut word = format!("{}:{name}", if next.carried.contains(name) { "last" } else { "new" });
         if entry.inherited {
             word += "+inherited";
+        }
+        if entry.ahead_since.is_some() {
+            word += "+ahead";
         }
         if let Some(removal) = entry.removal {
             write!(word, "+{:?}@{}", removal.step, removal.after_version).unwrap();

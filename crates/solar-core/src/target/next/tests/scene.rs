@@ -5,13 +5,14 @@
 //!
 //! | statement | options |
 //! | --- | --- |
-//! | `runs db`: an entry | `dropped`, `step=HandOver@2`, `needs=a,b`, `after=a`, `inherited`, `keep`, `limit=2`, `rev=r1`, `value=KEY`, `label=KEY`, `identity=NAME`, `incomplete` |
-//! | `removed db`: a record | `age=SECONDS`, `version=2`, `inherited`, `keep`, `confirmed` |
+//! | `runs db`: an entry | `dropped`, `step=HandOver@2`, `needs=a,b`, `after=a`, `inherited`, `keep`, `limit=2`, `rev=r1`, `value=KEY`, `label=KEY`, `identity=NAME`, `incomplete`, `ahead=AGE` (of the restore) |
+//! | `removed db`: a record | `age=SECONDS`, `version=2`, `inherited`, `keep`, `confirmed`, `ahead=AGE` |
 //! | `pushed a,b`: the task of version 2 | `removed=db`, `restored` |
-//! | `accepts db` | `changed`, `fresh` (continues no entry), `chart=STATE`, `obstacle`, `needs=a,b`, `rev=r2`, `value=KEY`, `lacking`, `unread`, `probation`, `limited`, `check=open`, `check=failed`, `bound-now`, `edited`, `accepted=AGE`, `identity=NAME` |
+//! | `accepts db` | `changed`, `fresh` (continues no entry), `chart=STATE`, `obstacle`, `needs=a,b`, `rev=r2`, `value=KEY`, `lacking`, `unread`, `probation`, `limited`, `check=open`, `check=failed`, `bound-now`, `edited`, `accepted=AGE`, `identity=NAME`, `other-version`, `not-of-spec`, `continues` (a rollout) |
 //! | `lacks db`, `filters db`, `awaits db`, `unreached db`: not accepted | `nameless` |
 //! | `loses db`: it gives way | `to=RELEASE` |
-//! | `release db` | `gone`, `terminating`, `selector`, `keep`, `limit=2`, `stable=r2`, `previous=r1`, `withdrawn=r1`, `rolling=r2`, `displaces=a`, `excludes=a`, `foreign=a` (may not keep it), `moved`, `unwatched`, `unread` |
+//! | `release db` | `gone`, `terminating`, `selector`, `keep`, `limit=2`, `stable=r2`, `previous=r1`, `withdrawn=r1`, `rolling=r2`, `displaces=a`, `excludes=a`, `foreign=a` (may not keep it), `moved`, `unwatched`, `unread`, `expedited=r2`, `restored-elsewhere` |
+//! | `change db`: the age of the last ones | `content=AGE`, `version=AGE`, `acceptance=AGE` |
 //! | `waited db`: a timer | `removal=SECONDS`, `takeover=`, `chart=`, `dependents=`, `bindings=` |
 //! | `confirmed db` | `version=3`, `copied` (for another Target) |
 //! | `stopped db` | the stored status says `TooManyUninstalls` |
@@ -46,7 +47,7 @@ use crate::target::base::view::View;
 use crate::target::charts::chart::ChartProgress;
 use crate::target::next::facts::Facts;
 use crate::target::next::next_chart::{self, NextChart};
-use crate::target::next::slot::{self, AcceptedRelease};
+use crate::target::next::slot::{self, AcceptedRelease, Likeness};
 use crate::target::past::Past;
 use crate::target::wanted::target_values::Checked;
 use crate::target::wanted::unaccepted::{Names, Standing, Unaccepted};
@@ -136,6 +137,7 @@ impl<'a> Statement<'a> {
             inherited: self.has("inherited"),
             keep: self.has("keep"),
             max_uninstalls: self.get("limit").map(str::to_owned),
+            ahead_since: self.ahead_since(),
             ..api::BootstrapRelease::default()
         }
     }
@@ -156,7 +158,12 @@ impl<'a> Statement<'a> {
             confirmed: self.has("confirmed"),
             inherited: self.has("inherited"),
             keep: self.has("keep"),
+            ahead_since: self.ahead_since(),
         }
+    }
+
+    fn ahead_since(&self) -> Option<Time> {
+        self.number("ahead").map(|age| Time(at(NOW - age)))
     }
 
     fn progress(&self) -> ChartProgress {
@@ -350,6 +357,12 @@ impl<'a> Scene<'a> {
                     (_, true) => Checked::Unknown,
                     _ => Checked::Usable,
                 },
+                likeness: Some(Likeness {
+                    is_running: !it.has("changed"),
+                    has_running_version: !it.has("other-version"),
+                    continues_rollout: it.has("continues"),
+                    is_of_spec: !it.has("not-of-spec"),
+                }),
                 probation: it.has("probation").then_some(Duration::from_secs(5)),
                 has_limits: it.has("limited"),
                 bound_since: if it.has("bound-now") { NOW } else { CREATED },

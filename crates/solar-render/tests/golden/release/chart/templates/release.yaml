@@ -191,11 +191,16 @@ spec:
         {{- include "solar.target" .target | nindent 8 }}
       {{- end }}
     {{- end }}
-  {{- with $helm.patches }}
+  {{- if or $helm.keep $helm.patches }}
   postRenderers:
     - kustomize:
         patches:
-          {{- range . }}
+          {{- range $helm.keep }}
+          - patch: '{"apiVersion":"v1","kind":"Any","metadata":{"name":"any","annotations":{"helm.sh/resource-policy":"keep"}}}'
+            target:
+              kind: {{ . | quote }}
+          {{- end }}
+          {{- range $helm.patches }}
           - patch: {{ .patch | quote | include "solar.literal" }}
             {{- include "solar.target" .target | nindent 12 }}
           {{- end }}

@@ -1,0 +1,106 @@
+//! `solar-controller accept-content`: lets a Release take the new content of a version whose tag has moved.
+
+use clap::Args;
+use kube::api::{ListParams, Patch, PatchParams};
+use kube::{Api, Client, ResourceExt as _};
+use serde_json::json;
+use solar_api::names::{ACCEPT_CONTENT_ANNOTATION, RECONCILE_ANNOTATION};
+use solar_api::{ComponentVersion, Release};
+use solar_command::terminal::Terminal;
+use solar_core::component_version::CachedComponentVersion;
+use solar_core::object::ObjectName;
+use solar_core::release::CachedRelease;
+use solar_explain::escape;
+
+use super::rollout::ReleaseArgs;
+use crate::adapters::kubernetes::Problem;
+
+/// Flags of `accept-content`.
+#[derive(Debug, Args)]
+pub struct AcceptContentArgs {
+    /// Which Release.
+    #[command(flatten)]
+    pub release: ReleaseArgs,
+    /// The version of its chart, as in the condition Following
+    #[arg(id = "chart_version", value_name = "VERSION")]
+    pub version: String,
+    /// Fail unless the new content has this digest
+    #[arg(long, value_name = "DIGEST")]
+    pub digest: Option<String>,
+}
+
+/// Accepts the content, and prints what follows.
+///
+/// # Errors
+/// Says why nothing was accepted.
+pub fn run(args: &AcceptContentArgs) -> Result<(), String> {
+    let connection = args.release.connect.open()?;
+    connection.runtime.block_on(execute(args, &connection.client, Terminal::print))
+}
+
+/// As [`run`], with `client`. Gives the output to `print`.
+///
+/// # Errors
+/// Says why nothing was accepted.
+pub async fn execute(
+    args: &AcceptContentArgs,
+    client: &Client,
+    print: impl FnOnce(&str),
+) -> Result<(), String> {
+    let (name, version) = (args.release.name(client.default_namespace())?, &args.version);
+    let api = Api::<Release>::namespaced(client.clone(), &name.namespace);
+    let release = api.get(&name.name).await.map_err(|error| match Problem::from(error) {
+        Problem::NotFound => format!("Release {name} does not exist"),
+        problem => format!("cannot read Release {name}: {problem}"),
+    })?;
+    let chart = CachedRelease::from(&release).chart.ok_or_else(|| {
+        format!("Release {name} has no spec.chart, so its ComponentVersion says what it installs: edit that")
+    })?;
+    let digest = match (new_digest(client, &chart.component, version).await?, &args.digest) {
+        (None, _) => {
+            return Err(format!(
+                "the last lookup of Release {name} has seen no other content for version {version}, so nothing is accepted. \
+                 A new value of its annotation {RECONCILE_ANNOTATION} starts a lookup"
+            ));
+        }
+        (Some(found), Some(expected)) if found != *expected => {
+            return Err(format!(
+                "version {version} has the digest {found} now, not {expected}, so nothing is accepted"
+            ));
+        }
+        (Some(found), _) => found,
+    };
+    let annotations = json!({
+        ACCEPT_CONTENT_ANNOTATION: format!("{version} {digest}"),
+        RECONCILE_ANNOTATION: release.resource_version(),
+    });
+    let patch = Patch::Merge(json!({ "metadata": { "uid": release.uid(), "annotations": annotations } }));
+    let patched = api.patch(&name.name, &PatchParams::default(), &patch).await;
+    patched.map_err(|error| format!("cannot annotate Release {name}: {}", Problem::from(error)))?;
+    let way = if release.spec.rollout.is_some() {
+        "goes through the stages"
+    } else {
+        "reaches all Targets at once"
+    };
+    print(&escape::line(&format!(
+        "Version {version} of Release {name} takes the content {digest}. If the Release has or chooses that version, the content {way}."
+    )));
+    Ok(())
+}
+
+/// Returns the digest to which the tag of `version` has moved.
+async fn new_digest(
+    client: &Client,
+    component: &ObjectName,
+    version: &str,
+) -> Result<Option<String>, String> {
+    let api = Api::<ComponentVersion>::namespaced(client.clone(), &component.namespace);
+    let listed =
+        api.list(&ListParams::default().fields(&format!("spec.componentRef.name={}", component.name))).await;
+    let listed =
+        listed.map_err(|error| format!("cannot list ComponentVersions: {}", Problem::from(error)))?;
+    Ok(listed
+        .iter()
+        .filter(|it| it.spec.tag == version)
+        .find_map(|it| CachedComponentVersion::from(it).moved_to()))
+}

@@ -1,0 +1,215 @@
+//! What the story has in addition if it is about recovery: the store of the API server is restored from a snapshot, which leaves
+//! no label and keeps all uids, and pipelines push a version again with other content.
+//!
+//! The promise is that no cluster goes back to older content, unless a person has asked for that.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+use std::sync::atomic::Ordering;
+
+use flux_model::{Event, Workload};
+use serde_json::json;
+use tempfile::TempDir;
+
+use super::app::{ALL, App, Source};
+use super::judge::{Verdict, commit};
+use super::platform;
+use super::site::{News, Site};
+use super::world::World;
+use crate::person;
+
+/// A version of a chart.
+type Tag = (&'static str, &'static str);
+
+pub struct Recovery {
+    folder: TempDir,
+    /// The number of files in it, and the one that the API server writes to.
+    files: usize,
+    store: PathBuf,
+    /// The digests that each moved tag has had, the first one first.
+    builds: BTreeMap<Tag, Vec<String>>,
+    /// What each site has run last, by chart.
+    running: BTreeMap<(&'static str, String), Workload>,
+    /// The charts whose restored Releases a person has accepted.
+    accepted: BTreeSet<String>,
+}
+
+impl Recovery {
+    pub fn new() -> Self {
+        Self {
+            folder: tempfile::tempdir().unwrap(),
+            files: 0,
+            store: PathBuf::new(),
+            builds: BTreeMap::new(),
+            running: BTreeMap::new(),
+            accepted: BTreeSet::new(),
+        }
+    }
+
+    fn next_file(&mut self) -> PathBuf {
+        self.files += 1;
+        self.folder.path().join(self.files.to_string())
+    }
+
+    /// Returns the file for the next API server, which is the `snapshot` or a new one.
+    pub fn next_store(&mut self, snapshot: Option<PathBuf>) -> PathBuf {
+        self.store = snapshot.unwrap_or_else(|| self.next_file());
+        self.store.clone()
+    }
+
+    fn take_snapshot(&mut self) -> PathBuf {
+        let file = self.next_file();
+        std::fs::copy(&self.store, &file).unwrap();
+        file
+    }
+
+    /// Returns the tag of `workload` and the number of its build, if that tag has moved.
+    fn build_of(&self, workload: &Workload) -> Option<(Tag, usize)> {
+        let digest = workload.reference.digest.as_ref()?;
+        self.builds.iter().find_map(|(tag, all)| Some((*tag, all.iter().position(|it| it == digest)?)))
+    }
+
+    /// Judges what has happened on a cluster.
+    pub fn hear(&mut self, site: &Site, news: &News) -> Verdict {
+        for event in &news.events {
+            let (Event::Installed(new) | Event::Upgraded(new)) = event else { continue };
+            let old = self.running.insert((site.name, new.chart.clone()), new.clone());
+            // A site that catches up or is pinned installs what was decided at another time.
+            let is_judged =
+                news.is_prompt && !self.accepted.contains(&new.chart) && matches!(event, Event::Upgraded(_));
+            let Some(old) = old.filter(|_| is_judged) else { continue };
+            let (from, to) = (commit(&old), commit(new));
+            if to < from {
+                return Err(format!(
+                    "{} on {} has gone back from commit {from} to {to}",
+                    new.chart, site.name
+                ));
+            }
+            let builds = self.build_of(&old).zip(self.build_of(new));
+            if to == from && builds.is_some_and(|(old, new)| old.0 == new.0 && new.1 < old.1) {
+                return Err(format!(
+                    "{} on {} has gone back to an earlier build: {builds:?}",
+                    new.chart, site.name
+                ));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl World {
+    fn recovery(&mut self) -> &mut Recovery {
+        self.recovery.as_mut().unwrap()
+    }
+
+    pub async fn step_of_recovery(&mut self) {
+        match self.rng.u32(0..12) {
+            0..7 => self.restore_snapshot().await,
+            7..10 => self.move_tag().await,
+            _ => self.accept_contents().await,
+        }
+    }
+
+    /// A snapshot is taken, and restored after some more changes. The GitOps tool comes back later.
+    async fn restore_snapshot(&mut self) {
+        let snapshot = self.recovery().take_snapshot();
+        self.note("a snapshot is taken");
+        for _ in 0..self.rng.u32(1..4) {
+            if self.rng.u32(0..4) == 0 {
+                self.move_tag().await;
+                self.accept_contents().await;
+            } else {
+                self.edit();
+            }
+            let seconds = self.rng.choice([6, 30, 150]).unwrap();
+            self.pass(seconds).await;
+        }
+        self.replace_management_cluster(Some(snapshot));
+        self.note("the snapshot is restored");
+        // The controller cannot tell two events in the same second apart.
+        let pause = self.rng.choice([6, 60, 400]).unwrap();
+        self.git.pause(pause);
+        self.expect_delay(pause);
+        self.pass(3).await;
+    }
+
+    /// A person decides that a Release from a backup is to replace what runs.
+    pub async fn accept_a_restore(&mut self) {
+        let targets: Vec<_> = self.sim.server.objects("Target").collect();
+        let mut held = targets.iter().flat_map(|it| it["status"]["held"].as_array().into_iter().flatten());
+        let Some(release) = held.find(|it| it["reason"] == "Restored").and_then(|it| it["release"].as_str())
+        else {
+            return;
+        };
+        self.recovery().accepted.insert(release.split(['/', '-']).nth(1).unwrap().to_owned());
+        self.accept(&["accept-restore", release]).await;
+    }
+
+    async fn move_tag(&mut self) {
+        let App { chart, version, .. } = self.apps[self.rng.choice(ALL).unwrap()];
+        if self.lookups_fail.load(Ordering::Relaxed) {
+            return;
+        }
+        self.note(format!("{chart} {version} is pushed again"));
+        let first = || vec![platform::chart(chart, version).digest().to_string()];
+        let builds = self.recovery().builds.entry((chart, version)).or_insert_with(first);
+        let build = platform::build(chart, version, builds.len());
+        builds.push(build.digest().to_string());
+        platform::push_as(&self.sim.store, chart, version, &build).await;
+        let app = &self.apps[chart];
+        if self.sim.server.get_object("Release", app.team(), &app.release_name()).is_some() {
+            let request = json!({ "solar.opendefense.cloud/reconcile": self.log.len().to_string() });
+            self.sim
+                .patch(
+                    "releases",
+                    app.team(),
+                    &app.release_name(),
+                    json!({ "metadata": { "annotations": request } }),
+                )
+                .await;
+        }
+        self.pass(6).await;
+    }
+
+    /// Returns the command with which the Release of `app` asks for the new content of a tag.
+    fn asked_command(&self, app: &App) -> Option<String> {
+        let (_, reason, message) =
+            self.sim.condition("Release", app.team(), &app.release_name(), "Following")?;
+        let command = message.split('`').nth(1).filter(|_| reason == "TagMoved")?;
+        Some(command.strip_prefix("solar-controller ")?.to_owned())
+    }
+
+    /// The teams run the commands that their Releases name.
+    pub async fn accept_contents(&mut self) {
+        for command in self.apps.values().filter_map(|app| self.asked_command(app)).collect::<Vec<_>>() {
+            self.accept(&command.split(' ').collect::<Vec<_>>()).await;
+        }
+    }
+
+    async fn accept(&mut self, arguments: &[&str]) {
+        let (Ok(answer) | Err(answer)) = person::accept(&self.sim.client, arguments).await;
+        self.note(format!("{}: {answer}", arguments.join(" ")));
+    }
+
+    /// Checks that a Release which has accepted the last build of its version has it, too.
+    pub fn accepted_contents_are_taken(&self) -> Verdict {
+        let Some(recovery) = &self.recovery else { return Ok(()) };
+        for app in self.apps.values().filter(|it| it.source == Source::Chart && it.mistake.is_none()) {
+            let Some(last) = recovery.builds.get(&(app.chart, app.version)).and_then(|all| all.last()) else {
+                continue;
+            };
+            let Some(release) = self.sim.server.get_object("Release", app.team(), &app.release_name()) else {
+                continue;
+            };
+            let is_accepted = release["metadata"]["annotations"]["solar.opendefense.cloud/accept-content"]
+                == format!("{} {last}", app.version);
+            if is_accepted
+                && release["status"]["chart"]["digest"] != *last
+                && release["metadata"]["deletionTimestamp"].is_null()
+            {
+                return Err(format!("{} has accepted {last}, but has not taken it", app.release_name()));
+            }
+        }
+        Ok(())
+    }
+}
