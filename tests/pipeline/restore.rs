@@ -162,6 +162,32 @@ fn after_restoring_an_old_snapshot_the_next_bootstrap_chart_gets_an_unused_versi
     }
 }
 
+/// The snapshot says that the canary has passed. Only the registry knows that the change was undone afterwards.
+#[test]
+fn a_rollout_from_a_snapshot_does_not_go_on_with_a_revision_that_its_canary_has_left() {
+    use crate::rollouts::fleet::{command, counts, edit, replicas, stages};
+    on_paused_time(|| async {
+        let folder = tempfile::tempdir().unwrap();
+        let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
+        let sim = ready_on_disk(&live, options_keeping_charts()).await;
+        install_target(&sim, "two", "charts");
+        sim.patch("targets", "fleet", "one", json!({ "metadata": { "labels": { "ring": "c" } } })).await;
+        let mut spec = stages(json!({ "soak": "10m" }), json!({}));
+        spec["rollout"]["gate"] = "Rendered".into();
+        edit(&sim, spec).await;
+        edit(&sim, replicas(2)).await;
+        assert_eq!(counts(&sim), [2, 1]);
+        std::fs::copy(&live, &snapshot).unwrap();
+        command(&sim, &["undo"]).await.unwrap();
+        pass(Duration::from_mins(15)).await;
+
+        let sim = restored_from(&snapshot, sim, options_keeping_charts());
+        pass(Duration::from_mins(15)).await;
+        assert_eq!(counts(&sim), [1, 1], "{}", sim.describe());
+        sim.shut_down().await;
+    });
+}
+
 /// The status in the snapshot says that the charts exist.
 #[test]
 fn charts_that_were_deleted_after_a_snapshot_are_pushed_again_within_minutes_of_its_restoration() {

@@ -15,4 +15,4 @@ spec:
     - {to: host, format: "shop.{name}.{userdata.site}.example.org"}
   rollout:
     stages:
-      - {name: canary, targetSelector: {matchExpressions: [{key: ring, operator: DoesNotExist}]}, minTargets: 1}
+      - {name: canary, targetSelector: {matchExpressions: [{key: ring, operator: DoesNotExist}]}, soak: 5s}

@@ -333,11 +333,12 @@ fn an_object_that_exists_without_an_owner_is_not_simply_created() {
     };
 
     own("one", json!({}));
-    repository.write("one/object.yaml", crd);
+    repository.chart("one", "one", "");
+    repository.write("one/templates/map.yaml", crd);
     rendered().is(2, &["Release fleet/web leaves CustomResourceDefinition pools.example.com behind"]);
-    repository.write("one/object.yaml", space("kube-system"));
+    repository.write("one/templates/map.yaml", space("kube-system"));
     rendered().is(1, &["every cluster has it already"]);
-    repository.write("one/object.yaml", space("new"));
+    repository.write("one/templates/map.yaml", space("new"));
     rendered().is(0, &["1 created"]);
     own("one", json!({ "helm": { "namespaceLabels": { "team": "a" } } }));
     rendered().is(2, &["spec.helm.namespaceLabels of Release fleet/one makes it first"]);

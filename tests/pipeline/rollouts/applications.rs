@@ -109,7 +109,7 @@ fn a_range_follows_good_versions_and_leaves_a_bad_one_at_the_canary() {
         command(&sim, &["undo"]).await.unwrap();
         pass(MOMENT).await;
         assert_eq!(versions(&sim), ["1.2.0", "1.2.0"]);
-        assert_eq!(release(&sim)["spec"]["chart"]["version"], "1.2.0");
+        assert_eq!(release(&sim)["spec"]["chart"]["version"], "1.x");
     });
 }
 

@@ -114,6 +114,11 @@ fn safe_releases_only_leave_with_a_confirmation_and_one_command_empties_a_cluste
             add(&sim, name, json!({ "defaults": "Safe", "targetNamespace": name }), &all);
         }
         pass(MOMENT).await;
+        let mut unbound = sim.server.get_object("ReleaseBinding", "fleet", "r-1-db").unwrap();
+        unbound["spec"]["releaseRef"]["name"] = "cache".into();
+        let unbound = crate::scene::object("ReleaseBinding", "fleet", "r-1-db", unbound["spec"].take());
+        let shown = plan::run(&sim, unbound.to_string(), &[]).await.unwrap().text;
+        assert!(shown.contains("UNINSTALL db") && shown.contains("confirm-removal"), "{shown}");
         let everything = ["--target", "fleet/r-1", "--all"];
         assert!(confirm(&sim, &everything).await.unwrap_err().contains("waits for no confirmation"));
         for name in ["db", "cache"] {
@@ -152,6 +157,23 @@ fn an_undo_keeps_the_range_names_what_it_takes_back_and_lets_the_next_version_ar
             assert_eq!(reported(&sim)[0], "1.1.1", "{flags} {is_complete}");
         });
     }
+}
+
+#[test]
+fn a_second_undo_finishes_the_first_one_or_is_refused() {
+    on_paused_time(|| async {
+        let sim = following(json!({})).await;
+        publish(&sim, "1.1.0").await;
+        // The controller has not seen this edit when the command runs.
+        sim.patch("releases", "fleet", "web", json!({ "spec": stages(json!({ "soak": "1h" }), json!({})) }))
+            .await;
+        run(&sim, "rollout undo fleet/web").await.unwrap();
+        assert_eq!(reported(&sim), ["1.0.0", "1.1.0"]);
+        assert!(run(&sim, "rollout undo fleet/web").await.unwrap_err().contains("is under way"));
+        run(&sim, "rollout undo fleet/web --now").await.unwrap();
+        pass(SCAN).await;
+        assert_eq!((range(&sim), reported(&sim)), ("1.x".into(), ["1.0.0"; 2].map(Value::from)));
+    });
 }
 
 #[test]

@@ -160,19 +160,18 @@ fn a_pass_does_not_count_for_a_stage_that_was_widened_afterwards() {
 }
 
 #[test]
-fn without_stages_the_pass_of_what_production_runs_is_kept() {
+fn without_stages_a_pass_is_kept_so_that_a_rollback_does_not_wait() {
     on_paused_time(|| async {
         let sim = platform(for_production());
         install(&sim, [release("bakery", "cake", Value::Null)]).await;
-        for n in 2..4 {
-            let revision = open_revision(&sim);
-            record(&sim, "manager", &revision, "pass").await;
+        for n in 2..5 {
             change(&sim, n).await;
+            record(&sim, "manager", &open_revision(&sim), "pass").await;
             pass(Duration::from_mins(5)).await;
-            let kept: Vec<_> =
-                sim.server.objects("RolloutCheck").map(|it| it["spec"]["revision"].clone()).collect();
-            assert_eq!(kept, [revision]);
         }
+        assert_eq!(has(&sim, "cake"), [4, 4]);
+        change(&sim, 2).await;
+        assert_eq!(has(&sim, "cake"), [2, 2]);
     });
 }
 

@@ -148,6 +148,9 @@ impl World {
             self.record_checks("--pass").await;
             self.commit_again_if_asked();
             self.accept_contents().await;
+            if self.second >= self.calm_from + REACTION {
+                self.accept_other_versions().await;
+            }
             self.delete_orphans().await;
             for chart in ALL {
                 self.finish_deletion(chart).await;

@@ -97,6 +97,10 @@ impl Recovery {
     }
 }
 
+fn chart_of(release: &str) -> &str {
+    release.split(['/', '-']).nth(1).unwrap()
+}
+
 impl World {
     fn recovery(&mut self) -> &mut Recovery {
         self.recovery.as_mut().unwrap()
@@ -126,22 +130,54 @@ impl World {
         }
         self.replace_management_cluster(Some(snapshot));
         self.note("the snapshot is restored");
-        // The controller cannot tell two events in the same second apart.
         let pause = self.rng.choice([6, 60, 400]).unwrap();
         self.git.pause(pause);
         self.expect_delay(pause);
         self.pass(3).await;
     }
 
+    /// Returns each Release that a site holds after a restore, with that site.
+    fn held_after_restore(&self) -> Vec<(String, &Site)> {
+        let mut all = Vec::new();
+        for site in &self.sites {
+            let target = self.sim.server.get_object("Target", "fleet", site.name).unwrap_or_default();
+            let held = target["status"]["held"]
+                .as_array()
+                .into_iter()
+                .flatten()
+                .filter(|it| it["reason"] == "Restored");
+            all.extend(held.map(|it| (it["release"].as_str().unwrap().to_owned(), site)));
+        }
+        all
+    }
+
     /// A person decides that a Release from a backup is to replace what runs.
     pub async fn accept_a_restore(&mut self) {
-        let targets: Vec<_> = self.sim.server.objects("Target").collect();
-        let mut held = targets.iter().flat_map(|it| it["status"]["held"].as_array().into_iter().flatten());
-        let Some(release) = held.find(|it| it["reason"] == "Restored").and_then(|it| it["release"].as_str())
-        else {
-            return;
+        if let Some((release, _)) = self.held_after_restore().into_iter().next() {
+            self.accept_restore(&release).await;
+        }
+    }
+
+    /// The backup may have another version than the cluster, and git the same one. Only then do the last commits need a command.
+    pub async fn accept_other_versions(&mut self) {
+        let has_other_version = |(release, site): &(String, &Site)| {
+            let (app, (team, name)) = (&self.apps[chart_of(release)], release.split_once('/').unwrap());
+            let release = self.sim.server.get_object("Release", team, name).unwrap_or_default();
+            site.workload(app.chart).is_some_and(|it| match release["status"]["chart"]["digest"].as_str() {
+                Some(digest) => it.reference.digest.as_deref() != Some(digest),
+                None => it.reference.tag.as_deref() != Some(app.version),
+            })
         };
-        self.recovery().accepted.insert(release.split(['/', '-']).nth(1).unwrap().to_owned());
+        let stuck = self.held_after_restore().into_iter().find(has_other_version);
+        if let Some((release, _)) = stuck {
+            self.accept_restore(&release).await;
+        }
+    }
+
+    async fn accept_restore(&mut self, release: &str) {
+        if let Some(recovery) = &mut self.recovery {
+            recovery.accepted.insert(chart_of(release).to_owned());
+        }
         self.accept(&["accept-restore", release]).await;
     }
 

@@ -89,6 +89,9 @@ fn trials_of(place: &Place, rule: &str, limit: &Value, schema: &Value, found: &V
                     "namespaceLabels",
                     "dependsOn",
                     "chart",
+                    "aheadSince",
+                    "settingsHash",
+                    "versionHash",
                     "withdrawnVersions",
                 ] {
                     entry.remove(large);
@@ -356,5 +359,5 @@ fn every_cel_rule_has_a_case_in_the_tables_of_refusals() {
             count += 1;
         }
     }
-    assert_eq!(count, 31);
+    assert_eq!(count, 32);
 }

@@ -64,6 +64,7 @@ const NO_FLAVOR: &str = "spec: Invalid value: spec.flavor is required with spec.
 
 const ONE_CHART: &str =
     "spec: Invalid value: a Release needs either spec.chart or spec.componentVersionRef: set exactly one";
+const NO_NAMESPACE: &str = "spec: Invalid value: spec.defaults needs spec.targetNamespace: set it, to flux-system if the workload already runs there";
 const ONE_ORIGIN: &str = "spec.valuesFromTarget: Invalid value: each entry of valuesFromTarget needs either from or format: set exactly one";
 const ONE_TARGET: &str =
     "spec: Invalid value: a RegistryBinding needs exactly one of spec.targetRef and spec.targetSelector";
@@ -140,6 +141,7 @@ pub fn rules() -> Vec<Rule> {
         ("Component", "/repository", json!("a"), Value::Null, "spec: Invalid value: a Component needs spec.repository or spec.helmRepository, or spec.package without spec.semver".into()),
         ("Release", "/componentVersionRef", json!({ "name": "a" }), Value::Null, ONE_CHART.into()),
         ("Release", "/chart", Value::Null, json!({ "url": "oci://h/web", "version": "1.x" }), ONE_CHART.into()),
+        ("Release", "/defaults", Value::Null, json!("Safe"), NO_NAMESPACE.into()),
         ("Release", "/valuesFiles", Value::Null, json!(["a.yaml"]), not_built("spec", "valuesFiles")),
         ("Release", "/overrides", json!([{ "targetSelector": {} }]), json!([{ "targetSelector": {}, "valuesFiles": [] }]), not_built("spec.overrides", "valuesFiles")),
         ("Release", "/valuesFromTarget", json!([{ "format": "{name}", "to": "a" }]), json!([{ "to": "a" }]), ONE_ORIGIN.into()),

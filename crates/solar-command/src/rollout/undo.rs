@@ -8,7 +8,7 @@ use solar_api::{
     ReleaseSpec, RolloutPhase, RolloutStatus,
 };
 use solar_core::object::ObjectName;
-use solar_core::rollout::{self, Action};
+use solar_core::rollout::{self, Action, Request};
 
 use super::{Edit, Subject, get, range, stored};
 use crate::diff::{self, Difference};
@@ -57,6 +57,26 @@ fn destination<'a>(
         ));
     }
     Ok(id)
+}
+
+/// Returns the open revision if the `last` request has gone back to it, and a second undo is to finish that `now`. It must not take
+/// the first one back, as when two people react to one incident.
+fn undo_under_way<'a>(
+    state: &'a RolloutStatus,
+    last: Option<&Request>,
+    now: bool,
+) -> Result<Option<&'a str>, String> {
+    let RolloutStatus { revision, stable, .. } = state;
+    let is_undo = last.is_some_and(|it| {
+        it.action == Action::Undo && it.revision == *stable && it.to.as_ref() == Some(revision)
+    });
+    match (is_undo && state.phase == RolloutPhase::Staged, now) {
+        (false, _) => Ok(None),
+        (true, true) => Ok(Some(revision)),
+        (true, false) => Err(format!(
+            "an undo to revision {revision} is under way. To finish it at once, add --now. To take it back, add --to-revision {stable}"
+        )),
+    }
 }
 
 /// Returns how many Targets a rollout of `id` changes, not counting a return from the `withdrawn` revision. A Target may
@@ -155,7 +175,19 @@ impl Subject<'_> {
             );
             return Ok(Edit::new([self.request(Action::Undo, undone, None, Vec::new())], effect));
         }
-        let is_complete = self.condition().is_some_and(|it| it.status == "True");
+        let is_complete = match self.condition() {
+            Some(condition) => condition.status == "True",
+            // The edit that the controller has yet to see may leave the revision as it is.
+            None => {
+                state.phase == RolloutPhase::Complete && self.wanted().await.as_ref() == Some(&state.revision)
+            }
+        };
+        let last = rollout::CachedRollout::of(&self.release).and_then(|it| it.request);
+        let to = match to {
+            None => undo_under_way(state, last.as_ref(), now)
+                .map_err(|why| format!("Release {name} stays as it is: {why}"))?,
+            named => named,
+        };
         let id = destination(state, is_complete, to, now)
             .map_err(|why| format!("Release {name} stays as it is: {why}"))?;
         let (revision, all) = (stored(self.client, name, id).await?, self.revisions().await);
@@ -173,8 +205,7 @@ impl Subject<'_> {
                 .version_of(spec.chart.as_ref())
                 .zip(revision.chart.as_ref())
                 .is_some_and(|(chosen, wanted)| chosen != wanted.version && manager.is_none());
-        let is_requested =
-            withdraws || now || has_other_version || !versions.is_empty() && spec != self.release.spec;
+        let is_requested = withdraws || now || has_other_version || undone != id || !versions.is_empty();
         if let Some(manager) = manager.filter(|_| !withdraws && !has_other_version) {
             return Err(format!(
                 "{manager} applies Release {name}, and there is nothing to withdraw: revert the commit"
@@ -376,6 +407,31 @@ mod tests {
         let state = serde_json::from_value(state).unwrap();
         for (to, now, is_allowed) in [(None, true, false), (Some("old"), true, true), (None, false, true)] {
             assert_eq!(destination(&state, true, to, now).is_ok(), is_allowed, "{to:?} {now}");
+        }
+    }
+
+    #[test]
+    fn a_second_undo_does_not_take_the_first_one_back() {
+        let state = serde_json::from_value(json!({ "phase": "Staged", "revision": "good", "stable": "bad" }))
+            .unwrap();
+        for (revision, to, now, expected) in [
+            ("bad", "good", true, Ok(Some("good"))),
+            ("bad", "good", false, Err(())),
+            ("other", "good", false, Ok(None)),
+            ("bad", "other", true, Ok(None)),
+        ] {
+            let last = Request {
+                id: "1".into(),
+                revision: revision.into(),
+                action: Action::Undo,
+                to: Some(to.into()),
+                versions: Vec::new(),
+            };
+            assert_eq!(
+                undo_under_way(&state, Some(&last), now).map_err(drop),
+                expected,
+                "{revision} {to} {now}"
+            );
         }
     }
 

@@ -136,7 +136,9 @@ pub fn bootstrap_input(
     lines.text("bootstrap", &TEMPLATE_VERSION.to_string());
     lines.text("chart", &quoted(chart));
     for (name, release) in releases {
-        lines.text("release", &format!("{} {}", quoted(name), PayloadHash::of(release).to_hex()));
+        // These follow from the digest. While a chart that was begun is finished, they already describe the next one.
+        let release = api::BootstrapRelease { version_hash: None, settings_hash: None, ..release.clone() };
+        lines.text("release", &format!("{} {}", quoted(name), PayloadHash::of(&release).to_hex()));
     }
     for record in removed {
         let api::RemovalRecord {

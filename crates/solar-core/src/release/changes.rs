@@ -52,7 +52,8 @@ pub(crate) fn of(cache: &Cache, release: &CachedRelease, now: Timestamp) -> Rele
     };
     let is_restored =
         release.meta.restored.is_some() || release.rollout.as_ref().is_some_and(|it| it.is_restored);
-    let unrecorded = match status.observed_generation {
+    // The API server fills in -1.
+    let unrecorded = match status.observed_generation.filter(|seen| *seen > 0) {
         None if !is_restored => Unrecorded::New,
         seen if release.meta.generation > seen.unwrap_or(1) => Unrecorded::Edited,
         _ => Unrecorded::Unchanged,

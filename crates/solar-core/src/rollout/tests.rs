@@ -141,9 +141,9 @@ fn an_expedited_revision_skips_every_wait_but_no_failure_and_needs_one_canary() 
     for steps in stories {
         check(&urgent(json!([])), steps);
     }
-    check(&urgent(json!([])), &[(0, "z w", "Progressing canary")]);
+    check(&urgent(json!([])), &[(0, "z w", "BudgetExceeded canary")]);
     let skipped = urgent(json!([{ "revision": "new", "target": "n/a" }]));
-    check(&skipped, &[(0, "z z", "Progressing rest"), (1, "z d", "Complete")]);
+    check(&skipped, &[(0, "z z", "BudgetExceeded rest"), (1, "z d", "Complete")]);
 }
 
 #[test]

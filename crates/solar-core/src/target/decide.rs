@@ -14,6 +14,7 @@ use super::bootstrap::{self, Decided};
 use super::charts::release_charts::{self, ReleaseCharts};
 use super::next::wait::Wait;
 use super::past::Past;
+use super::past::precaution::Precaution;
 use super::report::installed::{self, Comparison};
 use super::report::{cause, condition_events, conditions, removing, signing, status};
 use super::wanted::registry::{self, RenderRegistry};
@@ -164,7 +165,7 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
         installed::is_followed(view).then(|| Comparison::of(view, owned, past, parts, &bootstrap_chart));
     let ask_for_report = installed.as_ref().and_then(Comparison::ask_again);
     let status = next_status(view, owned, &examined, &bootstrap_chart, installed.as_ref());
-    let deliveries =
+    let mut deliveries =
         installed.as_ref().map(|it| it.deliveries(&status, bootstrap_chart.is_pushed())).unwrap_or_default();
     if view.target.suspended {
         let steps = status::write(view, &status).into_iter().collect();
@@ -172,6 +173,9 @@ fn plan_live(view: &View<'_>, owned: &Owned) -> TargetPlan {
     }
 
     let mut steps = steps_forward(view, owned, &examined, &bootstrap_chart, &status);
+    if let Some(precaution) = usable.and_then(|registry| Precaution::of(view, past, registry)) {
+        precaution.apply(view, &mut steps, &mut deliveries);
+    }
     let needed = installed.as_ref().map(Comparison::needed).unwrap_or_default();
     let outdated = outdated::plan(view, owned, past, usable, parts, &bootstrap_chart, &needed);
     let can_postpone = !outdated.is_urgent && !outdated.steps.is_empty();

@@ -420,7 +420,17 @@ impl TargetState {
     ) {
         let failures = self.failed_lookup.as_ref().map_or(0, |failed| failed.failures);
         match result {
-            Some(Ok(HistoryLookUp { address, former_names, highest, known })) => {
+            Some(Ok(HistoryLookUp { address, former_names, highest, mut known })) => {
+                // Only the first look-up of a chart can tell what a restore has lost, and when.
+                let is_same_place = self.history.as_ref().is_some_and(|it| it.address == address);
+                let version = |it: &Known| it.installation.as_ref().map(|it| it.version);
+                if let Some((first, _)) = self
+                    .known
+                    .take()
+                    .filter(|(it, _)| is_same_place && !it.is_own && version(it) == version(&known))
+                {
+                    known.installation = first.installation;
+                }
                 self.history = Some(History { address, former_names, highest });
                 let superseded_by = known.up_to.saturating_add(1);
                 self.known = Some((known, superseded_by));

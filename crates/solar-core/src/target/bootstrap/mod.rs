@@ -149,17 +149,19 @@ fn likeness(
             .iter()
             .any(|it| it.revision == state.revision && it.targets > it.pending.unwrap_or_default())
     });
+    let is_higher = baseline::chart(bound).is_some_and(|new| baseline::is_behind(last, &new));
     Some(Likeness {
         is_running: last.content() == Some(ContentHash::of(chart.state.chart.content)) && has_its_values,
         continues_rollout: is_on_a_target
             && has_its_values
             && entry.settings_hash == Some(chart.settings_hash())
-            && baseline::chart(bound).is_some_and(|new| baseline::is_behind(last, &new)),
-        has_running_version: match &entry.version_hash {
-            Some(running) => **running == *bound.version.version_hash,
-            // An earlier controller has written the entry.
-            None => entry.chart.is_some() && entry.chart == baseline::chart(bound),
-        },
+            && is_higher,
+        keeps_version: is_higher
+            || match &entry.version_hash {
+                Some(running) => **running == *bound.version.version_hash,
+                // An earlier controller has written the entry.
+                None => entry.chart.is_some() && entry.chart == baseline::chart(bound),
+            },
         is_of_spec: !chart.is_superseded && of_spec == Some(bound.release.content.id(&bound.version)),
     })
 }

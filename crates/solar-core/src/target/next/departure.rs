@@ -260,6 +260,12 @@ impl<'a> Departure<'a> {
         match limit::verdict(facts, self.release, self.entry) {
             Verdict::Unlimited | Verdict::Within => None,
             Verdict::Unannounced if facts.is_preview => None,
+            // `plan` shows a new removal, and says that it needs a confirmation.
+            Verdict::Exceeded
+                if facts.is_preview && !facts.fleet.losses(self.release, self.entry).is_announced =>
+            {
+                None
+            }
             Verdict::Unannounced => Some((Cause::Leaving, leaving(self.release))),
             Verdict::Exceeded => Some(self.too_many()),
             Verdict::Wrong(why) => {

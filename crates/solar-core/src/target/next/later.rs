@@ -40,7 +40,7 @@ enum Verdict {
 
 fn verdict(likeness: Likeness, since: Since) -> Verdict {
     // An edit of one value must not take the version back with it.
-    let is_meant = since.is_edited && (likeness.has_running_version || since.has_other_version);
+    let is_meant = since.is_edited && (likeness.keeps_version || since.has_other_version);
     if since.is_accepted
         || likeness.is_of_spec && (likeness.is_running || likeness.continues_rollout || is_meant)
     {

@@ -70,7 +70,8 @@ pub(crate) struct AcceptedRelease<'a> {
 pub(crate) struct Likeness {
     /// Whether it has the version, the values and the settings of the workload.
     pub(crate) is_running: bool,
-    pub(crate) has_running_version: bool,
+    /// Whether it has the running version, or a higher one of its range.
+    pub(crate) keeps_version: bool,
     /// Whether it only has a higher version, and other Targets have got that already.
     pub(crate) continues_rollout: bool,
     /// Whether it is what the spec says. A rollout may pick an earlier revision.

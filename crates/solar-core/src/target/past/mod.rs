@@ -4,10 +4,12 @@
 //! | --- | --- |
 //! | this one | [`Past`]: what it runs, according to the tasks and to the memory of the actor |
 //! | `provenance` | all signs of a restore or a rebuild, side by side |
+//! | `precaution` | when the registry is read without a new chart |
 //! | `history`, `predecessors` | what the registry and deleted Targets say, which the actor remembers |
 //! | `restored`, `restore_labels`, `restores` | restored objects, their labels, and the restores that concern the Target |
 
 pub(super) mod history;
+pub(super) mod precaution;
 pub(super) mod predecessors;
 pub(super) mod provenance;
 pub mod restore_labels;

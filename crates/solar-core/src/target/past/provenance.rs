@@ -15,7 +15,8 @@
 //! | 8. objects have the label of a restore | a restore has overwritten objects, which keep their uids | [`restores`](Provenance::restores) |
 //! | 9. the registry has a later chart than the tasks and the status | the objects are older than the workloads, even if nothing else shows a restore | [`is_later`], which gives entries and records their `aheadSince` |
 //!
-//! A snapshot of the API server's store only leaves the last sign. So each process reads the registry before its first chart for a Target.
+//! A snapshot of the API server's store only leaves the last sign. So each process reads the registry before its first chart for a Target,
+//! and sometimes as a [precaution](super::precaution).
 
 use solar_api as api;
 

@@ -359,7 +359,7 @@ impl<'a> Scene<'a> {
                 },
                 likeness: Some(Likeness {
                     is_running: !it.has("changed"),
-                    has_running_version: !it.has("other-version"),
+                    keeps_version: !it.has("other-version"),
                     continues_rollout: it.has("continues"),
                     is_of_spec: !it.has("not-of-spec"),
                 }),
