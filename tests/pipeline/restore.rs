@@ -162,6 +162,38 @@ fn after_restoring_an_old_snapshot_the_next_bootstrap_chart_gets_an_unused_versi
     }
 }
 
+#[test]
+fn a_restore_in_mid_rollout_changes_nothing_until_git_is_applied_and_then_needs_no_command() {
+    use crate::rollouts::fleet::{command, counts, edit, reason, release, replicas, stages};
+    on_paused_time(|| async {
+        let folder = tempfile::tempdir().unwrap();
+        let [live, snapshot] = ["live", "snapshot"].map(|name| folder.path().join(name));
+        let mut options = options_keeping_charts();
+        options.artifact.check_interval = Some(Duration::from_hours(6));
+        let sim = ready_on_disk(&live, options.clone()).await;
+        install_target(&sim, "two", "charts");
+        sim.patch("targets", "fleet", "one", json!({ "metadata": { "labels": { "ring": "c" } } })).await;
+        let mut spec = stages(json!({}), json!({ "approval": "Manual" }));
+        spec["rollout"]["gate"] = "Rendered".into();
+        edit(&sim, spec).await;
+        std::fs::copy(&live, &snapshot).unwrap();
+        edit(&sim, replicas(2)).await;
+        command(&sim, &["approve"]).await.unwrap();
+        edit(&sim, replicas(3)).await;
+
+        let sim = restored_from(&snapshot, sim, options);
+        pass(Duration::from_mins(5)).await;
+        assert_eq!((counts(&sim), reason(&sim, "Deliverable")), (vec![3, 2], "Held".into()));
+        edit(&sim, replicas(3)).await;
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![3, 2], "AwaitingApproval".into()));
+        assert!(release(&sim)["status"]["rollout"]["stable"].as_str().is_none_or(str::is_empty));
+        assert!(!sim.describe().contains("does not exist"), "{}", sim.describe());
+        command(&sim, &["approve"]).await.unwrap();
+        assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![3, 3], "Complete".into()));
+        sim.shut_down().await;
+    });
+}
+
 /// The snapshot says that the canary has passed. Only the registry knows that the change was undone afterwards.
 #[test]
 fn a_rollout_from_a_snapshot_does_not_go_on_with_a_revision_that_its_canary_has_left() {

@@ -197,6 +197,11 @@ impl World {
         if self.command(&name, "undo", &arguments.collect::<Vec<_>>()).await {
             let range = self.release(CART).unwrap()["spec"]["chart"]["version"].take();
             self.judge_of_versions().has_range(CART, range.as_str().unwrap());
+            let request = self.release(CART).unwrap()["metadata"]["annotations"]
+                [solar_api::names::ROLLOUT_REQUEST_ANNOTATION]
+                .take();
+            let request = serde_json::from_str(request.as_str().unwrap_or("null")).unwrap();
+            self.versions.as_mut().unwrap().judge.undid(&self.sim, &name, &request);
             // The controller may act on that range, even if it is reverted before the next tick.
             self.expect_delay(0);
             let pause = self.rng.choice([0, 30, 200]).unwrap();

@@ -110,6 +110,15 @@ impl Judge {
         self.banned.clear();
     }
 
+    /// Notes that a person has asked to leave some versions for that of another revision.
+    pub fn undid(&mut self, sim: &Simulation, release: &str, request: &Value) {
+        let versions = request["versions"].as_array().into_iter().flatten();
+        self.withdrawn_versions.extend(versions.filter_map(|it| Some(it.as_str()?.to_owned())));
+        if let Some((version, _)) = content(sim, release, &request["to"]) {
+            self.banned.remove(&version);
+        }
+    }
+
     pub fn approved(&mut self, sim: &Simulation, release: &str, id: &str) {
         self.for_production.extend(content(sim, release, &id.into()));
     }

@@ -262,6 +262,8 @@ fn pick(
     let name = of.pick(view.cache, release, view.target, has, view.now);
     let baseline = baseline::of(view, past, bound, name.as_ref());
     let awaits_stages = baseline.awaits_stages;
+    // The backup lacks the revision that the Target keeps until its batch.
+    let keeps_lost_revision = baseline.outdated.is_some() && name.as_ref() == has;
     if baseline != Baseline::default() {
         baselines.insert(release.clone(), baseline);
     }
@@ -269,7 +271,7 @@ fn pick(
     let is_first = of.state.as_ref().is_some_and(|state| state.stable.is_empty());
     match name.as_ref().map(|name| (name, rollout::find(view.cache, name))) {
         Some((_, Some(found))) if !awaits_stages => Ok(found.clone()),
-        _ if is_first || awaits_stages => {
+        _ if is_first || awaits_stages || keeps_lost_revision => {
             Err(Lack::Stage(format!("The rollout of Release {release} has not reached this Target yet")))
         }
         _ if of.state.is_none() => Err(Lack::Decision(format!("Release {release} has no revision yet"))),
