@@ -214,6 +214,6 @@ fn flux_changes_exactly_the_objects_that_the_plan_has_shown() {
     team.repository.git(&["rm", "--quiet", "fleet/web.yaml"]);
     team.merge(
         "A deleted file",
-        &["delete ConfigMap added", "delete ConfigMap steady", "delete ConfigMap web", "delete Service web"],
+        &["delete ConfigMap added", "delete ConfigMap steady", "delete ConfigMap web"],
     );
 }

@@ -183,7 +183,12 @@ fn a_restore_in_mid_rollout_changes_nothing_until_git_is_applied_and_then_needs_
 
         let sim = restored_from(&snapshot, sim, options);
         pass(Duration::from_mins(5)).await;
-        assert_eq!((counts(&sim), reason(&sim, "Deliverable")), (vec![3, 2], "Held".into()));
+        assert_eq!(
+            (counts(&sim), reason(&sim, "Deliverable")),
+            (vec![3, 2], "Held".into()),
+            "{}",
+            sim.describe()
+        );
         edit(&sim, replicas(3)).await;
         assert_eq!((counts(&sim), reason(&sim, "RolledOut")), (vec![3, 2], "AwaitingApproval".into()));
         assert!(release(&sim)["status"]["rollout"]["stable"].as_str().is_none_or(str::is_empty));

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
-use crate::ObjectChange;
 use crate::objects::Key;
+use crate::{ObjectChange, Setup};
 
 /// The Namespaces of every cluster with Flux.
 const NAMESPACES: [&str; 5] = ["default", "flux-system", "kube-node-lease", "kube-public", "kube-system"];
@@ -65,10 +65,15 @@ pub(crate) fn of_deletion(key: &Key) -> Option<String> {
 }
 
 /// Returns why Helm refuses a new object of a workload without `takeOwnership`. `is_upgrade` says that its namespace exists.
-pub(crate) fn of_creation(object: &ObjectChange, is_upgrade: bool) -> Option<String> {
+pub(crate) fn of_creation(object: &ObjectChange, setup: &Setup, is_upgrade: bool) -> Option<String> {
     let origin = match (&*object.group, &*object.kind, &*object.name) {
         _ if object.is_left_over => "it exists already, from the folder crds or as a hook",
         ("", "Namespace", name) if NAMESPACES.contains(&name) => "every cluster has it already",
+        ("", "Namespace", name)
+            if name == setup.namespace && !setup.settings.helm.namespace_labels.is_empty() =>
+        {
+            "spec.helm.namespaceLabels makes it first"
+        }
         ("", "ServiceAccount", "default") if is_upgrade => "every namespace has it already",
         _ => return None,
     };

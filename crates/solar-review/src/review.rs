@@ -237,9 +237,11 @@ impl Reviewer<'_> {
             settings.filter(|it| !it.values_from.is_empty()).map(|_| "the values of `valuesFrom`");
         let replaces_crds = settings.is_none_or(|it| it.helm.crds != Some(CrdPolicy::Create));
         let mut objects = difference::between(old, new, replaces_crds);
-        if settings.is_some_and(|it| !it.helm.take_ownership) {
+        if let Some(setup) =
+            job.new.as_ref().map(|it| &*it.setup).filter(|it| !it.settings.helm.take_ownership)
+        {
             for object in objects.iter_mut().filter(|it| it.is_new_claim()) {
-                object.danger = crate::danger::of_creation(object, old.is_some());
+                object.danger = crate::danger::of_creation(object, setup, old.is_some());
             }
         }
         let gains_kept = objects.iter().any(|it| it.is_new_claim() && it.role == Role::Kept);

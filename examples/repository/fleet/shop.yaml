@@ -14,5 +14,7 @@ spec:
   valuesFromTarget:
     - {to: host, format: "shop.{name}.{userdata.site}.example.org"}
   rollout:
+    # Remove this once your canary reports. Until then, a staged first installation would wait for it.
+    firstInstall: AtOnce
     stages:
       - {name: canary, targetSelector: {matchExpressions: [{key: ring, operator: DoesNotExist}]}, soak: 5s}

@@ -124,7 +124,12 @@ fn current(ctx: &Context<TargetKind>) -> Option<Arc<CachedTarget>> {
     let earlier = ctx.memory().uid.clone();
     let target = pending_writes::current(ctx);
     if target.as_ref().is_none_or(|target| target.meta.uid != earlier) {
-        while ctx.next_message().is_some() {}
+        while let Some(received) = ctx.next_message() {
+            // An idle Target has no memory, and so seems new. This message is about its name, so it counts in any case.
+            if let (TargetMessage::LaterChart { registry, version }, Some(_)) = (received.message, &target) {
+                ctx.memory().core.saw_later_chart(version, registry);
+            }
+        }
     }
     target
 }

@@ -341,7 +341,7 @@ fn an_object_that_exists_without_an_owner_is_not_simply_created() {
     repository.write("one/templates/map.yaml", space("new"));
     rendered().is(0, &["1 created"]);
     own("one", json!({ "helm": { "namespaceLabels": { "team": "a" } } }));
-    rendered().is(2, &["spec.helm.namespaceLabels of Release fleet/one makes it first"]);
+    rendered().is(1, &["spec.helm.namespaceLabels makes it first"]);
     own("one", json!({}));
     repository.write("two/map.yaml", config_map("two", "text: a"));
     own("two", json!({}));
