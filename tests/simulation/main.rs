@@ -66,7 +66,7 @@ const VERSION_SEEDS: &[u64] = &[
 /// The same for the story of limits.
 const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 16, 1000];
 /// The same for the story of recovery.
-const RECOVERY_SEEDS: &[u64] = &[0, 1, 2, 8, 26, 28, 42, 78, 179];
+const RECOVERY_SEEDS: &[u64] = &[0, 1, 2, 8, 26, 28, 42, 78, 179, 306];
 /// The seed that runs several times, to compare the traces.
 const REPLAYED: u64 = 12;
 

@@ -114,8 +114,19 @@ impl World {
         }
     }
 
+    /// Returns whether the status of each Release describes its spec. Otherwise the edit in a backup counts as one after its restore.
+    fn has_seen_all_edits(&self) -> bool {
+        let is_seen = |release: serde_json::Value| {
+            release["status"]["observedGeneration"] == release["metadata"]["generation"]
+        };
+        self.sim.server.objects("Release").all(is_seen)
+    }
+
     /// A snapshot is taken, and restored after some more changes. The GitOps tool comes back later.
     async fn restore_snapshot(&mut self) {
+        if !self.has_seen_all_edits() {
+            return;
+        }
         let snapshot = self.recovery().take_snapshot();
         self.note("a snapshot is taken");
         for _ in 0..self.rng.u32(1..4) {

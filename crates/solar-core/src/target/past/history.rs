@@ -93,7 +93,7 @@ impl HistoryLookUp {
         let own = own.map(|it| it.releases).unwrap_or_default();
         for entry in &mut found.releases {
             if is_suspect(entry)
-                && !own.iter().any(|it| !it.presence().is_dropped() && installs_the_same(it, entry))
+                && !own.iter().any(|it| !it.presence().is_dropped() && accounts_for(it, entry))
             {
                 entry.set_ahead_since(since);
             }
@@ -121,11 +121,14 @@ pub(crate) fn is_held_elsewhere_after_restore(cache: &Cache, own: &ObjectName, r
     cache.targets.by(&IndexKey::holds(HoldReason::Restored, release)).any(|it| it.meta.name != *own)
 }
 
-fn installs_the_same(one: &InstalledRelease, other: &InstalledRelease) -> bool {
-    one.name == other.name
-        && one.content() == other.content()
-        && one.entry().target_values == other.entry().target_values
-        && one.taken_values() == other.taken_values()
+/// Returns whether the `own` entry of a Target shows that its objects know the `found` one.
+fn accounts_for(own: &InstalledRelease, found: &InstalledRelease) -> bool {
+    // The objects that come with an entry from an earlier restore are older than that, too.
+    own.ahead_since().is_none()
+        && own.name == found.name
+        && own.content() == found.content()
+        && own.entry().target_values == found.entry().target_values
+        && own.taken_values() == found.taken_values()
 }
 
 /// Returns the newest installation for the Targets with this name: in the registry, in tasks, or in tasks that were deleted.
