@@ -45,6 +45,8 @@ const RARE: &[(&str, &str)] = &[
     ("create", "releaserevisions"),
     ("delete", "releaserevisions"),
     ("delete", "rolloutchecks"),
+    // A restored Release adopts its revisions.
+    ("patch", "releaserevisions"),
     // The test may delete the bindings of a Profile before the controller does.
     ("delete", "releasebindings"),
     // A Release with `chart` or `targetSelector`.

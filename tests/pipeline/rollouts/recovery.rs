@@ -214,6 +214,32 @@ fn a_change_of_values_goes_out_without_the_version_that_has_stalled() {
 }
 
 #[test]
+fn a_release_adopts_the_versions_and_revisions_that_a_restore_has_left_without_an_owner() {
+    on_paused_time(|| async {
+        let mut sim = following(json!({})).await;
+        let own = |sim: &Simulation, kind: &str| -> Vec<Value> {
+            sim.server.objects(kind).filter(|it| it["metadata"]["name"] != "web-1").collect()
+        };
+        let kinds = ["componentversions", "releaserevisions"];
+        for kind in kinds {
+            for object in own(&sim, kind) {
+                let name = object["metadata"]["name"].as_str().unwrap();
+                sim.patch(kind, "fleet", name, json!({ "metadata": { "ownerReferences": null } })).await;
+            }
+        }
+        restart(&mut sim, "controller", "second");
+        pass(MOMENT).await;
+        for kind in kinds {
+            let owners: Vec<_> = own(&sim, kind)
+                .iter()
+                .map(|it| it["metadata"]["ownerReferences"][0]["uid"].clone())
+                .collect();
+            assert_eq!(owners, [release(&sim)["metadata"]["uid"].take()], "{kind}");
+        }
+    });
+}
+
+#[test]
 fn a_cluster_that_joins_waits_while_the_others_hold_an_edit() {
     on_paused_time(|| async {
         let sim = fleet(&TARGETS).await;
