@@ -45,6 +45,14 @@ fn steer(browser: &mut Browser, url: &str, kubectl: &impl Fn(&str)) {
     let confirm =
         |browser: &mut Browser| browser.get("document.querySelector('form[method=post] button').click()");
     browser.open(&release);
+    ask(browser, "Expedite", &["Why is it urgent?"]);
+    browser.get("document.querySelector('input[name=reason]').value = 'a <b> & c'; document.querySelector('.panel button').click()");
+    browser.shows(&["Expedite?", "still stops on failures"]);
+    let posted =
+        browser.get("new URL(document.querySelector('form[method=post]').action).searchParams.get('reason')");
+    assert_eq!(posted, "a <b> & c");
+
+    browser.open(&release);
     ask(browser, "Pause", &["Pause?", "is paused"]);
     confirm(browser);
     ask(
@@ -85,7 +93,7 @@ fn a_browser_follows_a_fleet_with_failures_a_silence_and_a_rollout() {
     kubectl("create -f examples/06-rollout.yaml --validate=false");
     browser.until("document.title.startsWith('9 of 9 Targets are ready')");
     kubectl("wait release/shop --for=condition=RolledOut --timeout=2m");
-    let stages = r#"[{"name":"canary","targetSelector":{"matchLabels":{"shop":"canary"}}},{"name":"rest","approval":"Manual"}]"#;
+    let stages = r#"[{"name":"canary","targetSelector":{"matchLabels":{"shop":"canary"}},"soak":"1s"},{"name":"rest","approval":"Manual"}]"#;
     patch(
         "release shop",
         &format!(r#"{{"componentVersionRef":{{"name":"podinfo-6.7.1"}},"rollout":{{"stages":{stages}}}}}"#),

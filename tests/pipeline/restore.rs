@@ -240,7 +240,18 @@ fn charts_that_were_deleted_after_a_snapshot_are_pushed_again_within_minutes_of_
         change(&sim, 2).await;
         sim.until("the first charts are deleted", |sim| sim.tags().is_disjoint(&charts)).await;
         let sim = restored_from(&snapshot, sim, options);
-        sim.until("they are back", |sim| is_ready(sim, "one") && sim.tags().is_superset(&charts)).await;
+        let is_held = |sim: &Simulation| {
+            sim.server.get_object("Target", "fleet", "one").unwrap()["status"]["held"][0]["reason"]
+                == "Restored"
+        };
+        sim.until("the Target has found its later chart", is_held).await;
+        let accepted =
+            json!({ "metadata": { "annotations": { solar_api::names::ACCEPT_RESTORE_ANNOTATION: "1" } } });
+        sim.patch("releases", "fleet", "web", accepted).await;
+        // The Target has gone on from the later bootstrap chart.
+        let release = charts.iter().find(|tag| tag.contains("release-web")).unwrap();
+        sim.until("its release chart is back", |sim| is_ready(sim, "one") && sim.tags().contains(release))
+            .await;
         sim.shut_down().await;
     });
 }
