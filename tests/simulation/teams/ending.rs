@@ -157,10 +157,10 @@ impl World {
             }
         }
         self.require(self.difference());
-        self.require(self.accepted_contents_are_taken());
         self.require(self.ready_is_true());
         let rests = self.comes_to_rest().await;
         self.require(rests);
+        self.require(self.accepted_contents_are_taken());
     }
 
     /// Checks that held Releases cause no writes while nothing changes.
