@@ -124,7 +124,9 @@ impl World {
 
     /// A snapshot is taken, and restored after some more changes. The GitOps tool comes back later.
     async fn restore_snapshot(&mut self) {
-        if !self.has_seen_all_edits() {
+        // A Target without a chart of its own looks like one from git after the restore.
+        let has_charts = self.sim.server.objects("Target").all(|it| it["status"]["chartURL"].is_string());
+        if !self.has_seen_all_edits() || !has_charts {
             return;
         }
         let snapshot = self.recovery().take_snapshot();
