@@ -23,8 +23,9 @@ type Tag = (&'static str, &'static str);
 
 pub struct Recovery {
     folder: TempDir,
-    /// The number of files in it, and the one that the API server writes to.
+    /// The number of files in the folder.
     files: usize,
+    /// The file to which the API server writes.
     store: PathBuf,
     /// The digests that each moved tag has had, the first one first.
     builds: BTreeMap<Tag, Vec<String>>,

@@ -241,7 +241,7 @@ impl World {
         self.replace_management_cluster(None);
     }
 
-    /// Replaces the management cluster with one that has the objects in the file `snapshot`, or none.
+    /// Replaces the management cluster. The new cluster has the objects in the file `snapshot`, or is empty.
     pub fn replace_management_cluster(&mut self, snapshot: Option<PathBuf>) {
         self.kill();
         let file = self.recovery.as_mut().map(|it| it.next_store(snapshot));

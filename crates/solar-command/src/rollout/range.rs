@@ -7,7 +7,7 @@ pub(super) fn is_same_chart(one: &ChartSource, other: &ChartSource) -> bool {
     (&one.url, &one.name) == (&other.url, &other.name)
 }
 
-/// Returns whether `version` is one that `range` may choose.
+/// Returns whether `range` may choose `version`.
 pub(super) fn admits(range: &str, version: &str) -> bool {
     Range::parse(range).is_ok_and(|range| !range.candidates([version]).is_empty())
 }
