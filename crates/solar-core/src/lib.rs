@@ -4,7 +4,7 @@
 //! steps go out as values. The actors of the controller package observe, ask this crate, and take the steps.
 //!
 //! This crate is an internal part of the program, and may change in any release. The exception is each type that a library crate
-//! exposes, such as `Delivery` through `solar_fleet::deliveries`: it keeps its public items.
+//! exposes, such as `Delivery` through `solar_fleet::deliveries`: it keeps its public items, and may gain fields and variants.
 //!
 //! # Kinds
 //!

@@ -5,13 +5,12 @@ use std::process::Command;
 use std::sync::OnceLock;
 
 /// The programs that [`tool`] can find, besides `kustomize`, `prometheus`, `prometheus-alertmanager` and the optional `helm-controller`.
-pub const PROGRAMS: [&str; 15] = [
+pub const PROGRAMS: [&str; 14] = [
     "etcd",
     "kube-apiserver",
     "kube-controller-manager",
     "kubectl",
     "helm",
-    "kustomize",
     "registry",
     "source-controller",
     "crane",

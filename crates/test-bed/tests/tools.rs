@@ -73,7 +73,8 @@ fn a_missing_helm_controller_is_listed_but_does_not_fail_in_ci() {
         said(&output)
     };
     let programs = test_bed::PROGRAMS.into_iter();
-    let parts: Vec<_> = programs.chain(["source-controller-crds", "helm-controller-crds"]).collect();
+    let parts: Vec<_> =
+        programs.chain(["kustomize", "source-controller-crds", "helm-controller-crds"]).collect();
     for module in run("where").lines() {
         for part in &parts {
             install(Path::new(module), part);
