@@ -100,7 +100,7 @@ impl Barriers {
 }
 
 /// Returns the barrier for the objects `K` in `namespace`, or in all. There is none if they are not watched, if their version is
-/// [unknown](Shown::Unknown), or if the cache cannot read one of them, because that may be the one in question.
+/// unknown, or if the cache cannot read one of them, because that may be the one in question.
 pub fn of<K: Namespaced>(app: &App, namespace: Option<&Arc<str>>) -> Option<Arc<Barrier>> {
     let kind = kind_name::<K>();
     let is_in_scope = |it: &Arc<str>| namespace.is_none_or(|namespace| namespace == it);
