@@ -3,8 +3,10 @@
 //! A single actor handles all revisions of a package, so that no two of them get the same number, and only one has the
 //! label.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
+use std::time::Duration;
 
 use kube::api::Patch;
 use object_actors::{Action, Context, Reconciler};
@@ -13,11 +15,12 @@ use solar_api::names::{HIGHEST_REVISION_ANNOTATION, LATEST_REVISION_LABEL};
 use solar_api::{PackageRevision, PackageRevisionResources};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
+use solar_core::moment::Moment;
 use solar_core::object::ObjectName;
 use solar_core::package_revision::revisions::{LabelStep, Numbers, Sibling, highest, label_step};
 use solar_core::package_revision::workspace::cached_conflict;
 use solar_core::package_revision::{
-    CachedPackageRevision, ContentMeta, PACKAGE, PACKAGE_REVISION, RenderedContent, content_patch,
+    CachedPackageRevision, ContentMeta, PACKAGE, PACKAGE_REVISION, RenderedContent, content_patch, pinned,
 };
 use solar_core::pending::{PendingWrite, WATCH_LAG, is_overdue, settle};
 use solar_core::table::IndexKey;
@@ -37,9 +40,30 @@ pub struct Memory {
     numbers: Numbers,
     /// The revision whose label was changed last, until the watch shows it.
     labelled: Option<PendingWrite<CachedPackageRevision>>,
+    /// The drafts that their manifest has published, by uid, each with the time from which it may get its number.
+    due: BTreeMap<Box<str>, Moment>,
 }
 
 impl Memory {
+    /// Takes the drafts whose files may still follow out of the waiting ones. Returns how long until the next one is due.
+    fn delay(
+        &mut self,
+        revisions: &[Arc<CachedPackageRevision>],
+        siblings: &mut [Sibling],
+        now: Moment,
+    ) -> Option<Duration> {
+        let known = std::mem::take(&mut self.due);
+        for (revision, sibling) in revisions.iter().zip(siblings) {
+            if sibling.is_waiting && pinned::is_published_by_manifest(&revision.object) {
+                let uid = &revision.meta.uid;
+                let due = known.get(uid).copied().unwrap_or(now + pinned::FILES_MAY_FOLLOW.unsigned_abs());
+                self.due.insert(uid.clone(), due);
+                sibling.is_waiting = now >= due;
+            }
+        }
+        self.due.values().filter(|due| now < **due).min().map(|due| due.duration_since(now))
+    }
+
     /// Returns whether the watch does not show the last change of a label yet.
     fn awaits_label(&mut self, app: &App) -> bool {
         let Some(PendingWrite::Present { object, .. }) = &self.labelled else { return false };
@@ -71,6 +95,7 @@ impl Reconciler for PackageKind {
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Memory) -> bool {
         !memory.awaits_label(app)
+            && memory.due.is_empty()
             && memory.numbers.forget_visible(&siblings(&app.cache.read(), &key.object).1)
     }
 }
@@ -98,7 +123,8 @@ async fn number_and_label(ctx: &Context<PackageKind>) -> Result<Action, Reconcil
     let app = &ctx.app;
     // Before the cache is read, because the watch may show the label at any time.
     let awaits_label = ctx.memory().awaits_label(app);
-    let (revisions, siblings) = siblings(&app.cache.read(), &ctx.key.object);
+    let (revisions, mut siblings) = siblings(&app.cache.read(), &ctx.key.object);
+    let delayed = ctx.memory().delay(&revisions, &mut siblings, app.now());
     let quiet_until = app.quiet_until();
     let mut requeue = None;
     // A revision that cannot be published does not hold up the others.
@@ -122,6 +148,7 @@ async fn number_and_label(ctx: &Context<PackageKind>) -> Result<Action, Reconcil
             }
         }
     }
+    let requeue = requeue.into_iter().chain(delayed).min();
     if awaits_label {
         // After the API server was restored from a backup, the watch may never show the label.
         return failed.map(|()| Action::requeue(requeue.unwrap_or(WATCH_LAG).min(WATCH_LAG)));

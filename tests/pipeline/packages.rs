@@ -969,6 +969,59 @@ fn edited_files_from_git_are_published_although_they_arrive_after_their_revision
 }
 
 #[test]
+fn a_clone_from_git_waits_for_its_files_or_for_the_confirmation_that_it_has_no_edits() {
+    on_paused_time(|| async {
+        let mut scene = Scene::new();
+        scene.rendered("blueprint", "blueprint", "set-labels:latest").await;
+        scene.set_lifecycle("blueprint", "Published").await;
+        let unedited = |name: &str| json!({ "solar.opendefense.cloud/unedited": name });
+        let clone = || json!({ "cloneFrom": { "upstreamRef": { "name": "blueprint" } } });
+        // The manifest of v3 is a copy of the one of v1.
+        for (name, annotations) in [("v1", unedited("v1")), ("v2", json!({})), ("v3", unedited("v1"))] {
+            scene.create_as("Published", &annotations, name, "web", clone());
+        }
+        tokio::time::sleep(Duration::from_hours(1)).await;
+        assert_eq!(["v1", "v2", "v3"].map(|name| scene.revision(name)), [Some(1), None, None]);
+        let ready = scene.condition("v2", "Ready");
+        assert!(ready.contains("solar.opendefense.cloud/unedited=v2"), "{ready}");
+
+        scene.install_files("v2");
+        scene.patch(REVISIONS, "v3", json!({ "metadata": { "annotations": unedited("v3") } })).await;
+        scene.until("both are published", |it| it.revision("v2").and(it.revision("v3")).is_some()).await;
+        let is_cloned = ["v1", "v2", "v3"].map(|name| scene.file(name, "Kptfile").contains("upstream"));
+        assert_eq!(is_cloned, [true, false, true]);
+        scene.sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_commit_that_publishes_and_edits_a_draft_does_not_publish_the_earlier_files() {
+    on_paused_time(|| async {
+        let mut scene = Scene::new();
+        let manifest = json!({ "spec": { "lifecycle": "Published" } }).to_string();
+        let applied = json!({
+            "metadata": { "annotations": { "kubectl.kubernetes.io/last-applied-configuration": manifest } },
+            "spec": { "lifecycle": "Published" },
+        });
+        for name in ["edited", "kept"] {
+            scene.rendered(name, "web", "set-labels:latest").await;
+        }
+        for name in ["edited", "kept"] {
+            scene.patch(REVISIONS, name, applied.clone()).await;
+        }
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        let edit =
+            json!({ "spec": { "resources": { "service.yaml": SERVICE.replace("Service", "Endpoints") } } });
+        scene.patch(CONTENTS, "edited", edit).await;
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        assert_eq!(["edited", "kept"].map(|name| scene.revision(name)), [None, Some(1)]);
+        let ready = scene.condition("edited", "Ready");
+        assert!(ready.contains("the files are not rendered yet"), "{ready}");
+        scene.sim.shut_down().await;
+    });
+}
+
+#[test]
 fn rendered_files_from_git_stay_as_they_are_so_that_they_can_be_applied_again() {
     on_paused_time(|| async {
         let mut scene = Scene::new();

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
+use solar_api::names::LAST_APPLIED_ANNOTATION;
 
 use crate::story::World;
 
@@ -20,9 +21,18 @@ pub fn are_in(seed: u64) -> bool {
     seed % 8 == 1
 }
 
+/// The clone that a GitOps tool creates as Published. Its edited files arrive at any time, or never.
+const FROM_GIT: &str = "site-v1";
+/// Its upstream, which is also created as Published.
+const BLUEPRINT: &str = "blueprint-v1";
+
 /// What users have written.
 #[derive(Default)]
 pub struct Packages {
+    /// Whether [`FROM_GIT`] takes part.
+    has_git: bool,
+    /// Whether its lifecycle has been changed, so that its source may provide the files.
+    is_git_drafted: bool,
     edits: u64,
     /// The newest edit of each PackageRevisionResources, by uid.
     newest: BTreeMap<String, u64>,
@@ -30,12 +40,18 @@ pub struct Packages {
     published: BTreeMap<String, Value>,
 }
 
+impl Packages {
+    pub fn new(seed: u64) -> Self {
+        Self { has_git: seed % 32 == 9, ..Self::default() }
+    }
+}
+
 fn text<'a>(value: &'a Value, path: &str) -> &'a str {
     value.pointer(path).and_then(Value::as_str).unwrap_or_default()
 }
 
-/// Returns the PackageRevisions: three of one package, and a clone.
-pub fn objects() -> Vec<Value> {
+/// Returns the PackageRevisions: three of one package, a clone, and perhaps two from git.
+fn objects(has_git: bool) -> Vec<Value> {
     let init = json!({ "init": { "description": "a web server" } });
     let clone = json!({ "cloneFrom": { "upstreamRef": { "name": "web-v1" } } });
     let revisions = [
@@ -44,13 +60,18 @@ pub fn objects() -> Vec<Value> {
         ("web-v3", "web", &init),
         ("shop-v1", "shop", &clone),
     ];
-    let revisions = revisions.into_iter().map(|(name, package, source)| {
+    let of_blueprint = json!({ "cloneFrom": { "upstreamRef": { "name": BLUEPRINT } } });
+    let from_git = [(BLUEPRINT, "blueprint", &init), (FROM_GIT, "site", &of_blueprint)];
+    let from_git = from_git.into_iter().filter(|_| has_git);
+    let revisions = revisions.into_iter().chain(from_git).map(|(name, package, source)| {
+        let is_from_git = [BLUEPRINT, FROM_GIT].contains(&name);
+        let (workspace, lifecycle) = if is_from_git { ("v1", "Published") } else { (name, "Draft") };
         json!({
             "apiVersion": "porch.kpt.dev/v1alpha2",
             "kind": "PackageRevision",
             "metadata": { "name": name, "namespace": NAMESPACE },
             "spec": {
-                "packageName": package, "repository": "fleet", "workspaceName": name, "lifecycle": "Draft", "source": source,
+                "packageName": package, "repository": "fleet", "workspaceName": workspace, "lifecycle": lifecycle, "source": source,
             },
         })
     });
@@ -96,9 +117,17 @@ pub async fn act(world: &World, rng: &mut fastrand::Rng, name: &str) {
     let lifecycle = |lifecycle: &str| json!({ "spec": { "lifecycle": lifecycle } });
     let annotate = |value: Value| json!({ "metadata": { "annotations": value } });
     match roll {
+        // Git keeps it Published, and often fails to apply its files.
+        10..85 if name == FROM_GIT => {}
         0..70 => edit(world, name).await,
         70..76 => drop(send(world, "PATCH", REVISIONS, name, &lifecycle("Draft")).await),
         76..79 => drop(send(world, "PATCH", REVISIONS, name, &lifecycle("Proposed")).await),
+        81..83 if world.packages.lock().unwrap().has_git => {
+            let mut applied = lifecycle("Published");
+            let manifest = applied.to_string();
+            applied["metadata"] = json!({ "annotations": { LAST_APPLIED_ANNOTATION: manifest } });
+            drop(send(world, "PATCH", REVISIONS, name, &applied).await);
+        }
         79..83 => drop(send(world, "PATCH", REVISIONS, name, &lifecycle("Published")).await),
         83..85 => drop(send(world, "PATCH", REVISIONS, name, &lifecycle("DeletionProposed")).await),
         85..89 => {
@@ -122,7 +151,8 @@ pub async fn act(world: &World, rng: &mut fastrand::Rng, name: &str) {
 pub fn install_missing(world: &World) {
     let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": NAMESPACE } });
     world.server.install(namespace).unwrap();
-    for object in objects() {
+    let has_git = world.packages.lock().unwrap().has_git;
+    for object in objects(has_git) {
         if world.server.get_object("PackageRevision", NAMESPACE, text(&object, "/metadata/name")).is_none() {
             world.server.install(object).unwrap();
         }
@@ -155,6 +185,7 @@ async fn edit(world: &World, name: &str) {
 
 /// Makes drafts of all revisions that are not published, so that they are rendered.
 pub async fn back_to_draft(world: &World) {
+    world.packages.lock().unwrap().is_git_drafted = true;
     for revision in world.server.objects("PackageRevision").collect::<Vec<_>>() {
         if revision["status"]["revision"].is_null() {
             let draft = json!({ "spec": { "lifecycle": "Draft" } });
@@ -175,14 +206,17 @@ fn edits(file: &str) -> BTreeSet<&str> {
     file.split("edit: \"").skip(1).filter_map(|rest| rest.split('"').next()).collect()
 }
 
-/// Returns an error for each edit that was lost, each change of published files, and each number or label that two
-/// revisions have.
+/// Returns an error for each edit that was lost or not waited for, each change of published files, and each number or label
+/// that two revisions have.
 pub fn broken(world: &World) -> Vec<String> {
     let mut broken = Vec::new();
     let packages = &mut *world.packages.lock().unwrap();
     for content in world.server.objects("PackageRevisionResources") {
         let (name, uid) = (text(&content, "/metadata/name"), text(&content, "/metadata/uid"));
         let files = &content["spec"]["resources"];
+        if name == FROM_GIT && !packages.is_git_drafted && text(files, "/Kptfile").contains("upstream") {
+            broken.push(format!("package {name} from git has the files of its source: {files:#}"));
+        }
         if let Some(newest) = packages.newest.get(uid) {
             let newest = newest.to_string();
             for path in ["Kptfile", "config.yaml"] {
@@ -225,7 +259,7 @@ pub fn settled(world: &World) -> Result<(), String> {
         let (ready, rendered) = (condition(&revision, "Ready"), condition(&revision, "Rendered"));
         let Some(content) = world.server.get_object("PackageRevisionResources", NAMESPACE, name) else {
             let expected: &[&str] = if revision["status"]["revision"].is_null() {
-                &["there are no files", "`web-v1`"]
+                &["there are no files", "`web-v1`", "`blueprint-v1`"]
             } else {
                 &["the published files were deleted", "a published revision does not change any more"]
             };

@@ -303,7 +303,7 @@ impl Story {
             registries,
             backup: Mutex::default(),
             descriptors: Mutex::new(Descriptors::new(epoch)),
-            packages: Mutex::default(),
+            packages: Mutex::new(Packages::new(seed)),
             clusters: Mutex::default(),
             reporters: Mutex::new(Reporters::new(seed)),
             disruptive: Mutex::default(),

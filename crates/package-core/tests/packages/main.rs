@@ -620,9 +620,76 @@ fn a_new_revision_is_only_published_at_once_with_a_number_and_without_a_history(
             format!("{:?}", step(json!({ "metadata": { "annotations": annotations }, "spec": spec }), None));
         assert!(step.contains(expected), "{lifecycle} {workspace} {annotations}: {step}");
     }
-    let spec = json!({ "lifecycle": "Published", "source": { "copyFrom": { "name": "earlier" } } });
-    let copy = step(json!({ "metadata": { "annotations": { number: "2" } }, "spec": spec }), None);
-    assert!(format!("{copy:?}").contains("would lack your edits"), "{copy:?}");
+}
+
+#[test]
+fn a_source_with_resources_is_only_published_at_once_if_the_revision_is_confirmed_as_unedited() {
+    let earlier = json!({ "name": "earlier" });
+    for source in [
+        json!({ "copyFrom": earlier }),
+        json!({ "cloneFrom": { "upstreamRef": earlier } }),
+        json!({ "cloneFrom": { "git": { "repo": "https://git.example.com/web", "ref": "main", "directory": "/" } } }),
+        json!({ "upgrade": { "oldUpstream": earlier, "newUpstream": earlier, "currentPackage": earlier } }),
+    ] {
+        for (lifecycle, unedited, expected) in [
+            ("Published", None, "solar.opendefense.cloud/unedited=web-v2"),
+            ("Published", Some("web-v1"), "solar.opendefense.cloud/unedited=web-v2"),
+            ("Published", Some("true"), "solar.opendefense.cloud/unedited=web-v2"),
+            ("Published", Some("web-v2"), "MakeContent"),
+            ("Proposed", None, "MakeContent"),
+            ("Draft", None, "MakeContent"),
+        ] {
+            let mut annotations = json!({ "solar.opendefense.cloud/revision-number": "2" });
+            if let Some(unedited) = unedited {
+                annotations["solar.opendefense.cloud/unedited"] = unedited.into();
+            }
+            let metadata = json!({ "name": "web-v2", "annotations": annotations });
+            let spec = json!({ "lifecycle": lifecycle, "source": source });
+            let step = format!("{:?}", step(json!({ "metadata": metadata, "spec": spec }), None));
+            assert!(step.contains(expected), "{source} {lifecycle} {unedited:?}: {step}");
+        }
+    }
+}
+
+#[test]
+fn an_init_from_a_manifest_waits_for_its_files_as_well() {
+    let applier = json!([{ "operation": "Apply", "fieldsV1": { "f:spec": { "f:workspaceName": {} } } }]);
+    for (mark, managers, expected) in [
+        ("kubectl.kubernetes.io/last-applied-configuration", &json!([]), "Report(TooEarly("),
+        ("meta.helm.sh/release-name", &json!([]), "Report(TooEarly("),
+        ("note", &applier, "Report(TooEarly("),
+        ("solar.opendefense.cloud/unedited", &applier, "MakeContent"),
+        ("note", &json!([]), "MakeContent"),
+    ] {
+        let annotations = json!({ "solar.opendefense.cloud/revision-number": "1", mark: "web-v1" });
+        let metadata = json!({ "annotations": annotations, "managedFields": managers });
+        let spec = json!({ "lifecycle": "Published", "source": { "init": {} } });
+        let step = format!("{:?}", step(json!({ "metadata": metadata, "spec": spec }), None));
+        assert!(step.starts_with(expected), "{mark} {managers}: {step}");
+    }
+}
+
+#[test]
+fn only_a_draft_that_its_manifest_publishes_waits_for_the_files_of_that_commit() {
+    let on_client = |lifecycle: &str| {
+        let manifest = json!({ "spec": { "lifecycle": lifecycle } }).to_string();
+        json!({ "annotations": { "kubectl.kubernetes.io/last-applied-configuration": manifest } })
+    };
+    let written = |operation: &str, field: &str| json!({ "managedFields": [{ "operation": operation, "fieldsV1": { "f:spec": { field: {} } } }] });
+    for (mut metadata, generation, expected) in [
+        (on_client("Published"), 2, true),
+        (written("Apply", "f:lifecycle"), 2, true),
+        (json!({ "annotations": { "meta.helm.sh/release-name": "packages" } }), 2, true),
+        (on_client("Published"), 1, false),
+        (on_client("Draft"), 2, false),
+        (written("Apply", "f:workspaceName"), 2, false),
+        (written("Update", "f:lifecycle"), 2, false),
+    ] {
+        metadata["generation"] = generation.into();
+        let published = revision(json!({ "metadata": metadata, "spec": { "lifecycle": "Published" } }));
+        let waits = solar_core::package_revision::pinned::is_published_by_manifest(&published);
+        assert_eq!(waits, expected, "{metadata}");
+    }
 }
 
 #[test]

@@ -100,8 +100,9 @@ pub fn next(view: &View<'_>) -> PackageStep {
     }
     let is_created = status.is_some_and(|status| status.creation_source.is_some());
     match (content, &revision.spec.source) {
-        (None, Some(_)) if !is_created => refusal_to_make(revision)
-            .map_or(PackageStep::MakeContent, |why| PackageStep::Report(PackageProgress::Refused(why))),
+        (None, Some(_)) if !is_created => {
+            refusal_to_make(revision).map_or(PackageStep::MakeContent, PackageStep::Report)
+        }
         (None, _) => PackageStep::Report(PackageProgress::NoContent),
         (Some(_), Some(_)) if !is_created => PackageStep::RecordSource,
         (Some(content), _) => unpublished_step(view, content),
@@ -109,23 +110,19 @@ pub fn next(view: &View<'_>) -> PackageStep {
 }
 
 /// Returns why the source must not provide the files of a revision without any.
-fn refusal_to_make(revision: &PackageRevision) -> Option<String> {
+fn refusal_to_make(revision: &PackageRevision) -> Option<PackageProgress> {
     match (revision.spec.lifecycle, pinned::number(revision)) {
         // Its files may have been edited, and may still be on their way.
-        (Lifecycle::Published, _) if pinned::has_history(revision) => Some(
+        (Lifecycle::Published, _) if pinned::has_history(revision) => Some(PackageProgress::Refused(
             "the revision was published elsewhere, and its source may give other files: restore its PackageRevisionResources, or set \
              `spec.lifecycle` to Draft"
                 .to_owned(),
-        ),
-        // A copy is only made to be edited.
-        (Lifecycle::Published, _) if revision.spec.source.as_ref().is_some_and(|it| it.copy_from.is_some()) => Some(
-            "a copy that is published at once would lack your edits: apply its PackageRevisionResources, or set `spec.lifecycle` to Draft"
-                .to_owned(),
-        ),
-        (Lifecycle::Published, None) => Some(format!(
+        )),
+        (Lifecycle::Published, Some(_)) => pinned::awaits_edits(revision).map(PackageProgress::TooEarly),
+        (Lifecycle::Published, None) => Some(PackageProgress::Refused(format!(
             "a new revision needs its number to be published at once: set the annotation {REVISION_NUMBER_ANNOTATION}, or set \
              `spec.lifecycle` to Draft"
-        )),
+        ))),
         _ => None,
     }
 }

@@ -7,14 +7,18 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use solar_api::names::{
     LAST_APPLIED_ANNOTATION, PACKAGE_RENDER_REQUEST_ANNOTATION, REVISION_NUMBER_ANNOTATION,
+    UNEDITED_ANNOTATION,
 };
 use solar_api::{Lifecycle, PackageRevision};
 
 use crate::object::annotation;
 
-/// How long a revision that is created as Published waits for its own files, before it takes those of its source. GitOps tools
-/// apply a PackageRevision just before its PackageRevisionResources, and published files cannot be replaced.
+/// How long the files of a revision may arrive after it, where no confirmation can be asked for. GitOps tools apply a
+/// PackageRevision just before its PackageRevisionResources, and published files cannot be replaced.
 pub const FILES_MAY_FOLLOW: SignedDuration = SignedDuration::from_secs(15);
+
+/// The annotation that Helm puts on each object of a release.
+const HELM_RELEASE_ANNOTATION: &str = "meta.helm.sh/release-name";
 
 fn positive(text: &str) -> Option<i64> {
     text.trim().parse::<u32>().ok().filter(|it| *it > 0).map(i64::from)
@@ -37,9 +41,31 @@ pub(super) fn has_history(revision: &PackageRevision) -> bool {
 
 /// Returns whether a client has written `spec.workspaceName` with a server-side apply.
 pub(super) fn applies_workspace(entry: &ManagedFieldsEntry) -> bool {
-    let has_field =
-        entry.fields_v1.as_ref().is_some_and(|it| it.0.pointer("/f:spec/f:workspaceName").is_some());
+    applies(entry, "/f:spec/f:workspaceName")
+}
+
+fn applies(entry: &ManagedFieldsEntry, field: &str) -> bool {
+    let has_field = entry.fields_v1.as_ref().is_some_and(|it| it.0.pointer(field).is_some());
     has_field && entry.operation.as_deref() == Some("Apply")
+}
+
+/// Returns whether the revision comes from a manifest, through an apply or through Helm.
+fn is_applied(revision: &PackageRevision) -> bool {
+    let marks = [LAST_APPLIED_ANNOTATION, HELM_RELEASE_ANNOTATION];
+    marks.iter().any(|it| annotation(&revision.metadata, it).is_some())
+        || revision.metadata.managed_fields.iter().flatten().any(applies_workspace)
+}
+
+/// Returns whether a change of its manifest has published a draft. The same commit may have edited the files, so the draft must
+/// wait for [`FILES_MAY_FOLLOW`].
+pub fn is_published_by_manifest(revision: &PackageRevision) -> bool {
+    let metadata = &revision.metadata;
+    let last_applied = annotation(metadata, LAST_APPLIED_ANNOTATION)
+        .and_then(|it| serde_json::from_str::<serde_json::Value>(&it).ok());
+    let is_from_manifest = last_applied.is_some_and(|it| it["spec"]["lifecycle"] == "Published")
+        || metadata.managed_fields.iter().flatten().any(|it| applies(it, "/f:spec/f:lifecycle"))
+        || annotation(metadata, HELM_RELEASE_ANNOTATION).is_some();
+    revision.spec.lifecycle == Lifecycle::Published && metadata.generation > Some(1) && is_from_manifest
 }
 
 fn number_of_workspace(revision: &PackageRevision) -> Option<i64> {
@@ -56,12 +82,26 @@ pub(super) fn to_pin(revision: &PackageRevision) -> Option<i64> {
 
 /// Returns what the manifest of a draft lacks, if it was published as `given`, and a new cluster would not give it that number.
 pub fn missing_in_manifest(revision: &PackageRevision, given: i64) -> Option<String> {
-    let is_applied = annotation(&revision.metadata, LAST_APPLIED_ANNOTATION).is_some()
-        || revision.metadata.managed_fields.iter().flatten().any(applies_workspace);
-    (is_applied && number(revision).or_else(|| number_of_workspace(revision)) != Some(given)).then(|| {
+    (is_applied(revision) && number(revision).or_else(|| number_of_workspace(revision)) != Some(given)).then(|| {
         format!(
             "a new management cluster would not give this revision the number {given}: set the annotation \
              {REVISION_NUMBER_ANNOTATION} to \"{given}\" in its manifest"
+        )
+    })
+}
+
+/// Returns why the source of a revision that is created as Published must not provide its files: edited ones may be on their way, and
+/// published files cannot be replaced. Only an `init` that comes from no manifest needs no confirmation: it has no git that
+/// could hold files, and gives no resources.
+pub(super) fn awaits_edits(revision: &PackageRevision) -> Option<String> {
+    let name = revision.metadata.name.as_deref().unwrap_or_default();
+    // With the name as the value, a copy of the manifest confirms nothing.
+    let is_confirmed = annotation(&revision.metadata, UNEDITED_ANNOTATION).is_some_and(|it| &*it == name);
+    let is_init = revision.spec.source.as_ref().is_some_and(|it| it.init.is_some());
+    ((!is_init || is_applied(revision)) && !is_confirmed).then(|| {
+        format!(
+            "the revision waits for its PackageRevisionResources, because `spec.source` would give the files without your edits: \
+             apply it. If you have no edits, add the annotation {UNEDITED_ANNOTATION}={name} to the revision's manifest"
         )
     })
 }
