@@ -80,7 +80,9 @@ jobs:
           cp target/dist/solar-controller LICENSE README.md "dist/$name"
           tar -C dist -czf "dist/$name.tar.gz" "$name"
           rm -r "dist/${name:?}"
-          (cd dist && shasum -a 256 "$name.tar.gz" >"$name.tar.gz.sha256")
+          # macOS may lack sha256sum, and Linux shasum.
+          sum() { if command -v sha256sum >/dev/null; then sha256sum "$1"; else shasum -a 256 "$1"; fi; }
+          (cd dist && sum "$name.tar.gz" >"$name.tar.gz.sha256")
       - uses: actions/attest-build-provenance@v3
         with: { subject-path: dist/*.tar.gz }
       - uses: actions/upload-artifact@v4

@@ -92,8 +92,7 @@ impl Dev {
 
     /// Sends SIGINT as Ctrl-C does, and returns whether the exit code is 0.
     fn interrupt(mut self) -> bool {
-        let pid = self.child.id().to_string();
-        assert!(Command::new("kill").args(["-INT", &pid]).status().unwrap().success());
+        test_bed::signal(self.child.id(), "-INT");
         self.child.wait().success()
     }
 }

@@ -89,8 +89,7 @@ impl Program {
 
     /// Sends a signal such as `-TERM`.
     pub fn signal(&self, signal: &str) {
-        let pid = self.child.id().to_string();
-        assert!(Command::new("kill").args([signal, &pid]).status().unwrap().success());
+        test_bed::signal(self.child.id(), signal);
     }
 
     /// The exit status, if the process has ended.

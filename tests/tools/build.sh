@@ -171,7 +171,7 @@ missing)
     done
     message=
     [ -z "$missing_parts" ] || message="$missing_parts ('make tools' builds them, with Go)"
-    [ -z "${debian:-}" ] || message="${message:+$message and}$debian (from the Debian packages docker-registry, prometheus, prometheus-alertmanager, curl, chromium and bubblewrap)"
+    [ -z "${debian:-}" ] || message="${message:+$message and }$debian (from the Debian packages docker-registry, prometheus, prometheus-alertmanager, curl, chromium and bubblewrap)"
     [ -z "$message" ] || echo "Skipped the tests that need $message"
     command -v helm-controller >/dev/null ||
         echo "Skipped the tests with the real Flux in tests/consumers: they need helm-controller on the PATH"

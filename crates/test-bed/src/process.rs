@@ -18,6 +18,15 @@ use crate::guardian;
 /// The maximum time to start or stop a program on a busy machine.
 pub const DEADLINE: Duration = Duration::from_mins(2);
 
+/// Sends a signal such as `-TERM` to the process `pid`. This uses the shell's own `kill`, because small systems lack that program.
+///
+/// # Panics
+/// If there is no such process.
+pub fn signal(pid: u32, signal: &str) {
+    let status = Command::new("sh").args(["-c", r#"kill "$@""#, "kill", signal, &pid.to_string()]).status();
+    assert!(status.expect("a shell").success(), "kill {signal} has failed");
+}
+
 /// Polls until `reached` returns `true`.
 ///
 /// # Errors

@@ -230,6 +230,8 @@ fn the_record_of_an_import_is_the_configuration_of_an_image_and_zot_gets_its_set
 
 #[test]
 fn an_update_names_a_new_host_and_an_image_that_the_site_cannot_pull() {
+    // Without Helm, `--strict` refuses every export.
+    let Some(_) = test_bed::tool("helm") else { return };
     let scene = Scene::new();
     succeeds(&scene.export("may.tar", &[]));
     let site = &scene.site.endpoint;
