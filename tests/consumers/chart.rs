@@ -366,6 +366,21 @@ fn copy_folder(from: &Path, to: &Path) {
 }
 
 #[tokio::test]
+async fn the_archive_of_the_chart_installs_the_same_objects_as_its_folder() {
+    let (Some(helm), Some(cluster)) = (Helm::find(), Cluster::builder().start()) else { return };
+    helm.run(&["package", path(&chart()), "--destination", path(&helm.folder)]);
+    let archive = helm.folder.join(concat!("solar-controller-", env!("CARGO_PKG_VERSION"), ".tgz"));
+    let kubeconfig = cluster.kubeconfig(ADMIN);
+    let connect = ["--kubeconfig", path(&kubeconfig)];
+    let values = ["packages.enabled=true", "metrics.dashboard.enabled=true"];
+    helm.run(&[&["install"], &RELEASE[..], &[path(&archive)], &connect, &set(&values)].concat());
+    let installed = documents(&helm.run(&[&["get", "manifest"], &RELEASE[..3], &connect].concat()));
+    assert_eq!(installed, template(&helm, &values));
+    let targets = format!("{DEFINITIONS}/targets.solar.opendefense.cloud");
+    assert!(get(&cluster.client(), &targets).await.is_some());
+}
+
+#[tokio::test]
 async fn an_upgrade_also_upgrades_the_definitions_and_uninstalling_keeps_them() {
     let (Some(helm), Some(cluster)) = (Helm::find(), Cluster::shared()) else { return };
     let client = cluster.client();
