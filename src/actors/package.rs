@@ -40,28 +40,31 @@ pub struct Memory {
     numbers: Numbers,
     /// The revision whose label was changed last, until the watch shows it.
     labelled: Option<PendingWrite<CachedPackageRevision>>,
-    /// The drafts that their manifest has published, by uid, each with the time from which it may get its number.
-    due: BTreeMap<Box<str>, Moment>,
+    /// The drafts that their manifest has published, by name and uid, each with the time from which it may get its number.
+    due: BTreeMap<(ObjectName, Box<str>), Moment>,
 }
 
 impl Memory {
-    /// Takes the drafts whose files may still follow out of the waiting ones. Returns how long until the next one is due.
-    fn delay(
+    /// Returns the waiting drafts whose files may still follow, each with the rest of that time.
+    fn delayed(
         &mut self,
         revisions: &[Arc<CachedPackageRevision>],
-        siblings: &mut [Sibling],
+        siblings: &[Sibling],
         now: Moment,
-    ) -> Option<Duration> {
-        let known = std::mem::take(&mut self.due);
+    ) -> BTreeMap<ObjectName, Duration> {
+        let mut earlier = std::mem::take(&mut self.due);
         for (revision, sibling) in revisions.iter().zip(siblings) {
             if sibling.is_waiting && pinned::is_published_by_manifest(&revision.object) {
-                let uid = &revision.meta.uid;
-                let due = known.get(uid).copied().unwrap_or(now + pinned::FILES_MAY_FOLLOW.unsigned_abs());
-                self.due.insert(uid.clone(), due);
-                sibling.is_waiting = now >= due;
+                let key = (revision.meta.name.clone(), revision.meta.uid.clone());
+                let due = earlier.remove(&key).unwrap_or(now + pinned::FILES_MAY_FOLLOW.unsigned_abs());
+                self.due.insert(key, due);
             }
         }
-        self.due.values().filter(|due| now < **due).min().map(|due| due.duration_since(now))
+        for ((name, _), _) in earlier.iter().filter(|(_, due)| now < **due) {
+            self.numbers.take_back(&name.name);
+        }
+        let delayed = self.due.iter().filter(|(_, due)| now < **due);
+        delayed.map(|((name, _), due)| (name.clone(), due.duration_since(now))).collect()
     }
 
     /// Returns whether the watch does not show the last change of a label yet.
@@ -123,15 +126,18 @@ async fn number_and_label(ctx: &Context<PackageKind>) -> Result<Action, Reconcil
     let app = &ctx.app;
     // Before the cache is read, because the watch may show the label at any time.
     let awaits_label = ctx.memory().awaits_label(app);
-    let (revisions, mut siblings) = siblings(&app.cache.read(), &ctx.key.object);
-    let delayed = ctx.memory().delay(&revisions, &mut siblings, app.now());
+    let (revisions, siblings) = siblings(&app.cache.read(), &ctx.key.object);
+    let delayed = ctx.memory().delayed(&revisions, &siblings, app.now());
     let quiet_until = app.quiet_until();
     let mut requeue = None;
     // A revision that cannot be published does not hold up the others.
     let mut failed = Ok(());
+    let give = |name: &ObjectName| ctx.memory().numbers.give(&siblings, &name.name, app.now() >= quiet_until);
+    // A delayed draft keeps its place in the order, or its older files would become the latest revision.
+    let first_delayed = delayed.keys().filter_map(give).min();
     for name in waiting(&revisions, &siblings) {
-        let number = ctx.memory().numbers.give(&siblings, &name.name, app.now() >= quiet_until);
-        match number {
+        match give(name) {
+            Some(number) if delayed.contains_key(name) || first_delayed.is_some_and(|it| number > it) => {}
             Some(number) => {
                 let published = publish(app, name, &ctx.key.object.name, number).await;
                 if let Some(cause) = published.as_ref().err().and_then(ReconcileError::cause) {
@@ -148,7 +154,11 @@ async fn number_and_label(ctx: &Context<PackageKind>) -> Result<Action, Reconcil
             }
         }
     }
-    let requeue = requeue.into_iter().chain(delayed).min();
+    if !delayed.is_empty() {
+        // The backoff of an error can be much longer. The next attempt meets that error again.
+        failed = Ok(());
+    }
+    let requeue = requeue.into_iter().chain(delayed.into_values()).min();
     if awaits_label {
         // After the API server was restored from a backup, the watch may never show the label.
         return failed.map(|()| Action::requeue(requeue.unwrap_or(WATCH_LAG).min(WATCH_LAG)));

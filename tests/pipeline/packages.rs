@@ -1003,18 +1003,23 @@ fn a_commit_that_publishes_and_edits_a_draft_does_not_publish_the_earlier_files(
             "metadata": { "annotations": { "kubectl.kubernetes.io/last-applied-configuration": manifest } },
             "spec": { "lifecycle": "Published" },
         });
-        for name in ["edited", "kept"] {
+        let names = ["edited", "kept", "later"];
+        for name in names {
             scene.rendered(name, "web", "set-labels:latest").await;
         }
-        for name in ["edited", "kept"] {
-            scene.patch(REVISIONS, name, applied.clone()).await;
-        }
+        tokio::time::sleep(Duration::from_mins(1)).await;
+        scene.patch(REVISIONS, "kept", applied.clone()).await;
+        scene.until("it names the delay", |it| it.condition("kept", "Ready").contains("after 15 s")).await;
+        scene.patch(REVISIONS, "edited", applied).await;
         tokio::time::sleep(Duration::from_secs(10)).await;
         let edit =
             json!({ "spec": { "resources": { "service.yaml": SERVICE.replace("Service", "Endpoints") } } });
         scene.patch(CONTENTS, "edited", edit).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        // It has no delay of its own, but must not overtake the earlier one.
+        scene.set_lifecycle("later", "Published").await;
         tokio::time::sleep(Duration::from_secs(10)).await;
-        assert_eq!(["edited", "kept"].map(|name| scene.revision(name)), [None, Some(1)]);
+        assert_eq!(names.map(|name| scene.revision(name)), [None, Some(1), Some(2)]);
         let ready = scene.condition("edited", "Ready");
         assert!(ready.contains("the files are not rendered yet"), "{ready}");
         scene.sim.shut_down().await;

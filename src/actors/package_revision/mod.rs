@@ -214,6 +214,8 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
             PackageStep::Publish => {
                 if let Some(cause) = not_published {
                     report(ctx, &revision, &PackageProgress::Blocked(cause), |_| {}).await?;
+                } else if let Some(cause) = pinned::cause_of_delay(&revision.object) {
+                    report(ctx, &revision, &PackageProgress::TooEarly(cause), |_| {}).await?;
                 }
                 return Ok(Action::await_change());
             }

@@ -686,8 +686,14 @@ fn only_a_draft_that_its_manifest_publishes_waits_for_the_files_of_that_commit()
         (written("Update", "f:lifecycle"), 2, false),
     ] {
         metadata["generation"] = generation.into();
-        let published = revision(json!({ "metadata": metadata, "spec": { "lifecycle": "Published" } }));
-        let waits = solar_core::package_revision::pinned::is_published_by_manifest(&published);
+        let rendered = json!({
+            "type": "Rendered", "status": "True", "reason": "Rendered", "message": "",
+            "observedGeneration": 1, "lastTransitionTime": "2026-01-01T00:00:00Z",
+        });
+        let (spec, status) = (json!({ "lifecycle": "Published" }), json!({ "conditions": [rendered] }));
+        let published = revision(json!({ "metadata": metadata, "spec": spec, "status": status }));
+        let cached = CachedPackageRevision::from(&published).object;
+        let waits = solar_core::package_revision::pinned::is_published_by_manifest(&cached);
         assert_eq!(waits, expected, "{metadata}");
     }
 }

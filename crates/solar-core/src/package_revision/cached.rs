@@ -60,9 +60,9 @@ impl From<&api::PackageRevision> for CachedPackageRevision {
         let last = writes_lifecycle.max_by_key(|entry| entry.time.as_ref().map(|time| time.0));
         let manager = last.and_then(|entry| entry.manager.as_deref()).map(Into::into);
         let mut object = revision.clone();
-        let applier =
-            object.metadata.managed_fields.take().into_iter().flatten().find(pinned::applies_workspace);
-        object.metadata.managed_fields = applier.map(|it| vec![it]);
+        let entries = object.metadata.managed_fields.take().into_iter().flatten();
+        let appliers: Vec<_> = entries.filter(pinned::is_telling).collect();
+        object.metadata.managed_fields = Some(appliers).filter(|it| !it.is_empty());
         Self { meta: Meta::of(&revision.metadata), object, lifecycle_manager: manager }
     }
 }

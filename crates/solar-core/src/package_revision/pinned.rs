@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
+use solar_api::conditions::package_revision::{READY, RENDERED};
 use solar_api::names::{
     LAST_APPLIED_ANNOTATION, PACKAGE_RENDER_REQUEST_ANNOTATION, REVISION_NUMBER_ANNOTATION,
     UNEDITED_ANNOTATION,
 };
 use solar_api::{Lifecycle, PackageRevision};
 
+use crate::condition;
 use crate::object::annotation;
 
 /// How long the files of a revision may arrive after it, where no confirmation can be asked for. GitOps tools apply a
@@ -39,11 +41,15 @@ pub(super) fn has_history(revision: &PackageRevision) -> bool {
             .is_some_and(|it| it.creation_source.is_some() || it.observed_prr_resource_version.is_some())
 }
 
-/// Returns whether a client has written `spec.workspaceName` with a server-side apply.
-pub(super) fn applies_workspace(entry: &ManagedFieldsEntry) -> bool {
-    applies(entry, "/f:spec/f:workspaceName")
+const WORKSPACE_FIELD: &str = "/f:spec/f:workspaceName";
+const LIFECYCLE_FIELD: &str = "/f:spec/f:lifecycle";
+
+/// Returns whether the decisions here read `entry`.
+pub(super) fn is_telling(entry: &ManagedFieldsEntry) -> bool {
+    applies(entry, WORKSPACE_FIELD) || applies(entry, LIFECYCLE_FIELD)
 }
 
+/// Returns whether a client has written `field` with a server-side apply.
 fn applies(entry: &ManagedFieldsEntry, field: &str) -> bool {
     let has_field = entry.fields_v1.as_ref().is_some_and(|it| it.0.pointer(field).is_some());
     has_field && entry.operation.as_deref() == Some("Apply")
@@ -53,7 +59,7 @@ fn applies(entry: &ManagedFieldsEntry, field: &str) -> bool {
 fn is_applied(revision: &PackageRevision) -> bool {
     let marks = [LAST_APPLIED_ANNOTATION, HELM_RELEASE_ANNOTATION];
     marks.iter().any(|it| annotation(&revision.metadata, it).is_some())
-        || revision.metadata.managed_fields.iter().flatten().any(applies_workspace)
+        || revision.metadata.managed_fields.iter().flatten().any(|it| applies(it, WORKSPACE_FIELD))
 }
 
 /// Returns whether a change of its manifest has published a draft. The same commit may have edited the files, so the draft must
@@ -63,9 +69,23 @@ pub fn is_published_by_manifest(revision: &PackageRevision) -> bool {
     let last_applied = annotation(metadata, LAST_APPLIED_ANNOTATION)
         .and_then(|it| serde_json::from_str::<serde_json::Value>(&it).ok());
     let is_from_manifest = last_applied.is_some_and(|it| it["spec"]["lifecycle"] == "Published")
-        || metadata.managed_fields.iter().flatten().any(|it| applies(it, "/f:spec/f:lifecycle"))
+        || metadata.managed_fields.iter().flatten().any(|it| applies(it, LIFECYCLE_FIELD))
         || annotation(metadata, HELM_RELEASE_ANNOTATION).is_some();
-    revision.spec.lifecycle == Lifecycle::Published && metadata.generation > Some(1) && is_from_manifest
+    // A revision that is created as Published is rendered with that lifecycle.
+    let rendered = revision.status.as_ref().and_then(|it| condition::find(&it.conditions, RENDERED));
+    let was_draft = rendered.is_some_and(|it| it.observed_generation < metadata.generation);
+    revision.spec.lifecycle == Lifecycle::Published && was_draft && is_from_manifest
+}
+
+/// Returns the message for a draft that [waits](is_published_by_manifest), unless `Ready` has one for this generation, which may be
+/// about a failed publication.
+pub fn cause_of_delay(revision: &PackageRevision) -> Option<String> {
+    let ready = revision.status.as_ref().and_then(|it| condition::find(&it.conditions, READY));
+    let is_told = ready.is_some_and(|it| it.observed_generation == revision.metadata.generation);
+    (is_published_by_manifest(revision) && !is_told).then(|| {
+        let seconds = FILES_MAY_FOLLOW.as_secs();
+        format!("the revision gets its number after {seconds} s, unless the same commit also edits its files")
+    })
 }
 
 fn number_of_workspace(revision: &PackageRevision) -> Option<i64> {

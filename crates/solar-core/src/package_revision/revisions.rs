@@ -111,6 +111,11 @@ impl Numbers {
         Some(number)
     }
 
+    /// Frees the number of the revision `name`. It must never have been written.
+    pub fn take_back(&mut self, name: &str) {
+        self.given.remove(name);
+    }
+
     /// Forgets the numbers that are visible in `siblings`. Returns whether none are left.
     pub fn forget_visible(&mut self, siblings: &[Sibling]) -> bool {
         self.given.retain(|name, _| {
