@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use super::app::{ALL, App, CART, DATABASE, Mistake, WEB};
+use super::events::NEXT_LOOKUP;
 use super::git::{is_orphan, path};
 use super::judge::{DELAY, Verdict, commit, gives_way};
 use super::site::{Link, Site};
@@ -160,6 +161,10 @@ impl World {
         self.require(self.ready_is_true());
         let rests = self.comes_to_rest().await;
         self.require(rests);
+        if self.sim.server.objects("Component").any(|it| it["status"].to_string().contains("ScanFailed")) {
+            // New content is only taken with the next lookup.
+            pass(Duration::from_secs(NEXT_LOOKUP)).await;
+        }
         self.require(self.accepted_contents_are_taken());
     }
 

@@ -20,7 +20,7 @@ const AFTER_RESTORE: u64 = 330;
 /// The seconds after which a slow restore ends.
 const LATE: u64 = 180;
 /// The seconds until a failed lookup is repeated.
-const NEXT_LOOKUP: u64 = 300;
+pub const NEXT_LOOKUP: u64 = 300;
 
 impl World {
     /// Lets one thing happen, and some time pass.
