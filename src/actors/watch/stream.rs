@@ -164,6 +164,8 @@ impl Stream {
                     app.observed.watch(&name, |state| state.shows(object.version()));
                     newest = newest.max(version);
                     let name = object.name();
+                    // After a restore of etcd, a generation is used again for another spec.
+                    app.payloads.forget::<K>(&name);
                     affected.keys.extend(self.store::<K, R>(&object.meta, object.cached, false));
                     if let Some(listed) = &mut listed {
                         // Reuse the cached object's name, because a long list would otherwise store every name twice.

@@ -88,20 +88,20 @@ impl Payloads {
         let name = ObjectName::new(object.namespace().unwrap_or_default(), object.name_any());
         let size = footprint(&object);
         let object = Arc::new(object);
-        self.lock().put((std::any::type_name::<K>(), name), object.clone(), size);
+        self.lock().put((kind_name::<K>(), name), object.clone(), size);
         object
     }
 
-    /// Drops an object whose payload is not needed any more.
+    /// Drops an object whose payload is not needed any more, or may be outdated.
     pub fn forget<K: Namespaced>(&self, name: &ObjectName) {
         let mut kept = self.lock();
-        if let Some((_, size)) = kept.objects.pop(&(std::any::type_name::<K>(), name.clone())) {
+        if let Some((_, size)) = kept.objects.pop(&(kind_name::<K>(), name.clone())) {
             kept.bytes -= size;
         }
     }
 
     fn kept<K: Namespaced>(&self, name: &ObjectName, revision: &Revision) -> Option<Arc<K>> {
-        let (kept, _) = self.lock().objects.get(&(std::any::type_name::<K>(), name.clone()))?.clone();
+        let (kept, _) = self.lock().objects.get(&(kind_name::<K>(), name.clone()))?.clone();
         let kept = kept.downcast::<K>().ok()?;
         let same = kept.meta().uid.as_deref() == Some(&revision.uid)
             && kept.meta().generation == Some(revision.generation);
