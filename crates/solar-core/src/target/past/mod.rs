@@ -23,7 +23,7 @@ use solar_api::conditions::render_task::JOB_SUCCEEDED;
 use self::provenance::Provenance;
 use crate::condition;
 use crate::render_task::{CachedRenderTask, InstalledRelease, Presence, RemovedRelease};
-use crate::target::base::installation::Installation;
+use crate::target::base::installation::{Installation, version_of};
 use crate::target::base::owned::{self, Owned};
 use crate::target::base::view::View;
 
@@ -132,10 +132,17 @@ impl Past {
     /// After a restore, the registry may have a later chart than the tasks, and that one counts. If no task has pushed its chart,
     /// the newest task counts, because a backup lacks their status.
     pub(crate) fn pushed_entries(&self) -> Option<&[InstalledRelease]> {
-        if self.provenance.is_ahead_of_tasks() {
+        if self.provenance.is_ahead_of_tasks() || self.is_pushed_task_overtaken() {
             return Some(self.entries());
         }
         Some(&self.pushed.as_ref().or(self.newest.as_ref())?.installs)
+    }
+
+    /// Returns whether the last pushed task comes from a backup, and the pending ones continue a later chart.
+    fn is_pushed_task_overtaken(&self) -> bool {
+        let pushed = self.pushed.as_deref().and_then(version_of);
+        let pending = self.pending.iter().filter_map(|task| version_of(task));
+        pushed.is_some_and(|pushed| self.provenance.has_lost_chart_after(pushed, pending))
     }
 
     /// Returns the entries of the newest task, even if it has not pushed its chart. Returns `None` without any task.

@@ -147,6 +147,13 @@ impl Provenance {
         self.newest > self.of_tasks
     }
 
+    /// Returns whether the registry has a chart after the `pushed` one that none of the `pending` tasks has made. Unlike
+    /// [`Self::is_ahead_of_tasks`], this stays true until the next chart is pushed.
+    pub(super) fn has_lost_chart_after(&self, pushed: i64, pending: impl Iterator<Item = i64>) -> bool {
+        let next = pending.filter(|version| *version > pushed).min();
+        self.in_registry > Some(pushed) && next > Some(pushed + 1)
+    }
+
     /// Returns the version of the chart that a look-up has found; 0 if there is none.
     pub(crate) fn found_version(&self) -> i64 {
         match self.remembered {
@@ -251,6 +258,18 @@ mod tests {
             let answers: Vec<_> =
                 answers.into_iter().filter_map(|(is_so, word)| is_so.then_some(word)).collect();
             assert_eq!(answers.join(" "), expected, "{event}");
+        }
+    }
+
+    #[test]
+    fn a_restored_task_stays_outdated_while_the_next_chart_is_pending() {
+        for (event, words, pending, expected) in [
+            ("a restart with a pending chart", "registry=3", [3].as_slice(), false),
+            ("a pending chart was withdrawn", "registry=1", &[4], false),
+            ("the first chart after a restore", "registry=5", &[6], true),
+            ("a restart before that chart is pushed", "registry=6", &[1, 6], true),
+        ] {
+            assert_eq!(signs(words).has_lost_chart_after(2, pending.iter().copied()), expected, "{event}");
         }
     }
 
