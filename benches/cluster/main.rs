@@ -462,7 +462,7 @@ fn run(kind: ServerKind, targets: usize, build: impl Fn() -> Command) -> Option<
     say("  registry requests", since(&counted(&program, OCI, &["operation", "code"]), &oci));
 
     say("peak memory of the process, MiB", format!("{:.0}", peak_memory(&program)));
-    program.signal("-TERM");
+    program.signal(test_bed::Signal::TERM);
     cluster.exit_code(&mut program);
     let began = Instant::now();
     let program = start("again");

@@ -92,7 +92,7 @@ impl Dev {
 
     /// Sends SIGINT as Ctrl-C does, and returns whether the exit code is 0.
     fn interrupt(mut self) -> bool {
-        test_bed::signal(self.child.id(), "-INT");
+        test_bed::signal(self.child.id(), test_bed::Signal::INT);
         self.child.wait().success()
     }
 }

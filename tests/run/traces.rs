@@ -138,7 +138,7 @@ async fn one_trace_leads_from_a_release_binding_to_the_pushed_bootstrap_chart() 
         bind(&server, "lab", json!({})).await;
         let parent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
         bind(&server, "staging", json!({ "solar.opendefense.cloud/traceparent": parent })).await;
-        program.signal("-TERM");
+        program.signal(test_bed::Signal::TERM);
         let deadline = Instant::now() + test_bed::DEADLINE;
         while program.ended().is_none() {
             assert!(Instant::now() < deadline, "{}", program.log.text());

@@ -79,7 +79,7 @@ pub fn only_the_leader_checks_descriptors(kind: ServerKind) {
     let throttled = scraped.lines().find_map(|line| line.strip_prefix("solar_availability_throttled_total "));
     assert!(throttled.is_some_and(|count| count.parse::<f64>().unwrap() > 0.0), "{scraped}");
 
-    first.signal("-STOP");
+    first.signal(test_bed::Signal::STOP);
     // Requests that were already sent have arrived by then.
     cluster.pause(Duration::from_millis(500));
     let before = heads();
@@ -87,10 +87,10 @@ pub fn only_the_leader_checks_descriptors(kind: ServerKind) {
     assert_eq!((second.health("/readyz").1.as_str(), heads()), ("standby\n", before));
     until_readyz(&cluster, &second, "ok");
     cluster.until("the second process checks", Some(&second.log), || heads() > before);
-    second.signal("-STOP");
+    second.signal(test_bed::Signal::STOP);
     cluster.pause(Duration::from_millis(500));
     let before = heads();
-    first.signal("-CONT");
+    first.signal(test_bed::Signal::CONT);
     assert_eq!(cluster.exit_code(&mut first), Some(1), "{}", first.log.text());
     assert_eq!(heads(), before, "dozens of checks are due when the process continues");
 }

@@ -87,7 +87,7 @@ pub fn the_standby_takes_over_at_once_when_the_leader_shuts_down(kind: ServerKin
     assert!(scraped(&first).contains("\nsolar_leader 1\n"), "{}", scraped(&first));
     assert!(scraped(&second).contains("\nsolar_leader 0\n"));
 
-    first.signal("-TERM");
+    first.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut first), Some(0), "{}", first.log.text());
     until_readyz(&cluster, &second, "ok");
     assert!(second.log.says("this process leads", "clean", &json!(true)), "{}", second.log.text());
@@ -96,7 +96,7 @@ pub fn the_standby_takes_over_at_once_when_the_leader_shuts_down(kind: ServerKin
     cluster
         .until("the change has arrived", Some(&second.log), || cluster.is_ready_with_version("staging", 2));
     assert!(cluster.writes("second") > 0);
-    second.signal("-TERM");
+    second.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut second), Some(0));
     assert_eq!(holder(&cluster), "", "the lease was released");
 }
@@ -106,7 +106,7 @@ pub fn the_standby_takes_over_when_the_lease_of_a_killed_leader_expires(kind: Se
     let [mut first, second] = two(&cluster);
     cluster.install_examples();
     cluster.until("something is pushed", Some(&first.log), || cluster.registry_writes() > 0);
-    first.signal("-KILL");
+    first.signal(test_bed::Signal::KILL);
     cluster.until("the process is dead", None, || first.ended().is_some());
     let renewed = time(&cluster, "renewTime");
     until_readyz(&cluster, &second, "ok");
@@ -121,7 +121,7 @@ pub fn a_leader_that_shuts_down_during_a_push_hands_over_the_remaining_work(kind
     slow_pushes(&cluster, 1);
     cluster.install_examples();
     until_push(&cluster, &first);
-    first.signal("-TERM");
+    first.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut first), Some(0), "{}", first.log.text());
     until_readyz(&cluster, &second, "ok");
     // The new leader does not wait until the Lease expires.
@@ -145,14 +145,14 @@ pub fn a_leader_that_was_suspended_beyond_its_lease_writes_nothing_when_it_conti
         cluster.pause(Duration::from_secs(2));
         last == before
     });
-    first.signal("-STOP");
+    first.signal(test_bed::Signal::STOP);
     until_readyz(&cluster, &second, "ok");
     cluster.store.clear_faults();
     until_settled(&cluster, &second.log);
     // Stop the second process, so that any further write would come from the first.
-    second.signal("-STOP");
+    second.signal(test_bed::Signal::STOP);
     let writes = cluster.registry_writes();
-    first.signal("-CONT");
+    first.signal(test_bed::Signal::CONT);
     assert_eq!(cluster.exit_code(&mut first), Some(1));
     assert_eq!(cluster.registry_writes(), writes, "{}", first.log.text());
     assert_takeover_after_last_write_of(&cluster, "first");

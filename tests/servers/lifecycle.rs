@@ -64,7 +64,7 @@ pub fn run_renders_reports_metrics_shuts_down_and_continues_after_a_restart(kind
 
     assert_metrics(&cluster, &program);
 
-    program.signal("-TERM");
+    program.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut program), Some(0));
     let events = format!("/apis/events.k8s.io/v1/namespaces/{}/events", cluster.namespace("fleet"));
     let events = cluster.get(&events).unwrap()["items"].as_array().cloned().unwrap();
@@ -83,7 +83,7 @@ pub fn run_renders_reports_metrics_shuts_down_and_continues_after_a_restart(kind
     // The controller does not manage descriptors.
     let left: Vec<_> = cluster.store.all_tags().into_keys().map(|(_, tag)| tag).collect();
     assert_eq!(left, ["1.0.0"]);
-    program.signal("-INT");
+    program.signal(test_bed::Signal::INT);
     assert_eq!(cluster.exit_code(&mut program), Some(0));
     permissions::assert_minimal(&cluster, "run");
 }
@@ -277,7 +277,7 @@ pub fn a_missing_crd_is_reported_and_blocks_only_the_kinds_that_need_it(kind: Se
     cluster.install_crds_of(|kind| kind == "Component");
     cluster.until("the process is ready", Some(&program.log), || program.health("/readyz").0 == 200);
     assert_eq!(told(), 4, "logged once for each kind and namespace: {}", program.log.text());
-    program.signal("-TERM");
+    program.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut program), Some(0));
 }
 
@@ -293,12 +293,12 @@ pub fn the_first_signal_waits_for_running_reconciles_and_the_second_exits_at_onc
         let passes = scraped.sum("solar_gate_slots_in_use", &[]);
         running + 0.5 > number(cluster.count("releases")) && passes >= running
     });
-    program.signal("-TERM");
+    program.signal(test_bed::Signal::TERM);
     cluster.until("the process is not ready any more", Some(&program.log), || {
         program.health("/readyz") == (503, "stopping\n".to_owned())
     });
     assert_eq!(program.health("/healthz").0, 200);
     assert!(program.ended().is_none());
-    program.signal("-INT");
+    program.signal(test_bed::Signal::INT);
     assert_eq!(cluster.exit_code(&mut program), Some(130));
 }

@@ -38,7 +38,7 @@ fn bind_profiles(cluster: &TestCluster) {
         let bindings = cluster.list("releasebindings");
         bindings.iter().filter(|it| it["spec"]["releaseRef"]["name"] == "probe").count() == 2
     });
-    program.signal("-TERM");
+    program.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut program), Some(0));
 }
 
@@ -248,7 +248,7 @@ pub fn foreground_and_background_deletion_delete_owned_objects(kind: ServerKind)
 
     // The controller deletes these objects before it removes the Target's finalizer. Without a controller,
     // the garbage collector deletes them.
-    program.signal("-TERM");
+    program.signal(test_bed::Signal::TERM);
     cluster.exit_code(&mut program);
     let path = cluster.fleet("targets/staging");
     let paths = paths_of_owned(&cluster, &cluster.get(&path).unwrap());
@@ -313,7 +313,7 @@ pub fn artifacts_whose_secret_was_deleted_first_remain_and_report_it(kind: Serve
     let tags = cluster.tags();
     assert!(cluster.list("targets").iter().all(is_ready) && !tags.is_empty());
     // This process would delete the tags with the Secret that it remembers.
-    program.signal("-TERM");
+    program.signal(test_bed::Signal::TERM);
     cluster.exit_code(&mut program);
     cluster.delete(&format!("{}/secrets/charts-push", fleet_path(&cluster)), "Background");
     cluster.delete(&fleet_path(&cluster), "Background");

@@ -19,7 +19,7 @@ fn victim() {
     let Some(cluster) = TestCluster::new(ServerKind::Embedded, "victim") else { return };
     cluster.install_namespaces();
     let (first, second) = (cluster.run("first", &[]), cluster.run("second", &[]));
-    second.signal("-STOP");
+    second.signal(test_bed::Signal::STOP);
     println!("victim {} {}", first.id(), second.id());
     std::io::stdin().lines().next();
 }

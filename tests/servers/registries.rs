@@ -226,7 +226,7 @@ pub fn a_registry_with_a_private_certificate_authority_needs_registry_ca_file(ki
             })
         });
         assert!(!setup.cluster.all_ready() && setup.cluster.artifacts().is_empty());
-        without_ca.signal("-TERM");
+        without_ca.signal(test_bed::Signal::TERM);
         setup.cluster.exit_code(&mut without_ca);
         setup.run_lifecycle();
     }

@@ -22,7 +22,7 @@ pub fn only_the_namespaces_in_watch_namespace_are_watched(kind: ServerKind) {
             condition.is_some_and(|[_, reason, _]| reason == "NotWatched")
         },
     );
-    program.signal("-TERM");
+    program.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut program), Some(0));
 
     let both = format!("{platform},{fleet}");
@@ -30,7 +30,7 @@ pub fn only_the_namespaces_in_watch_namespace_are_watched(kind: ServerKind) {
     until_settled(&cluster, &program.log);
     assert_eq!(program.health("/readyz").0, 200);
     // The real API server logs a watch when it ends.
-    program.signal("-TERM");
+    program.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut program), Some(0));
     for (who, expected) in [("narrow", texts([fleet.clone()])), ("wide", texts([fleet, platform]))] {
         let watched =

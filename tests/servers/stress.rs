@@ -133,13 +133,13 @@ pub fn compacted_changes_and_deletions_are_found_by_a_new_list(kind: ServerKind)
     assert!(before > 0);
     // The watches are cut, and the versions from which they would resume are compacted. The program sleeps meanwhile, because it
     // would not resume a watch after a refused connection.
-    program.signal("-STOP");
+    program.signal(test_bed::Signal::STOP);
     proxy.shut();
     touch(&cluster, "web-next", 5);
     cluster.delete(&cluster.fleet("releasebindings/edge-1-web-stable"), "Background");
     compact(&cluster);
     proxy.open();
-    program.signal("-CONT");
+    program.signal(test_bed::Signal::CONT);
     let watch = format!("watch of Release in {}", cluster.namespace("fleet"));
     cluster.until("the watch fails because its version is too old", Some(&program.log), || {
         let log = program.log.text();

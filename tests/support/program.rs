@@ -87,8 +87,8 @@ impl Program {
         self.child.id()
     }
 
-    /// Sends a signal such as `-TERM`.
-    pub fn signal(&self, signal: &str) {
+    /// Sends a signal.
+    pub fn signal(&self, signal: test_bed::Signal) {
         test_bed::signal(self.child.id(), signal);
     }
 

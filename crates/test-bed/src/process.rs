@@ -18,13 +18,13 @@ use crate::guardian;
 /// The maximum time to start or stop a program on a busy machine.
 pub const DEADLINE: Duration = Duration::from_mins(2);
 
-/// Sends a signal such as `-TERM` to the process `pid`. This uses the shell's own `kill`, because small systems lack that program.
+/// Sends a signal to the process `pid`.
 ///
 /// # Panics
 /// If there is no such process.
-pub fn signal(pid: u32, signal: &str) {
-    let status = Command::new("sh").args(["-c", r#"kill "$@""#, "kill", signal, &pid.to_string()]).status();
-    assert!(status.expect("a shell").success(), "kill {signal} has failed");
+pub fn signal(pid: u32, signal: Signal) {
+    let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).expect("a process number");
+    kill_process(pid, signal).expect("a running process");
 }
 
 /// Polls until `reached` returns `true`.

@@ -113,7 +113,7 @@ impl Container {
     /// Sends SIGTERM to its first process, and returns the exit code.
     pub fn terminate(&mut self) -> Option<i32> {
         let info: Value = serde_json::from_slice(&std::fs::read(self.folder.join("info")).unwrap()).unwrap();
-        test_bed::signal(info["child-pid"].to_string().parse().unwrap(), "-TERM");
+        test_bed::signal(info["child-pid"].to_string().parse().unwrap(), test_bed::Signal::TERM);
         self.sandbox.wait().code()
     }
 }
