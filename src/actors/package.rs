@@ -3,7 +3,6 @@
 //! A single actor handles all revisions of a package, so that no two of them get the same number, and only one has the
 //! label.
 
-use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,12 +14,14 @@ use solar_api::names::{HIGHEST_REVISION_ANNOTATION, LATEST_REVISION_LABEL};
 use solar_api::{PackageRevision, PackageRevisionResources};
 use solar_core::actor::ActorKey;
 use solar_core::cache::Cache;
-use solar_core::moment::Moment;
-use solar_core::object::ObjectName;
+use solar_core::event::NewEvent;
+use solar_core::object::{Meta, ObjectName};
+use solar_core::package_revision::queue::Queue;
 use solar_core::package_revision::revisions::{LabelStep, Numbers, Sibling, highest, label_step};
 use solar_core::package_revision::workspace::cached_conflict;
 use solar_core::package_revision::{
-    CachedPackageRevision, ContentMeta, PACKAGE, PACKAGE_REVISION, RenderedContent, content_patch, pinned,
+    CachedPackageRevision, ContentMeta, PACKAGE, PACKAGE_REVISION, RenderedContent, content_patch, manifest,
+    pinned,
 };
 use solar_core::pending::{PendingWrite, WATCH_LAG, is_overdue, settle};
 use solar_core::table::IndexKey;
@@ -28,8 +29,11 @@ use solar_core::table::IndexKey;
 use super::app::App;
 use super::error::{ReconcileError, or_keep};
 use super::explain::Explain;
-use crate::adapters::kubernetes::Expect;
+use crate::adapters::kubernetes::{Expect, Regarding};
 use crate::messages::package_revision::PackageRevisionMessage;
+
+/// When a refused revision is tried again, in case its actor could not report the cause.
+const AFTER_REFUSAL: Duration = Duration::from_mins(1);
 
 /// The actors of packages.
 pub struct PackageKind;
@@ -40,33 +44,11 @@ pub struct Memory {
     numbers: Numbers,
     /// The revision whose label was changed last, until the watch shows it.
     labelled: Option<PendingWrite<CachedPackageRevision>>,
-    /// The drafts that their manifest has published, by name and uid, each with the time from which it may get its number.
-    due: BTreeMap<(ObjectName, Box<str>), Moment>,
+    /// The revisions that wait for their number, by name and uid.
+    queue: Queue<(ObjectName, Box<str>)>,
 }
 
 impl Memory {
-    /// Returns the waiting drafts whose files may still follow, each with the rest of that time.
-    fn delayed(
-        &mut self,
-        revisions: &[Arc<CachedPackageRevision>],
-        siblings: &[Sibling],
-        now: Moment,
-    ) -> BTreeMap<ObjectName, Duration> {
-        let mut earlier = std::mem::take(&mut self.due);
-        for (revision, sibling) in revisions.iter().zip(siblings) {
-            if sibling.is_waiting && pinned::is_published_by_manifest(&revision.object) {
-                let key = (revision.meta.name.clone(), revision.meta.uid.clone());
-                let due = earlier.remove(&key).unwrap_or(now + pinned::FILES_MAY_FOLLOW.unsigned_abs());
-                self.due.insert(key, due);
-            }
-        }
-        for ((name, _), _) in earlier.iter().filter(|(_, due)| now < **due) {
-            self.numbers.take_back(&name.name);
-        }
-        let delayed = self.due.iter().filter(|(_, due)| now < **due);
-        delayed.map(|((name, _), due)| (name.clone(), due.duration_since(now))).collect()
-    }
-
     /// Returns whether the watch does not show the last change of a label yet.
     fn awaits_label(&mut self, app: &App) -> bool {
         let Some(PendingWrite::Present { object, .. }) = &self.labelled else { return false };
@@ -98,7 +80,7 @@ impl Reconciler for PackageKind {
 
     fn may_forget(app: &App, key: &ActorKey, memory: &mut Memory) -> bool {
         !memory.awaits_label(app)
-            && memory.due.is_empty()
+            && memory.queue.is_empty()
             && memory.numbers.forget_visible(&siblings(&app.cache.read(), &key.object).1)
     }
 }
@@ -109,7 +91,8 @@ impl Explain for PackageKind {
         if revisions.is_empty() || app.has_porch() {
             return None;
         }
-        let publish = waiting(&revisions, &siblings).map(|name| format!("Publish PackageRevision {name}."));
+        let publish =
+            waiting(&revisions, &siblings).map(|it| format!("Publish PackageRevision {}.", it.meta.name));
         let label = label_step(&siblings).map(|step| match step {
             LabelStep::Remove(name) => format!("Remove the label of the latest revision from {name}."),
             LabelStep::Add(name) => format!("Add the label of the latest revision to {name}."),
@@ -127,38 +110,27 @@ async fn number_and_label(ctx: &Context<PackageKind>) -> Result<Action, Reconcil
     // Before the cache is read, because the watch may show the label at any time.
     let awaits_label = ctx.memory().awaits_label(app);
     let (revisions, siblings) = siblings(&app.cache.read(), &ctx.key.object);
-    let delayed = ctx.memory().delayed(&revisions, &siblings, app.now());
-    let quiet_until = app.quiet_until();
-    let mut requeue = None;
+    ctx.memory().numbers.reserve(&siblings);
+    let line = waiting(&revisions, &siblings).map(|it| {
+        ((it.meta.name.clone(), it.meta.uid.clone()), pinned::is_published_by_manifest(&it.object))
+    });
+    let turn = ctx.memory().queue.advance(line, app.now());
+    let mut requeue = turn.rest_after;
     // A revision that cannot be published does not hold up the others.
     let mut failed = Ok(());
-    let give = |name: &ObjectName| ctx.memory().numbers.give(&siblings, &name.name, app.now() >= quiet_until);
-    // A delayed draft keeps its place in the order, or its older files would become the latest revision.
-    let first_delayed = delayed.keys().filter_map(give).min();
-    for name in waiting(&revisions, &siblings) {
-        match give(name) {
-            Some(number) if delayed.contains_key(name) || first_delayed.is_some_and(|it| number > it) => {}
-            Some(number) => {
-                let published = publish(app, name, &ctx.key.object.name, number).await;
-                if let Some(cause) = published.as_ref().err().and_then(ReconcileError::cause) {
-                    let revision = ActorKey::new(PACKAGE_REVISION, name.clone());
-                    // If the message is lost, the next attempt sends another one.
-                    let _ = ctx.send(&revision, PackageRevisionMessage::NotPublished { cause });
-                }
-                or_keep(published, &mut failed)?;
-            }
-            None => {
-                requeue = Some(quiet_until.duration_since(app.now()))
-                    .filter(|it| !it.is_zero())
-                    .or(Some(WATCH_LAG));
-            }
+    for (name, _) in &turn.due {
+        let published = publish(ctx, name, &siblings).await;
+        if let Some(cause) = published.as_ref().err().and_then(ReconcileError::cause) {
+            tell(ctx, name, PackageRevisionMessage::NotPublished { cause });
         }
+        or_keep(published.map(|again| requeue = requeue.into_iter().chain(again).min()), &mut failed)?;
     }
-    if !delayed.is_empty() {
-        // The backoff of an error can be much longer. The next attempt meets that error again.
-        failed = Ok(());
+    // The backoff of an error can be much longer than the delay of a draft.
+    if turn.rest_after.is_some()
+        && let Err(error) = std::mem::replace(&mut failed, Ok(()))
+    {
+        tracing::warn!(error = %error.redacted(), "a revision is not published, and will be tried again");
     }
-    let requeue = requeue.into_iter().chain(delayed.into_values()).min();
     if awaits_label {
         // After the API server was restored from a backup, the watch may never show the label.
         return failed.map(|()| Action::requeue(requeue.unwrap_or(WATCH_LAG).min(WATCH_LAG)));
@@ -195,29 +167,55 @@ fn siblings(cache: &Cache, package: &ObjectName) -> (Vec<Arc<CachedPackageRevisi
     both.unzip()
 }
 
-/// Returns the names of the revisions that wait for their number.
+/// Returns the revisions that wait for their number.
 fn waiting<'a>(
     revisions: &'a [Arc<CachedPackageRevision>],
     siblings: &'a [Sibling],
-) -> impl Iterator<Item = &'a ObjectName> {
+) -> impl Iterator<Item = &'a Arc<CachedPackageRevision>> {
     let both = revisions.iter().zip(siblings);
-    both.filter(|(_, sibling)| sibling.is_waiting).map(|(revision, _)| &revision.meta.name)
+    both.filter(|(_, sibling)| sibling.is_waiting).map(|(revision, _)| revision)
 }
 
-/// Writes the number into the content, which is immutable from then on.
-async fn publish(app: &App, name: &ObjectName, package: &str, number: i64) -> Result<(), ReconcileError> {
+/// Sends a message to the actor of a revision. If it is lost, the next attempt sends another one.
+fn tell(ctx: &Context<PackageKind>, name: &ObjectName, message: PackageRevisionMessage) {
+    let _ = ctx.send(&ActorKey::new(PACKAGE_REVISION, name.clone()), message);
+}
+
+/// Writes a number into the content, which is immutable from then on. Returns when to try again, if that is not possible yet.
+async fn publish(
+    ctx: &Context<PackageKind>,
+    name: &ObjectName,
+    siblings: &[Sibling],
+) -> Result<Option<Duration>, ReconcileError> {
+    let (app, package) = (&ctx.app, &*ctx.key.object.name);
     let revision = app.api.get::<PackageRevision>(name).await?;
     let content = app.api.get::<PackageRevisionResources>(name).await?;
-    let (Some(revision), Some(content)) = (revision, content) else { return Ok(()) };
+    let (Some(revision), Some(content)) = (revision, content) else { return Ok(None) };
     let meta = ContentMeta::of(&content.metadata);
-    if !Sibling::new(&revision, Some(&meta)).is_waiting {
-        return Ok(());
+    let live = Sibling::new(&revision, Some(&meta));
+    if let Some(number) = live.revision {
+        ctx.memory().numbers.note(&name.name, number);
     }
+    if !live.is_waiting {
+        return Ok(None);
+    }
+    if let Some(cause) = manifest::objection(&revision, &content) {
+        tell(ctx, name, PackageRevisionMessage::Refused { cause });
+        return Ok(Some(AFTER_REFUSAL));
+    }
+    let until_settled = app.quiet_until().duration_since(app.now());
+    let Some(number) = ctx.memory().numbers.give(siblings, &name.name, until_settled.is_zero()) else {
+        return Ok(Some(if until_settled.is_zero() { WATCH_LAG } else { until_settled }));
+    };
     let own = meta.own().cloned().unwrap_or_default();
     let files = &content.spec.resources;
     let rendered = RenderedContent { revision: Some(number), package: package.to_owned(), ..own };
     let patch = content_patch(&meta, files, files, rendered);
     let written = app.api.patch::<PackageRevisionResources>(name, &Patch::Merge(patch)).await?;
     app.payloads.keep(written);
-    Ok(())
+    if let Some(note) = manifest::warning(&revision, &content) {
+        let event = NewEvent { warning: true, reason: "FilesNotInManifest", note: note.to_owned() };
+        app.events.emit(Regarding::new(PACKAGE_REVISION.0, &Meta::of(&revision.metadata)), event);
+    }
+    Ok(None)
 }

@@ -15,7 +15,7 @@ use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, NUMBERED_BEFORE, PACKAGE_REVISION,
     RenderedContent, Started, content_hash, content_patch, content_patch_beside_porch, is_numbered_before,
-    is_rendered_already,
+    is_rendered_already, manifest,
 };
 use solar_core::pending::PendingWrite;
 use solar_core::render_task::Origin;
@@ -159,6 +159,7 @@ impl PackageJob {
                 request: self.started.request.clone(),
                 complete: cause.is_none(),
                 conflicts,
+                unlisted: manifest::unlisted(&read),
                 ..RenderedContent::default()
             };
             match self.write(read.clone(), new, rendered).await {

@@ -27,4 +27,9 @@ pub enum PackageRevisionMessage {
         /// Why, for users.
         cause: String,
     },
+    /// The actor of the package does not publish the revision, because its files differ from their manifest.
+    Refused {
+        /// Why, for users.
+        cause: String,
+    },
 }

@@ -28,6 +28,16 @@ fn widget(field: &str) -> String {
     )
 }
 
+fn install_crds(story: &Story) {
+    story.kubectl(&["apply", "--server-side", "-f", concat!(env!("CARGO_MANIFEST_DIR"), "/crds/packages")]);
+    story.kubectl(&[
+        "wait",
+        "--for=condition=Established",
+        "-f",
+        concat!(env!("CARGO_MANIFEST_DIR"), "/crds/packages"),
+    ]);
+}
+
 /// Creates a revision, applies `edits`, and publishes it.
 fn publish(story: &Story, name: &str, source: &Value, edits: &Value) {
     let revisions = format!("{PORCH}/v1alpha2/namespaces/packaged/packagerevisions");
@@ -51,13 +61,7 @@ fn publish(story: &Story, name: &str, source: &Value, edits: &Value) {
 #[test]
 fn a_package_from_git_is_cloned_edited_published_released_installed_and_upgraded() {
     let Some((mut story, git)) = Story::new("packaged").zip(GitServer::start()) else { return };
-    story.kubectl(&["apply", "--server-side", "-f", concat!(env!("CARGO_MANIFEST_DIR"), "/crds/packages")]);
-    story.kubectl(&[
-        "wait",
-        "--for=condition=Established",
-        "-f",
-        concat!(env!("CARGO_MANIFEST_DIR"), "/crds/packages"),
-    ]);
+    install_crds(&story);
     story.controller = story.controller.args([
         "--controllers=All".to_owned(),
         format!("--git-allowed-hosts={}", git.host()),
@@ -117,4 +121,65 @@ fn a_package_from_git_is_cloned_edited_published_released_installed_and_upgraded
         &Value::Null,
     );
     assert!(crd["spec"].to_string().contains("weight"), "{crd}");
+}
+
+#[test]
+fn a_draft_from_flux_is_only_published_with_the_files_that_git_has() {
+    let Some(mut story) = Story::new("applied") else { return };
+    install_crds(&story);
+    story.controller = story.controller.args(["--controllers=All".to_owned()]);
+    story.controller.start();
+    let (story, folder) = (&story, tempfile::tempdir().unwrap());
+    let apply = |kind: &str, version: &str, spec: Value| {
+        let object = json!({
+            "apiVersion": format!("porch.kpt.dev/{version}"), "kind": kind, "metadata": { "name": "web-v1" }, "spec": spec,
+        });
+        let file = folder.path().join("object.json");
+        std::fs::write(&file, object.to_string()).unwrap();
+        let (manager, file) = ("--field-manager=kustomize-controller", file.to_str().unwrap());
+        story.kubectl(&["apply", "--server-side", "--force-conflicts", manager, "-f", file]);
+    };
+    let apply_revision = |lifecycle: &str| {
+        let spec = json!({
+            "repository": "shop", "packageName": "web", "workspaceName": "v1", "lifecycle": lifecycle, "source": { "init": {} },
+        });
+        apply("PackageRevision", "v1alpha2", spec);
+    };
+    let apply_files =
+        |files: &Value| apply("PackageRevisionResources", "v1alpha1", json!({ "resources": files }));
+    let path = format!("{PORCH}/v1alpha1/namespaces/applied/packagerevisionresources/web-v1");
+    let content = || story.send(Method::GET, &path, &Value::Null);
+    let revision = || {
+        story.send(
+            Method::GET,
+            &format!("{PORCH}/v1alpha2/namespaces/applied/packagerevisions/web-v1"),
+            &Value::Null,
+        )
+    };
+    let wait = |kind: &str| {
+        story.kubectl(&["wait", &format!("{kind}/web-v1"), "--for=condition=Rendered", "--timeout=2m"]);
+    };
+
+    apply_revision("Draft");
+    wait("packagerevision");
+    let edits = json!({ "Kptfile": KPTFILE, "dropped.yaml": map("dropped", "1"), "forgotten.yaml": map("forgotten", "1") });
+    story.send(Method::PATCH, &path, &json!({ "spec": { "resources": edits } }));
+    wait("packagerevisionresources");
+    let rendered = content()["spec"]["resources"].take();
+    let only =
+        |paths: [&str; 2]| -> Value { paths.into_iter().map(|it| (it, rendered[it].clone())).collect() };
+
+    apply_files(&only(["Kptfile", "dropped.yaml"]));
+    story.until("only the apply owns its files", || {
+        content()["metadata"]["managedFields"].to_string().matches("f:dropped.yaml").count() == 1
+    });
+    apply_files(&only(["Kptfile", "README.md"]));
+    assert_eq!(content()["spec"]["resources"]["dropped.yaml"], Value::Null);
+    wait("packagerevisionresources");
+
+    apply_revision("Published");
+    story.until("it names the other file", || revision()["status"].to_string().contains(": forgotten.yaml."));
+    assert_eq!(revision()["status"]["revision"], Value::Null);
+    apply_files(&content()["spec"]["resources"]);
+    story.until("it is published", || revision()["status"]["revision"] == 1);
 }

@@ -11,6 +11,7 @@ use krm::{FunctionError, FunctionOutput, FunctionRequest, FunctionRunner};
 use kube_embedded::{Fault, FaultPlan, FaultRule, Verb, WatchFault};
 use object_actors::Spawner;
 use serde_json::{Value, json};
+use solar_api::names::LAST_APPLIED_ANNOTATION;
 use solar_controller::actors::app::{Options, Ports};
 use solar_controller::actors::root::{self, Running, State};
 use solar_controller::adapters::kubernetes::Api;
@@ -1022,6 +1023,52 @@ fn a_commit_that_publishes_and_edits_a_draft_does_not_publish_the_earlier_files(
         assert_eq!(names.map(|name| scene.revision(name)), [None, Some(1), Some(2)]);
         let ready = scene.condition("edited", "Ready");
         assert!(ready.contains("the files are not rendered yet"), "{ready}");
+        scene.sim.shut_down().await;
+    });
+}
+
+#[test]
+fn a_manifest_does_not_publish_a_file_of_the_source_that_git_lacks() {
+    on_paused_time(|| async {
+        let applied = |spec: Value| {
+            let manifest = json!({ "spec": spec }).to_string();
+            json!({ "metadata": { "annotations": { LAST_APPLIED_ANNOTATION: manifest } }, "spec": spec })
+        };
+        let mut scene = Scene::new();
+        scene.rendered("web-v1", "web", "set-labels:latest").await;
+        scene.set_lifecycle("web-v1", "Published").await;
+        let names = ["added", "removed"];
+        for name in names {
+            scene.create(name, "shop", json!({ "cloneFrom": { "upstreamRef": { "name": "web-v1" } } }));
+            scene.until("the clone is rendered", |it| it.is_rendered(name)).await;
+        }
+        // Git has one Kptfile as it is rendered, so that this apply changes no file.
+        let kptfiles = [scene.file("added", "Kptfile"), kptfile("shop", "set-labels:latest")];
+        for (name, kptfile) in names.into_iter().zip(kptfiles) {
+            scene.patch(CONTENTS, name, applied(json!({ "resources": { "Kptfile": kptfile } }))).await;
+            let is_rendered =
+                |it: &Scene| it.is_rendered(name) && it.file(name, "Kptfile").contains("status:");
+            scene.until("the applied files are rendered", is_rendered).await;
+            scene.patch(REVISIONS, name, applied(json!({ "lifecycle": "Published" }))).await;
+            let is_refused = |it: &Scene| {
+                let ready = it.condition(name, "Ready");
+                ready.starts_with("False Failed") && ready.contains(": service.yaml.")
+            };
+            scene.until("it names the file", is_refused).await;
+        }
+        assert_eq!(names.map(|name| scene.revision(name)), [None, None]);
+
+        let files = scene.object("PackageRevisionResources", "added")["spec"]["resources"].clone();
+        scene.patch(CONTENTS, "added", applied(json!({ "resources": files }))).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        assert_eq!(scene.revision("added"), Some(1));
+
+        scene.set_lifecycle("removed", "Draft").await;
+        scene.until("it is a draft", |it| it.is_rendered("removed")).await;
+        scene.patch(CONTENTS, "removed", json!({ "spec": { "resources": { "service.yaml": null } } })).await;
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        scene.set_lifecycle("removed", "Published").await;
+        scene.until("it is published", |it| it.revision("removed") == Some(2)).await;
         scene.sim.shut_down().await;
     });
 }

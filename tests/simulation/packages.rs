@@ -21,10 +21,13 @@ pub fn are_in(seed: u64) -> bool {
     seed % 8 == 1
 }
 
-/// The clone that a GitOps tool creates as Published. Its edited files arrive at any time, or never.
+/// The clone that a GitOps tool creates as Published. Its edited files can arrive late, and can stay missing.
 const FROM_GIT: &str = "site-v1";
 /// Its upstream, which is also created as Published.
 const BLUEPRINT: &str = "blueprint-v1";
+/// The draft that is applied from git in those runs. Its edits come with a file that their manifest lacks.
+const APPLIED: &str = "web-v3";
+const UNLISTED: &str = "unlisted.yaml";
 
 /// What users have written.
 #[derive(Default)]
@@ -122,7 +125,7 @@ pub async fn act(world: &World, rng: &mut fastrand::Rng, name: &str) {
         0..70 => edit(world, name).await,
         70..76 => drop(send(world, "PATCH", REVISIONS, name, &lifecycle("Draft")).await),
         76..79 => drop(send(world, "PATCH", REVISIONS, name, &lifecycle("Proposed")).await),
-        81..83 if world.packages.lock().unwrap().has_git => {
+        79..83 if (roll > 80 || name == APPLIED) && world.packages.lock().unwrap().has_git => {
             let mut applied = lifecycle("Published");
             let manifest = applied.to_string();
             applied["metadata"] = json!({ "annotations": { LAST_APPLIED_ANNOTATION: manifest } });
@@ -161,12 +164,17 @@ pub fn install_missing(world: &World) {
 
 /// Replaces the files, or creates them.
 async fn edit(world: &World, name: &str) {
-    let edit = {
+    let (edit, is_applied) = {
         let mut packages = world.packages.lock().unwrap();
         packages.edits += 1;
-        packages.edits
+        (packages.edits, packages.has_git && name == APPLIED)
     };
-    let patch = json!({ "spec": { "resources": files(edit) } });
+    let mut patch = json!({ "spec": { "resources": files(edit) } });
+    if is_applied {
+        patch["metadata"] = json!({ "annotations": { LAST_APPLIED_ANNOTATION: patch.to_string() } });
+        patch["spec"]["resources"][UNLISTED] =
+            "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: unlisted\n".into();
+    }
     let mut saved = send(world, "PATCH", CONTENTS, name, &patch).await;
     if saved.is_none() {
         let new = json!({
@@ -229,6 +237,9 @@ pub fn broken(world: &World) -> Vec<String> {
         }
         if !content["spec"]["revision"].is_null() {
             let published = packages.published.entry(uid.to_owned()).or_insert_with(|| files.clone());
+            if files.get(UNLISTED).is_some() {
+                broken.push(format!("package {name} is published with a file that git lacks: {files:#}"));
+            }
             if published != files {
                 broken.push(format!("the published files of package {name} have changed: {files:#}"));
             }

@@ -25,7 +25,7 @@ use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, PACKAGE_REVISION, PackageStep,
     RequestedContent, View, adoption, content_size, next, next_beside_porch, restored_annotation, workspace,
 };
-use solar_core::package_revision::{pinned, source};
+use solar_core::package_revision::{manifest, pinned, source};
 use solar_core::pending::{PendingWrite, is_overdue, settle};
 use solar_core::render_task::JobOutcome;
 use solar_core::retry;
@@ -212,8 +212,8 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
             PackageStep::Wait => return Ok(Action::await_change()),
             // The actor of the package assigns the number.
             PackageStep::Publish => {
-                if let Some(cause) = not_published {
-                    report(ctx, &revision, &PackageProgress::Blocked(cause), |_| {}).await?;
+                if let Some(problem) = not_published {
+                    report(ctx, &revision, &problem, |_| {}).await?;
                 } else if let Some(cause) = pinned::cause_of_delay(&revision.object) {
                     report(ctx, &revision, &PackageProgress::TooEarly(cause), |_| {}).await?;
                 }
@@ -242,6 +242,7 @@ async fn take_steps(ctx: &mut Ctx) -> Result<Action, ReconcileError> {
                     adopt(ctx, &revision, &content).await?;
                 }
             }
+            PackageStep::HandOver => hand_over(ctx).await?,
             PackageStep::RecordSource => {
                 let conflicts =
                     content.as_deref().map(|cached| cached.content.conflicts()).unwrap_or_default();
@@ -316,7 +317,7 @@ fn observe_content(ctx: &Ctx) -> Option<Arc<CachedPackageContent>> {
 }
 
 /// Returns why the revision could not be published, if there was a message about it.
-fn handle_messages(ctx: &mut Ctx) -> Option<String> {
+fn handle_messages(ctx: &mut Ctx) -> Option<PackageProgress> {
     let now = ctx.app.now();
     let has_porch = ctx.app.has_porch();
     let jitter = ctx.rng.f64();
@@ -357,7 +358,12 @@ fn handle_messages(ctx: &mut Ctx) -> Option<String> {
             }
             // Belongs to an earlier PackageRevision of this name.
             PackageRevisionMessage::JobEnded { .. } => {}
-            PackageRevisionMessage::NotPublished { cause } => not_published = Some(cause),
+            PackageRevisionMessage::NotPublished { cause } => {
+                not_published = Some(PackageProgress::Blocked(cause));
+            }
+            PackageRevisionMessage::Refused { cause } => {
+                not_published = Some(PackageProgress::Refused(cause));
+            }
         }
     }
     not_published
@@ -379,6 +385,19 @@ async fn adopt(
 ) -> Result<(), ReconcileError> {
     let patch = json_patch(adoption(&revision.object, &content.content));
     keep_content(ctx, ctx.app.api.patch(&ctx.key.object, &patch).await?);
+    Ok(())
+}
+
+/// Makes the apply of a manifest the only owner of its files.
+async fn hand_over(ctx: &Ctx) -> Result<(), ReconcileError> {
+    let (api, name) = (&ctx.app.api, &ctx.key.object);
+    let Some(mut content) = api.get::<PackageRevisionResources>(name).await? else { return Ok(()) };
+    if let Some(entries) = manifest::handed_over(&content.metadata) {
+        let version = &content.metadata.resource_version;
+        let patch = json!({ "metadata": { "resourceVersion": version, "managedFields": entries } });
+        content = api.patch(name, &Patch::Merge(patch)).await?;
+    }
+    keep_content(ctx, content);
     Ok(())
 }
 
@@ -609,6 +628,7 @@ fn package_step(
         }
         PackageStep::MakeContent => "Create the first files from spec.source.".to_owned(),
         PackageStep::Adopt => "Become the owner of the files.".to_owned(),
+        PackageStep::HandOver => "Leave the files of the manifest to its apply.".to_owned(),
         PackageStep::RecordSource => "Write status.creationSource.".to_owned(),
         PackageStep::Request(_) => "Request a rendering, because the files have changed.".to_owned(),
         PackageStep::Render { .. } => "Submit a job to the render pool.".to_owned(),

@@ -90,9 +90,10 @@ fn rendered(request: &str) -> ContentMeta {
             complete: true,
             revision: None,
             package: String::new(),
-            conflicts: Vec::new(),
+            ..RenderedContent::default()
         }),
         owners: Owners::PackageRevision("u1".into()),
+        has_shared_files: false,
     }
 }
 
@@ -756,6 +757,45 @@ fn a_revision_gets_the_number_that_it_asks_for_in_any_order() {
 }
 
 #[test]
+fn a_draft_that_its_manifest_publishes_keeps_the_next_number_if_its_workspace_has_it() {
+    let draft = |name, expected| Sibling { expected, ..sibling(name, Lifecycle::Published, None, false) };
+    let asking = |name, number| Sibling { pinned: Some(number), ..draft(name, None) };
+    for (other, expected_by_late, given) in [
+        (draft("v3", Some(3)), 2, [3, 2]),
+        (draft("hotfix", None), 2, [3, 2]),
+        (asking("v3", 3), 2, [3, 2]),
+        (asking("hotfix", 2), 2, [2, 3]),
+        (draft("hotfix", None), 7, [2, 3]),
+    ] {
+        let first = sibling("v1", Lifecycle::Published, Some(1), true);
+        let mut siblings = [first, other.clone(), draft("late", Some(expected_by_late))];
+        let mut numbers = Numbers::default();
+        let of_other = numbers.give(&siblings, &other.name, true);
+        siblings[1] = sibling(&other.name, Lifecycle::Published, of_other, false);
+        assert_eq!([of_other, numbers.give(&siblings, "late", true)], given.map(Some), "{other:?}");
+    }
+}
+
+#[test]
+fn only_unpublished_files_are_handed_over_to_their_apply() {
+    let step = |revision: &PackageRevision, content: ContentMeta| {
+        let content = ContentMeta { has_shared_files: true, ..content };
+        next(&View { revision, content: Some(&content), is_rendering: false, conflict: None })
+    };
+    assert_eq!(step(&revision(json!({})), rendered("5")), PackageStep::HandOver);
+    let numbered = revision(json!({ "spec": { "lifecycle": "Published" }, "status": { "revision": 1 } }));
+    assert_eq!(step(&numbered, published(1)), PackageStep::Report(PackageProgress::Settled));
+}
+
+#[test]
+fn a_new_published_revision_with_files_is_told_that_it_lacks_its_number() {
+    let revision = &revision(json!({ "spec": { "lifecycle": "Published", "workspaceName": "hotfix" } }));
+    let content = ContentMeta { rendered: None, ..rendered("") };
+    let step = next(&View { revision, content: Some(&content), is_rendering: false, conflict: None });
+    assert!(format!("{step:?}").contains("needs its number"), "{step:?}");
+}
+
+#[test]
 fn a_result_is_stale_when_the_revision_has_changed() {
     let annotated = |request: &str| json!({ "metadata": { "annotations": requested(request, 1) } });
     let start = revision(annotated("5"));
@@ -993,6 +1033,7 @@ fn sibling(name: &str, lifecycle: Lifecycle, revision: Option<i64>, is_latest: b
         revision,
         highest: 0,
         pinned: None,
+        expected: None,
         is_latest,
         is_terminating: false,
         is_waiting: false,

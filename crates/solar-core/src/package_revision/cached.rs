@@ -4,7 +4,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use solar_api as api;
 
 use super::content::ContentMeta;
-use super::{pinned, source};
+use super::{manifest, source};
 use crate::actor::ActorKind;
 use crate::condition;
 use crate::interner::Interner;
@@ -61,7 +61,7 @@ impl From<&api::PackageRevision> for CachedPackageRevision {
         let manager = last.and_then(|entry| entry.manager.as_deref()).map(Into::into);
         let mut object = revision.clone();
         let entries = object.metadata.managed_fields.take().into_iter().flatten();
-        let appliers: Vec<_> = entries.filter(pinned::is_telling).collect();
+        let appliers: Vec<_> = entries.filter(manifest::is_needed).collect();
         object.metadata.managed_fields = Some(appliers).filter(|it| !it.is_empty());
         Self { meta: Meta::of(&revision.metadata), object, lifecycle_manager: manager }
     }

@@ -35,6 +35,8 @@ pub struct ContentMeta {
     pub rendered: Option<RenderedContent>,
     /// `metadata.ownerReferences`.
     pub owners: Owners,
+    /// Whether files of an applied manifest [have a second owner](super::manifest::handed_over) in `managedFields`.
+    pub has_shared_files: bool,
 }
 
 /// The owners of PackageRevisionResources.
@@ -77,6 +79,7 @@ impl ContentMeta {
             generation: meta.generation.unwrap_or_default(),
             rendered: annotation.and_then(|text| serde_json::from_str(text).ok()),
             owners: Owners::of(meta),
+            has_shared_files: super::manifest::handed_over(meta).is_some(),
         }
     }
 
@@ -100,6 +103,11 @@ impl ContentMeta {
     /// Returns the local changes that the upgrade which created the first files has replaced.
     pub fn conflicts(&self) -> &[String] {
         self.annotated().map(|rendered| &*rendered.conflicts).unwrap_or_default()
+    }
+
+    /// Returns [`RenderedContent::unlisted`] of the last rendering, even if the files were edited since.
+    pub(super) fn unlisted(&self) -> &[String] {
+        self.annotated().map(|rendered| &*rendered.unlisted).unwrap_or_default()
     }
 
     /// Returns whether no other client has edited the files since this `generation`.
@@ -159,6 +167,9 @@ pub struct RenderedContent {
     /// The local changes that the upgrade which created the files has replaced. They are forgotten after an edit.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub conflicts: Vec<String>,
+    /// The files of the input that [their manifest lacks](super::manifest::unlisted).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unlisted: Vec<String>,
 }
 
 /// Returns the texts of `conflicts` for [`RenderedContent::conflicts`]. If there are too many, the last ones are left

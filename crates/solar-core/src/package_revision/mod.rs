@@ -12,8 +12,10 @@
 
 mod cached;
 mod content;
+pub mod manifest;
 mod next;
 pub mod pinned;
+pub mod queue;
 pub mod revisions;
 pub mod source;
 pub mod status;

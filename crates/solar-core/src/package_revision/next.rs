@@ -36,6 +36,8 @@ pub enum PackageStep {
     MakeContent,
     /// Become the owner of the content, so that it is deleted together with the revision.
     Adopt,
+    /// Make the apply of a manifest the only owner of its files, so that it can remove them.
+    HandOver,
     /// Write `status.creationSource`, because the source has provided the content.
     RecordSource,
     /// Request a rendering, because the content was edited.
@@ -105,6 +107,7 @@ pub fn next(view: &View<'_>) -> PackageStep {
         }
         (None, _) => PackageStep::Report(PackageProgress::NoContent),
         (Some(_), Some(_)) if !is_created => PackageStep::RecordSource,
+        (Some(content), _) if content.has_shared_files => PackageStep::HandOver,
         (Some(content), _) => unpublished_step(view, content),
     }
 }
@@ -119,12 +122,16 @@ fn refusal_to_make(revision: &PackageRevision) -> Option<PackageProgress> {
                 .to_owned(),
         )),
         (Lifecycle::Published, Some(_)) => pinned::awaits_edits(revision).map(PackageProgress::TooEarly),
-        (Lifecycle::Published, None) => Some(PackageProgress::Refused(format!(
-            "a new revision needs its number to be published at once: set the annotation {REVISION_NUMBER_ANNOTATION}, or set \
-             `spec.lifecycle` to Draft"
-        ))),
+        (Lifecycle::Published, None) => Some(lacks_number()),
         _ => None,
     }
+}
+
+fn lacks_number() -> PackageProgress {
+    PackageProgress::Refused(format!(
+        "a new revision needs its number to be published at once: set the annotation {REVISION_NUMBER_ANNOTATION}, or set \
+         `spec.lifecycle` to Draft"
+    ))
 }
 
 /// Decides whether a PackageRevision needs a rendering in a cluster where Porch's API server has the files. Porch
@@ -202,6 +209,10 @@ fn unpublished_step(view: &View<'_>, content: &ContentMeta) -> PackageStep {
         return PackageStep::Report(PackageProgress::Busy);
     }
     if !is_rendered {
+        let is_new = request_of(revision).is_empty() && content.rendered.is_none();
+        if is_new && revision.spec.lifecycle == Lifecycle::Published && pinned::number(revision).is_none() {
+            return PackageStep::Report(lacks_number());
+        }
         let is_answered = due(revision).is_none() && !needs_request(revision, content);
         return PackageStep::Report(match failure(revision).filter(|_| is_answered) {
             Some(cause) => PackageProgress::Refused(format!(

@@ -4,23 +4,17 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
-use solar_api::conditions::package_revision::{READY, RENDERED};
-use solar_api::names::{
-    LAST_APPLIED_ANNOTATION, PACKAGE_RENDER_REQUEST_ANNOTATION, REVISION_NUMBER_ANNOTATION,
-    UNEDITED_ANNOTATION,
-};
+use solar_api::conditions::package_revision::READY;
+use solar_api::names::{PACKAGE_RENDER_REQUEST_ANNOTATION, REVISION_NUMBER_ANNOTATION, UNEDITED_ANNOTATION};
 use solar_api::{Lifecycle, PackageRevision};
 
+use super::manifest::{self, is_applied};
 use crate::condition;
 use crate::object::annotation;
 
-/// How long the files of a revision may arrive after it, where no confirmation can be asked for. GitOps tools apply a
+/// How long the controller waits for a revision's files before it publishes the ones that it has. GitOps tools apply a
 /// PackageRevision just before its PackageRevisionResources, and published files cannot be replaced.
 pub const FILES_MAY_FOLLOW: SignedDuration = SignedDuration::from_secs(15);
-
-/// The annotation that Helm puts on each object of a release.
-const HELM_RELEASE_ANNOTATION: &str = "meta.helm.sh/release-name";
 
 fn positive(text: &str) -> Option<i64> {
     text.trim().parse::<u32>().ok().filter(|it| *it > 0).map(i64::from)
@@ -41,40 +35,12 @@ pub(super) fn has_history(revision: &PackageRevision) -> bool {
             .is_some_and(|it| it.creation_source.is_some() || it.observed_prr_resource_version.is_some())
 }
 
-const WORKSPACE_FIELD: &str = "/f:spec/f:workspaceName";
-const LIFECYCLE_FIELD: &str = "/f:spec/f:lifecycle";
-
-/// Returns whether the decisions here read `entry`.
-pub(super) fn is_telling(entry: &ManagedFieldsEntry) -> bool {
-    applies(entry, WORKSPACE_FIELD) || applies(entry, LIFECYCLE_FIELD)
-}
-
-/// Returns whether a client has written `field` with a server-side apply.
-fn applies(entry: &ManagedFieldsEntry, field: &str) -> bool {
-    let has_field = entry.fields_v1.as_ref().is_some_and(|it| it.0.pointer(field).is_some());
-    has_field && entry.operation.as_deref() == Some("Apply")
-}
-
-/// Returns whether the revision comes from a manifest, through an apply or through Helm.
-fn is_applied(revision: &PackageRevision) -> bool {
-    let marks = [LAST_APPLIED_ANNOTATION, HELM_RELEASE_ANNOTATION];
-    marks.iter().any(|it| annotation(&revision.metadata, it).is_some())
-        || revision.metadata.managed_fields.iter().flatten().any(|it| applies(it, WORKSPACE_FIELD))
-}
-
 /// Returns whether a change of its manifest has published a draft. The same commit may have edited the files, so the draft must
 /// wait for [`FILES_MAY_FOLLOW`].
 pub fn is_published_by_manifest(revision: &PackageRevision) -> bool {
-    let metadata = &revision.metadata;
-    let last_applied = annotation(metadata, LAST_APPLIED_ANNOTATION)
-        .and_then(|it| serde_json::from_str::<serde_json::Value>(&it).ok());
-    let is_from_manifest = last_applied.is_some_and(|it| it["spec"]["lifecycle"] == "Published")
-        || metadata.managed_fields.iter().flatten().any(|it| applies(it, LIFECYCLE_FIELD))
-        || annotation(metadata, HELM_RELEASE_ANNOTATION).is_some();
-    // A revision that is created as Published is rendered with that lifecycle.
-    let rendered = revision.status.as_ref().and_then(|it| condition::find(&it.conditions, RENDERED));
-    let was_draft = rendered.is_some_and(|it| it.observed_generation < metadata.generation);
-    revision.spec.lifecycle == Lifecycle::Published && was_draft && is_from_manifest
+    revision.spec.lifecycle == Lifecycle::Published
+        && manifest::was_draft(revision)
+        && manifest::publishes(revision)
 }
 
 /// Returns the message for a draft that [waits](is_published_by_manifest), unless `Ready` has one for this generation, which may be
@@ -100,6 +66,12 @@ pub(super) fn to_pin(revision: &PackageRevision) -> Option<i64> {
     number_of_workspace(revision).filter(|_| is_due)
 }
 
+/// Returns the number that a new cluster would give a draft from its workspace name, once its manifest publishes it.
+pub(super) fn expected(revision: &PackageRevision) -> Option<i64> {
+    let is_due = revision.spec.lifecycle == Lifecycle::Published && number(revision).is_none();
+    number_of_workspace(revision).filter(|_| is_due && manifest::publishes(revision))
+}
+
 /// Returns what the manifest of a draft lacks, if it was published as `given`, and a new cluster would not give it that number.
 pub fn missing_in_manifest(revision: &PackageRevision, given: i64) -> Option<String> {
     (is_applied(revision) && number(revision).or_else(|| number_of_workspace(revision)) != Some(given)).then(|| {
@@ -110,9 +82,8 @@ pub fn missing_in_manifest(revision: &PackageRevision, given: i64) -> Option<Str
     })
 }
 
-/// Returns why the source of a revision that is created as Published must not provide its files: edited ones may be on their way, and
-/// published files cannot be replaced. Only an `init` that comes from no manifest needs no confirmation: it has no git that
-/// could hold files, and gives no resources.
+/// Returns why a revision that is created as Published must not take the files of its source. Edited files may still arrive, and
+/// published files cannot be replaced. An `init` that is not applied needs no confirmation, because it does not come from git.
 pub(super) fn awaits_edits(revision: &PackageRevision) -> Option<String> {
     let name = revision.metadata.name.as_deref().unwrap_or_default();
     // With the name as the value, a copy of the manifest confirms nothing.

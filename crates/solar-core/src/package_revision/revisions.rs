@@ -22,6 +22,8 @@ pub struct Sibling {
     pub highest: i64,
     /// The number that it asks for, while it has none.
     pub pinned: Option<i64>,
+    /// The number that git implies for it without asking for it, while it has none.
+    pub expected: Option<i64>,
     /// Whether it has the label of the latest revision.
     pub is_latest: bool,
     /// Whether it is being deleted.
@@ -44,6 +46,7 @@ impl Sibling {
             pinned: pinned::number(revision)
                 .or_else(|| pinned::to_pin(revision))
                 .filter(|_| number.is_none()),
+            expected: if number.is_none() { pinned::expected(revision) } else { None },
             highest: annotated_number(revision).unwrap_or_default(),
             is_latest: labels.is_some_and(|labels| labels.contains_key(LATEST_REVISION_LABEL)),
             is_terminating: revision.metadata.deletion_timestamp.is_some(),
@@ -73,16 +76,20 @@ pub fn highest(siblings: &[Sibling]) -> i64 {
 #[derive(Clone, Debug, Default)]
 pub struct Numbers {
     given: BTreeMap<String, i64>,
+    /// The [expected](Sibling::expected) numbers that were next in turn. A Release may already name such a number, so no other
+    /// draft gets it while the expecting one is delayed or being corrected.
+    reserved: BTreeMap<String, i64>,
 }
 
 impl Numbers {
     /// Returns the number for the revision `name`: one more than the highest number of the package, including deleted
-    /// revisions. It stays the same until another revision has a higher one. A revision that [asks for a number](super::pinned) gets that one.
+    /// revisions. It stays the same until another revision has a higher one. A revision that [asks for a number](super::pinned) gets
+    /// that one.
     ///
     /// `None` means to try again later. Shortly after a start, until `is_settled`, a number that the previous process
     /// assigned to another revision may still appear.
     pub fn give(&mut self, siblings: &[Sibling], name: &str, is_settled: bool) -> Option<i64> {
-        self.forget_visible(siblings);
+        self.reserve(siblings);
         if let Some(number) = siblings.iter().find(|it| it.name == name).and_then(|it| it.pinned) {
             let is_taken = siblings.iter().any(|it| it.revision == Some(number))
                 || self.given.iter().any(|(other, given)| other != name && *given == number);
@@ -100,28 +107,47 @@ impl Numbers {
         if !is_settled && siblings.iter().filter(|sibling| is_unnumbered(sibling)).any(may_have_number) {
             return None;
         }
-        let number = self
-            .given
-            .values()
-            .copied()
-            .chain(siblings.iter().filter_map(|it| it.pinned))
-            .fold(highest, i64::max)
-            + 1;
+        let reserved = self.reserved.get(name).copied().filter(|it| self.is_free(siblings, name, *it));
+        let number = reserved.unwrap_or_else(|| {
+            let pinned = siblings.iter().filter_map(|it| it.pinned);
+            pinned.fold(self.last(siblings), i64::max) + 1
+        });
         self.given.insert(name.to_owned(), number);
         Some(number)
     }
 
-    /// Frees the number of the revision `name`. It must never have been written.
-    pub fn take_back(&mut self, name: &str) {
-        self.given.remove(name);
+    /// Notes that the revision `name` has `number`, although the watch does not show that yet.
+    pub fn note(&mut self, name: &str, number: i64) {
+        self.given.insert(name.to_owned(), number);
+    }
+
+    /// Returns the highest number that is published, given or reserved.
+    fn last(&self, siblings: &[Sibling]) -> i64 {
+        self.given.values().chain(self.reserved.values()).copied().fold(highest(siblings), i64::max)
+    }
+
+    /// Returns whether no other revision than `name` has `number` or asks for it.
+    fn is_free(&self, siblings: &[Sibling], name: &str, number: i64) -> bool {
+        !siblings.iter().any(|it| it.name != name && it.revision.or(it.pinned) == Some(number))
+            && !self.given.iter().any(|(other, given)| other != name && *given == number)
+    }
+
+    /// Reserves each next number for the draft that expects it.
+    pub fn reserve(&mut self, siblings: &[Sibling]) {
+        self.forget_visible(siblings);
+        for number in self.last(siblings) + 1.. {
+            let expects = |it: &&Sibling| is_unnumbered(it) && it.expected == Some(number);
+            let Some(sibling) = siblings.iter().find(expects) else { return };
+            self.reserved.insert(sibling.name.clone(), number);
+        }
     }
 
     /// Forgets the numbers that are visible in `siblings`. Returns whether none are left.
     pub fn forget_visible(&mut self, siblings: &[Sibling]) -> bool {
-        self.given.retain(|name, _| {
-            siblings.iter().filter(|sibling| is_unnumbered(sibling)).any(|sibling| sibling.name == *name)
-        });
-        self.given.is_empty()
+        for numbers in [&mut self.given, &mut self.reserved] {
+            numbers.retain(|name, _| siblings.iter().any(|it| is_unnumbered(it) && it.name == *name));
+        }
+        self.given.is_empty() && self.reserved.is_empty()
     }
 }
 

@@ -113,8 +113,20 @@ impl Triggers for CachedPackageContent {
         let Some(name) = old.or(new).map(|content| &content.meta.name) else { return };
         let files = |content: &Self| {
             let meta = &content.content;
-            (meta.uid.clone(), meta.generation, meta.rendered.clone(), meta.owners.clone())
+            (
+                meta.uid.clone(),
+                meta.generation,
+                meta.rendered.clone(),
+                meta.owners.clone(),
+                meta.has_shared_files,
+            )
         };
+        // An apply can add files to their manifest without changing them.
+        if let Some(revision) = cache.package_revisions.get(name)
+            && Sibling::new(&revision.object, new.map(|it| &it.content)).is_waiting
+        {
+            add(to, PACKAGE, &revision.package());
+        }
         // The messages of functions are not part of the files.
         if old.map(files) == new.map(files) {
             return;

@@ -270,7 +270,10 @@ impl Model {
         let status = revision.status.clone().unwrap_or_default();
         match &step {
             // The watch is behind: the model keeps the annotation of published files.
-            PackageStep::Wait | PackageStep::FindPublished(_) | PackageStep::Pin(_) => {}
+            PackageStep::Wait
+            | PackageStep::FindPublished(_)
+            | PackageStep::Pin(_)
+            | PackageStep::HandOver => {}
             PackageStep::Adopt => {
                 let seen = content.cloned().ok_or(Failed)?;
                 self.send(Write::Adopt(seen.uid, seen.resource_version))?;
