@@ -160,6 +160,7 @@ impl PackageJob {
                 complete: cause.is_none(),
                 conflicts,
                 unlisted: manifest::unlisted(&read),
+                compared: manifest::is_compared(&read),
                 ..RenderedContent::default()
             };
             match self.write(read.clone(), new, rendered).await {

@@ -110,6 +110,11 @@ impl ContentMeta {
         self.annotated().map(|rendered| &*rendered.unlisted).unwrap_or_default()
     }
 
+    /// Returns [`RenderedContent::compared`] of the last rendering, even if the files were edited since.
+    pub(super) fn was_compared(&self) -> bool {
+        self.annotated().is_some_and(|rendered| rendered.compared)
+    }
+
     /// Returns whether no other client has edited the files since this `generation`.
     pub fn is_unedited_since(&self, generation: i64) -> bool {
         self.own().is_some_and(|own| (own.input..=own.generation).contains(&generation))
@@ -170,6 +175,9 @@ pub struct RenderedContent {
     /// The files of the input that [their manifest lacks](super::manifest::unlisted).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub unlisted: Vec<String>,
+    /// Whether the input [has a manifest](super::manifest::is_compared) to compare it with.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub compared: bool,
 }
 
 /// Returns the texts of `conflicts` for [`RenderedContent::conflicts`]. If there are too many, the last ones are left

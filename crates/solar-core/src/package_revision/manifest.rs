@@ -66,15 +66,23 @@ pub(super) fn was_draft(revision: &PackageRevision) -> bool {
     rendered.is_some_and(|it| it.observed_generation < revision.metadata.generation)
 }
 
+/// Returns whether Flux or Argo CD has written the object in a way that `is_meant`.
+fn is_from_gitops(metadata: &ObjectMeta, is_meant: impl Fn(&ManagedFieldsEntry) -> bool) -> bool {
+    let mut entries = metadata.managed_fields.iter().flatten();
+    entries.any(|it| is_meant(it) && it.manager.as_deref().is_some_and(|it| GITOPS_MANAGERS.contains(&it)))
+}
+
+/// Returns the paths that any server-side apply owns.
+fn applied_paths(metadata: &ObjectMeta) -> BTreeSet<String> {
+    let entries = metadata.managed_fields.iter().flatten();
+    let fields = entries.filter_map(|it| applied(it, FILES_FIELD)?.as_object()).flat_map(|it| it.keys());
+    fields.filter_map(|it| it.strip_prefix("f:")).map(str::to_owned).collect()
+}
+
 /// Returns the paths that a server-side apply owns, unless its manifest only edits single files.
 fn owned_by_apply(metadata: &ObjectMeta) -> Option<BTreeSet<String>> {
-    let entries = || metadata.managed_fields.iter().flatten();
-    let fields = entries().filter_map(|it| applied(it, FILES_FIELD)?.as_object()).flat_map(|it| it.keys());
-    let paths: BTreeSet<_> = fields.filter_map(|it| it.strip_prefix("f:")).map(str::to_owned).collect();
-    let is_from_git = entries().any(|it| {
-        applied(it, "").is_some() && it.manager.as_deref().is_some_and(|it| GITOPS_MANAGERS.contains(&it))
-    });
-    (is_from_git || paths.contains(KPTFILE)).then_some(paths)
+    let paths = applied_paths(metadata);
+    (paths.contains(KPTFILE) || is_from_gitops(metadata, |it| applied(it, "").is_some())).then_some(paths)
 }
 
 /// Returns `managedFields` in which only the apply owns the files of its manifest, or `None` if that is so already.
@@ -98,11 +106,22 @@ fn listed(content: &PackageRevisionResources) -> Option<BTreeSet<String>> {
     if let Some(paths) = owned_by_apply(&content.metadata) {
         return Some(paths);
     }
-    let manifest = last_applied(&content.metadata)?;
+    let meta = ContentMeta::of(&content.metadata);
+    let is_edited = meta.own().is_none();
+    let Some(manifest) = last_applied(&content.metadata) else {
+        return (is_edited && meta.was_compared()).then(|| applied_paths(&content.metadata));
+    };
     let on_client = manifest["spec"]["resources"].as_object()?;
-    let is_current = on_client.get(KPTFILE)?.as_str()? == content.spec.resources.get(KPTFILE)?;
-    let is_edited = ContentMeta::of(&content.metadata).own().is_none();
-    (is_current || is_edited).then(|| on_client.keys().cloned().collect())
+    let is_usable = match on_client.get(KPTFILE) {
+        Some(text) => is_edited || text.as_str() == content.spec.resources.get(KPTFILE).map(String::as_str),
+        None => is_from_gitops(&content.metadata, |_| true),
+    };
+    is_usable.then(|| on_client.keys().cloned().collect())
+}
+
+/// Returns whether the files have a manifest that is meant to hold all of them, or had one at an earlier rendering.
+pub fn is_compared(content: &PackageRevisionResources) -> bool {
+    listed(content).is_some() || ContentMeta::of(&content.metadata).was_compared()
 }
 
 /// Returns whether the file at `path` can decide what a cluster gets from `files`.
@@ -121,12 +140,13 @@ fn matters(path: &str, files: &BTreeMap<String, String>) -> bool {
 /// Each rendering records the answer for its input, because its result hides the manifest.
 pub fn unlisted(content: &PackageRevisionResources) -> Vec<String> {
     let files = &content.spec.resources;
-    // Most renderings change the status in the Kptfile, and no package can do without that file.
-    let paths = files.keys().filter(|it| *it != KPTFILE && matters(it, files));
+    let meta = ContentMeta::of(&content.metadata);
+    // Most renderings change the status in the Kptfile, so only their input shows whether the manifest has that file.
+    let may_lack_kptfile = meta.own().is_none() || meta.unlisted().iter().any(|it| it == KPTFILE);
+    let paths = files.keys().filter(|it| (may_lack_kptfile || *it != KPTFILE) && matters(it, files));
     if let Some(listed) = listed(content) {
         return paths.filter(|it| !listed.contains(*it)).take(MOST_RECORDED).cloned().collect();
     }
-    let meta = ContentMeta::of(&content.metadata);
     paths.filter(|it| meta.unlisted().contains(it)).cloned().collect()
 }
 
@@ -152,9 +172,8 @@ pub fn objection(revision: &PackageRevision, content: &PackageRevisionResources)
 pub fn warning(revision: &PackageRevision, content: &PackageRevisionResources) -> Option<&'static str> {
     let metadata = &content.metadata;
     let is_edited = ContentMeta::of(metadata).own().is_some_and(|it| it.input > 0);
-    let has_manifest = last_applied(metadata).is_some() || is_managed(metadata, "");
     let is_missing = if publishes(revision) {
-        is_edited && !has_manifest
+        is_edited && !is_compared(content) && annotation(metadata, HELM_RELEASE_ANNOTATION).is_none()
     } else {
         is_applied(revision) && !unlisted(content).is_empty()
     };
@@ -185,18 +204,23 @@ mod tests {
                     let manifest = json!({ "spec": { "resources": map(list, "", text.into()) } });
                     annotations[LAST_APPLIED_ANNOTATION] = manifest.to_string().into();
                 }
-                "recorded" => {
+                "recorded" | "compared" => {
                     let record = json!({
                         "name": "web", "request": "", "generation": 1, "input": 1, "hash": "", "complete": true,
-                        "unlisted": list.split(',').collect::<Vec<_>>(),
+                        "unlisted": list.split(',').collect::<Vec<_>>(), "compared": mark == "compared",
                     });
                     annotations[RENDERED_CONTENT_ANNOTATION] = record.to_string().into();
                 }
                 "generation" => generation = list.parse().unwrap(),
-                operation => managers.push(json!({
-                    "manager": if operation == "Flux" { "kustomize-controller" } else { "kubectl" },
-                    "operation": operation.replace("Flux", "Apply"), "fieldsV1": { "f:spec": { "f:resources": map(list, "f:", json!({})) } },
-                })),
+                writer => {
+                    let (manager, operation) = match writer {
+                        "Flux" => ("kustomize-controller", "Apply"),
+                        "Argo" => ("argocd-controller", "Update"),
+                        operation => ("kubectl", operation),
+                    };
+                    let fields = json!({ "f:spec": { "f:resources": map(list, "f:", json!({})) } });
+                    managers.push(json!({ "manager": manager, "operation": operation, "fieldsV1": fields }));
+                }
             }
         }
         let metadata = json!({ "name": "web", "generation": generation, "annotations": annotations, "managedFields": managers });
@@ -221,12 +245,18 @@ mod tests {
             (FILES, "Apply=a.yaml", ""),
             // A function has generated or changed a file.
             (FILES, "unrendered=Kptfile,a.yaml recorded=", ""),
-            (FILES, "Apply=a.yaml Update=Kptfile,b.yaml", ""),
+            (FILES, "Apply=a.yaml Update=Kptfile,b.yaml compared=", ""),
             (FILES, "unrendered=Kptfile,a.yaml recorded=b.yaml", "b.yaml"),
             (FILES, "Update=Kptfile,a.yaml,b.yaml recorded=b.yaml", "b.yaml"),
             // Flux would not have applied a commit that removes the changed file.
-            (FILES, "Flux=a.yaml Update=Kptfile,b.yaml", "b.yaml"),
+            (FILES, "Flux=a.yaml Update=Kptfile,b.yaml recorded=", "b.yaml"),
+            // Git leaves the Kptfile to the source, before and after the rendering, and then gets it.
+            (FILES, "Flux=a.yaml,b.yaml Update=Kptfile", "Kptfile"),
+            (FILES, "Flux=a.yaml,b.yaml Update=Kptfile recorded=Kptfile", "Kptfile"),
+            (FILES, "Flux=Kptfile,a.yaml,b.yaml recorded=Kptfile", ""),
+            (FILES, "client=a.yaml,b.yaml Argo=a.yaml,b.yaml", "Kptfile"),
             // A push has added a file.
+            (FILES, "Apply=a.yaml Update=Kptfile,b.yaml compared= generation=2", "Kptfile,b.yaml"),
             (FILES, "unrendered=Kptfile,a.yaml recorded= generation=2", "b.yaml"),
             // The two remedies.
             (FILES, "client=Kptfile,a.yaml,b.yaml recorded=b.yaml", ""),
@@ -258,6 +288,8 @@ mod tests {
         for (in_manifest, marks, is_warned) in [
             (Some("Published"), "recorded=", true),
             (Some("Published"), "", false),
+            (Some("Published"), "client=a.yaml recorded=", true),
+            (Some("Published"), "unrendered=Kptfile,a.yaml compared=", false),
             (Some("Published"), "client=Kptfile,a.yaml recorded=", false),
             (Some("Draft"), "client=Kptfile", true),
             (Some("Draft"), "recorded=", false),
