@@ -442,7 +442,10 @@ fn a_broken_patch_stays_a_failure_when_flux_calls_its_retry_a_success() {
     story.edit("Release", "web", patch("/missing/field"));
     until_failed(&story, "/missing/field");
     retry(&story, "again");
-    assert!(story.solar(&["report", "edge", "--flux-namespace", "broken-patch"]).contains("state: Failed"));
+    // Flux can take the request for drift in the release chart, which is `Installing` while it corrects that.
+    story.until("a new report has the failure", || {
+        story.solar(&["report", "edge", "--flux-namespace", "broken-patch"]).contains("state: Failed")
+    });
 
     story.edit("Release", "web", patch("/data/release"));
     story.until_installed_is("Release", "web", "UpToDate");
