@@ -50,7 +50,7 @@ use trace::Keep;
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// The seeds that always run as tests. Seeds that once found a bug stay here.
-const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 65, 73, 100, 137, 140_975, 141_572];
+const SEEDS: &[u64] = &[2, 4, 5, 7, 11, 15, 18, 22, 25, 36, 41, 65, 73, 100, 137, 140_975, 141_572];
 /// The same for the story of rollouts. For each of the five rules for gates, one of them fails without that rule.
 const ROLLOUT_SEEDS: &[u64] = &[0, 6, 8, 15, 25, 38, 41, 2148, 100_224, 110_176, 121_308, 121_312, 141_078];
 /// The same for the story of health.
@@ -68,7 +68,7 @@ const VERSION_SEEDS: &[u64] = &[
 /// The same for the story of limits.
 const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 16, 1000];
 /// The same for the story of recovery.
-const RECOVERY_SEEDS: &[u64] = &[0, 1, 2, 8, 26, 28, 42, 78, 179, 306, 2_000_122, 3_000_306];
+const RECOVERY_SEEDS: &[u64] = &[0, 1, 2, 8, 26, 28, 42, 78, 179, 306, 2_000_122, 3_000_306, 3_000_552];
 /// The same for the story of stale caches.
 const STALE_SEEDS: &[u64] =
     &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 116, 2_000_084, 2_000_134];
