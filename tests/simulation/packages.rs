@@ -21,7 +21,7 @@ pub fn are_in(seed: u64) -> bool {
     seed % 8 == 1
 }
 
-/// The clone that a GitOps tool creates as Published. Its edited files can arrive late, and can stay missing.
+/// A GitOps tool creates this clone as Published. Its edited files may be late or missing.
 const FROM_GIT: &str = "site-v1";
 /// Its upstream, which is also created as Published.
 const BLUEPRINT: &str = "blueprint-v1";

@@ -12,7 +12,7 @@ use super::manifest::{self, is_applied};
 use crate::condition;
 use crate::object::annotation;
 
-/// How long the controller waits for a revision's files before it publishes the ones that it has. GitOps tools apply a
+/// How long the controller waits for a revision's files before it publishes its current files. GitOps tools apply a
 /// PackageRevision just before its PackageRevisionResources, and published files cannot be replaced.
 pub const FILES_MAY_FOLLOW: SignedDuration = SignedDuration::from_secs(15);
 

@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn revisions_are_due_in_the_order_of_their_arrival_and_none_overtakes_a_delayed_one() {
-        // Each step has a second, the waiting revisions, those that are due, and the wait. Capitals are delayed.
+        // Each step has a second, the waiting revisions, the due revisions, and the wait. Capitals are delayed.
         type Step = (u64, &'static str, &'static str, Option<u64>);
         let stories: [&[Step]; 5] = [
             &[(0, "ba", "ab", None)],

@@ -147,7 +147,7 @@ impl Provenance {
         self.newest > self.of_tasks
     }
 
-    /// Returns whether the registry has a chart after the `pushed` one that none of the `pending` tasks has made. Unlike
+    /// Returns whether the registry has a chart that is later than `pushed`, and does not come from a `pending` task. Unlike
     /// [`Self::is_ahead_of_tasks`], this stays true until the next chart is pushed.
     pub(super) fn has_lost_chart_after(&self, pushed: i64, pending: impl Iterator<Item = i64>) -> bool {
         let next = pending.filter(|version| *version > pushed).min();
