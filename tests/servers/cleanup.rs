@@ -8,7 +8,7 @@ use oci_registry::{Credentials, Endpoint, HttpOptions, RegistryClient, Timeouts}
 use serde_json::{Value, json};
 use test_bed::{EXAMPLE_USERS, Generation, Registry, RegistryBuilder};
 
-use crate::pipeline::delete_everything;
+use crate::pipeline::{bind_profiles, delete_everything};
 use crate::program::{Log, Program};
 use crate::registries::listed;
 use crate::test_cluster::{PATIENCE, ServerKind, TestCluster, name};
@@ -31,6 +31,7 @@ fn ready(
     let mut cluster = TestCluster::new(kind, case)?;
     cluster.registry = registry.host();
     cluster.install_examples();
+    bind_profiles(&cluster);
     let program = cluster.run("run", &[]);
     rustls::crypto::ring::default_provider().install_default().ok();
     let timeouts = Timeouts { read: PATIENCE, write: PATIENCE };
@@ -88,9 +89,12 @@ pub fn tags_are_deleted_with_the_last_target_that_needs_them(kind: ServerKind) {
         let before = setup.tags();
         assert!(before.len() >= 7, "{before:?}");
         // One of two Targets that share releases.
-        setup.cluster.delete(&setup.cluster.fleet("targets/edge-1"), "Background");
-        setup.until("only its own tag is deleted", || {
-            setup.tags().len() == before.len() - 1 && setup.registry_matches_artifacts()
+        let target = setup.cluster.fleet("targets/edge-1");
+        setup.cluster.delete(&target, "Background");
+        setup.until("the Target is gone, and only its own tag is deleted", || {
+            setup.cluster.is_gone(&target)
+                && setup.tags().len() == before.len() - 1
+                && setup.registry_matches_artifacts()
         });
         let gone: Vec<_> = before.difference(&setup.tags()).cloned().collect();
         assert!(gone[0].contains("bootstrap-edge-1"), "{generation:?}: {gone:?}");

@@ -32,12 +32,16 @@ fn ready(kind: ServerKind, case: &str) -> Option<(TestCluster, Program)> {
 }
 
 /// Creates the bindings of the Profile first. Otherwise a Target may become ready without them, and then get a second chart.
-fn bind_profiles(cluster: &TestCluster) {
-    let mut program = cluster.run("profiles", &["--controllers", "Profile"]);
-    cluster.until("the Profile has bound both its Targets", Some(&program.log), || {
+pub fn bind_profiles(cluster: &TestCluster) {
+    let is_bound = || {
         let bindings = cluster.list("releasebindings");
         bindings.iter().filter(|it| it["spec"]["releaseRef"]["name"] == "probe").count() == 2
-    });
+    };
+    if is_bound() {
+        return;
+    }
+    let mut program = cluster.run("profiles", &["--controllers", "Profile"]);
+    cluster.until("the Profile has bound both its Targets", Some(&program.log), is_bound);
     program.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut program), Some(0));
 }

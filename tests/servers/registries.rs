@@ -10,7 +10,7 @@ use test_bed::token_server::{ISSUER, SERVICE, Tokens};
 use test_bed::{Authority, EXAMPLE_USERS, Generation, Registry, RegistryBuilder};
 use tokio::task::JoinSet;
 
-use crate::pipeline::{delete_everything, touch};
+use crate::pipeline::{bind_profiles, delete_everything, touch};
 use crate::program::{Log, Program};
 use crate::test_cluster::{PATIENCE, ServerKind, TestCluster};
 
@@ -96,6 +96,7 @@ impl Setup {
             }
             self.cluster.ensure(&collection, &object);
         }
+        bind_profiles(&self.cluster);
     }
 
     fn run(&self) -> Program {
