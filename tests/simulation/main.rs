@@ -68,7 +68,8 @@ const VERSION_SEEDS: &[u64] = &[
 /// The same for the story of limits.
 const LIMIT_SEEDS: &[u64] = &[0, 1, 2, 3, 16, 1000];
 /// The same for the story of recovery.
-const RECOVERY_SEEDS: &[u64] = &[0, 1, 2, 8, 26, 28, 42, 78, 179, 306, 2_000_122, 3_000_306, 3_000_552];
+const RECOVERY_SEEDS: &[u64] =
+    &[0, 1, 2, 8, 26, 28, 42, 78, 179, 306, 2_000_122, 3_000_306, 3_000_552, 3_000_763, 3_000_793];
 /// The same for the story of stale caches.
 const STALE_SEEDS: &[u64] =
     &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 116, 2_000_084, 2_000_134];

@@ -6,7 +6,7 @@ use solar_api::NoticedRestore;
 use super::facts::Facts;
 use super::outcome::Bound;
 use crate::object::ObjectName;
-use crate::render_task::InstalledRelease;
+use crate::render_task::{InstalledRelease, RemovedRelease};
 
 /// Returns whether a restore may be the reason why the workload of `entry` would leave. `winner` is the Release to which it gives
 /// way: a backup may bind a rival that was unbound since, just as it may lack a binding.
@@ -43,7 +43,7 @@ pub(super) fn has_restored_rival(facts: &Facts<'_>, bound: &Bound<'_>) -> bool {
 
 /// Treats a Release as new if only an outdated chart has it, and it would displace a workload that needs a confirmation. Otherwise
 /// a hold would copy its old entry, which installs it again beside that workload. The same goes for its dependents, which would be
-/// installed without it.
+/// installed without it, and for a Release whose workload [had another Release](was_superseded) since.
 pub(super) fn forget_outdated_entries(facts: &Facts<'_>, bound: &mut [Bound<'_>]) {
     let is_kept_out = |release: &ObjectName| {
         let mut running = facts.past.undropped();
@@ -56,11 +56,19 @@ pub(super) fn forget_outdated_entries(facts: &Facts<'_>, bound: &mut [Bound<'_>]
         let must_forget = |it: &&mut Bound<'_>| {
             let Some(last) = it.last.filter(|last| facts.past.is_outdated(last)) else { return false };
             is_kept_out(it.release)
+                || was_superseded(facts, last)
                 || last.entry().depends_on.iter().any(|name| forgotten.contains(&name.as_str()))
         };
         let Some(last) = bound.iter_mut().find(must_forget).and_then(|it| it.last.take()) else { return };
         forgotten.push(&last.name);
     }
+}
+
+/// Returns whether the workload of `entry` belonged to another Release when it was removed. The entry then comes from a backup of
+/// the time before a rename, and a copy of it would take the workload back instead of removing it.
+fn was_superseded(facts: &Facts<'_>, entry: &InstalledRelease) -> bool {
+    let record = facts.past.removed().iter().rfind(|it| *it.name() == *entry.name);
+    record.and_then(RemovedRelease::release).is_some_and(|release| release != entry.release())
 }
 
 /// Returns whether `one` displaces `other`. If that Release is missing, its labels are unknown, and any selector from a backup may

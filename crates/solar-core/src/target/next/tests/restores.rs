@@ -109,6 +109,19 @@ fn the_entry_of_an_outdated_chart_does_not_install_a_rival_again() {
 }
 
 #[test]
+fn the_entry_from_before_a_rename_does_not_replace_a_workload_that_is_removed() {
+    const COPIED: &str = "last:db old:Missing";
+    for (words, expected) in [
+        ("removed new as=db", "old:Missing"),
+        ("removed old as=db", COPIED),
+        ("removed new as=db; removed old as=db", COPIED),
+        ("removed new as=db; pushed old", COPIED),
+    ] {
+        check(&[(&format!("runs old as=db dropped; lacks old nameless; {words}"), expected)]);
+    }
+}
+
+#[test]
 fn a_selector_from_a_backup_may_match_a_release_that_is_missing() {
     const WAITS: &str = "last:db+inherited old:Waits db:UnbindingNotSeen";
     const STARTS: &str = "last:db+inherited new:old db:UnbindingNotSeen";
