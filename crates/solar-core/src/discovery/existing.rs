@@ -143,8 +143,7 @@ pub fn takes_content(cache: &Cache, version: &CachedComponentVersion, digest: &s
     let owner =
         cache.components.get(&version.component).and_then(|it| cache.releases.get(&it.release.as_ref()?.0));
     let chart = owner.and_then(|it| it.chart.as_ref()).filter(|chart| chart.component == version.component);
-    chart.is_some_and(|it| it.accepted_content() == Some((&version.tag, digest)))
-        && !version.was_made_from(digest)
+    chart.is_some_and(|it| it.awaited_content(version) == Some(digest))
 }
 
 /// What the digest of a tag means for its discovered ComponentVersion.

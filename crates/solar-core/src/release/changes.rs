@@ -41,18 +41,12 @@ pub(crate) fn of(cache: &Cache, release: &CachedRelease, now: Timestamp) -> Rele
         settings.map(|it| it.map(PayloadHash::to_hex)),
     );
     let version = release.version().and_then(|name| cache.component_versions.get(name));
-    // Counting an acceptance before its content is there would release the earlier content, which may be that of a backup.
-    let awaits_content = release
-        .chart
-        .as_ref()
-        .and_then(|chart| chart.accepted_content())
-        .zip(version)
-        .is_some_and(|((tag, digest), version)| *version.tag == *tag && !version.was_made_from(digest));
     let parts = Parts {
         content: PayloadHash::of(&written).to_hex()[..8].to_owned(),
         // A version that a range has chosen by itself says nothing about what a person wants.
         version: match &release.chart {
-            Some(_) if awaits_content => None,
+            // Counting an acceptance before its content is there would release the earlier content, which may be that of a backup.
+            Some(chart) if version.is_some_and(|it| chart.awaited_content(it).is_some()) => None,
             Some(chart) => Some(hash8(&format!("{} {:?}", chart.source.version, chart.accepted_content()))),
             None => version.map(|it| it.version_hash.to_string()),
         },

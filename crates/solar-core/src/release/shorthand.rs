@@ -9,6 +9,7 @@ use solar_api::{self as api, ChartSource};
 use super::{CachedRelease, RELEASE};
 use crate::cache::Cache;
 use crate::component::CachedComponent;
+use crate::component_version::CachedComponentVersion;
 use crate::condition::{self, Wanted};
 use crate::discovery::names::sanitize;
 use crate::hash::{hash8, is_hash8};
@@ -54,6 +55,12 @@ impl Chart {
     /// Returns the version whose new content a person has accepted, and the digest of that content.
     pub fn accepted_content(&self) -> Option<(&str, &str)> {
         self.accepted.as_deref()?.trim().split_once(' ')
+    }
+
+    /// Returns the digest that a person has accepted for `version`, while the version lacks that content.
+    pub(crate) fn awaited_content(&self, version: &CachedComponentVersion) -> Option<&str> {
+        let (tag, digest) = self.accepted_content()?;
+        (*version.tag == *tag && !version.was_made_from(digest)).then_some(digest)
     }
 
     /// Returns the ComponentVersion that `status` names, if it was chosen for these fields. A Release whose stages are
