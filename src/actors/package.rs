@@ -20,8 +20,8 @@ use solar_core::package_revision::queue::Queue;
 use solar_core::package_revision::revisions::{LabelStep, Numbers, Sibling, highest, label_step};
 use solar_core::package_revision::workspace::cached_conflict;
 use solar_core::package_revision::{
-    CachedPackageRevision, ContentMeta, PACKAGE, PACKAGE_REVISION, RenderedContent, content_patch, manifest,
-    pinned,
+    CachedPackageRevision, ContentMeta, PACKAGE, PACKAGE_REVISION, RenderedContent, content_patch, helm,
+    manifest, pinned,
 };
 use solar_core::pending::{PendingWrite, WATCH_LAG, is_overdue, settle};
 use solar_core::table::IndexKey;
@@ -44,8 +44,8 @@ pub struct Memory {
     numbers: Numbers,
     /// The revision whose label was changed last, until the watch shows it.
     labelled: Option<PendingWrite<CachedPackageRevision>>,
-    /// The revisions that wait for their number, by name and uid.
-    queue: Queue<(ObjectName, Box<str>)>,
+    /// The revisions that wait for their number, by name, uid and confirmation.
+    queue: Queue<(ObjectName, Box<str>, Option<Box<str>>)>,
 }
 
 impl Memory {
@@ -112,13 +112,15 @@ async fn number_and_label(ctx: &Context<PackageKind>) -> Result<Action, Reconcil
     let (revisions, siblings) = siblings(&app.cache.read(), &ctx.key.object);
     ctx.memory().numbers.reserve(&siblings);
     let line = waiting(&revisions, &siblings).map(|it| {
-        ((it.meta.name.clone(), it.meta.uid.clone()), pinned::is_published_by_manifest(&it.object))
+        // The commit with a confirmation may edit the files, too, so it begins the delay again.
+        let key = (it.meta.name.clone(), it.meta.uid.clone(), helm::confirmation(&it.object));
+        (key, pinned::is_published_by_manifest(&it.object))
     });
     let turn = ctx.memory().queue.advance(line, app.now());
     let mut requeue = turn.rest_after;
     // A revision that cannot be published does not hold up the others.
     let mut failed = Ok(());
-    for (name, _) in &turn.due {
+    for (name, ..) in &turn.due {
         let published = publish(ctx, name, &siblings).await;
         if let Some(cause) = published.as_ref().err().and_then(ReconcileError::cause) {
             tell(ctx, name, PackageRevisionMessage::NotPublished { cause });

@@ -14,8 +14,8 @@ use solar_core::interruption;
 use solar_core::package_revision::source::Files;
 use solar_core::package_revision::{
     CachedPackageContent, CachedPackageRevision, ContentMeta, NUMBERED_BEFORE, PACKAGE_REVISION,
-    RenderedContent, Started, content_hash, content_patch, content_patch_beside_porch, is_numbered_before,
-    is_rendered_already, manifest,
+    RenderedContent, Started, content_hash, content_patch, content_patch_beside_porch, helm,
+    is_numbered_before, is_rendered_already, manifest,
 };
 use solar_core::pending::PendingWrite;
 use solar_core::render_task::Origin;
@@ -159,8 +159,9 @@ impl PackageJob {
                 request: self.started.request.clone(),
                 complete: cause.is_none(),
                 conflicts,
-                unlisted: manifest::unlisted(&read),
-                compared: manifest::is_compared(&read),
+                unlisted: manifest::unlisted(&read, &meta),
+                compared: manifest::is_compared(&read, &meta),
+                as_installed: helm::is_as_installed(&read, &meta),
                 ..RenderedContent::default()
             };
             match self.write(read.clone(), new, rendered).await {

@@ -183,3 +183,85 @@ fn a_draft_from_flux_is_only_published_with_the_files_that_git_has() {
     apply_files(&content()["spec"]["resources"]);
     story.until("it is published", || revision()["status"]["revision"] == 1);
 }
+
+#[test]
+fn a_draft_from_helm_needs_a_confirmation_unless_its_files_are_as_created() {
+    let Some(mut story) = Story::modelled_empty("helmed") else { return };
+    install_crds(&story);
+    story.controller = story.controller.args(["--controllers=All".to_owned()]);
+    story.controller.start();
+    let (story, chart) = (&story, tempfile::tempdir().unwrap());
+    std::fs::create_dir(chart.path().join("templates")).unwrap();
+    let write = |path: &str, text: Value| std::fs::write(chart.path().join(path), text.to_string()).unwrap();
+    write("Chart.yaml", json!({ "apiVersion": "v2", "name": "packages", "version": "1.0.0" }));
+    let upgrade = || {
+        story.helm(&["upgrade", "--install", "--take-ownership", "packages", chart.path().to_str().unwrap()]);
+    };
+    let commit_revision = |name: &str, lifecycle: &str, annotations: Value| {
+        let mut spec = json!({ "repository": "shop", "packageName": name, "workspaceName": "v1", "lifecycle": lifecycle });
+        if name == "sourced" {
+            spec["source"] = json!({ "init": {} });
+        }
+        let metadata = json!({ "name": name, "annotations": annotations });
+        let object = json!({ "apiVersion": "porch.kpt.dev/v1alpha2", "kind": "PackageRevision", "metadata": metadata, "spec": spec });
+        write(&format!("templates/{name}.yaml"), object);
+    };
+    let commit_files = |name: &str, files: Value| {
+        let object = json!({
+            "apiVersion": "porch.kpt.dev/v1alpha1", "kind": "PackageRevisionResources", "metadata": { "name": name },
+            "spec": { "resources": files },
+        });
+        write(&format!("templates/{name}-files.yaml"), object);
+    };
+    let get = |version: &str, plural: &str, name: &str| {
+        story.send(Method::GET, &format!("{PORCH}/{version}/namespaces/helmed/{plural}/{name}"), &Value::Null)
+    };
+    let files = |name: &str| get("v1alpha1", "packagerevisionresources", name)["spec"]["resources"].take();
+    let status = |name: &str| get("v1alpha2", "packagerevisions", name)["status"].take();
+    let until_rendered = || {
+        story.kubectl(&[
+            "wait",
+            "packagerevisions,packagerevisionresources",
+            "--all",
+            "--for=condition=Rendered",
+            "--timeout=2m",
+        ]);
+    };
+    let with_label =
+        |label: &str| json!({ "Kptfile": KPTFILE.replace("from:", label), "map.yaml": map("map", "1") });
+
+    let names = ["created", "edited", "sourced"];
+    for name in names {
+        commit_revision(name, "Draft", json!({}));
+    }
+    commit_files("created", with_label("first:"));
+    commit_files("edited", with_label("first:"));
+    upgrade();
+    until_rendered();
+    commit_files("edited", with_label("second:"));
+    commit_files("sourced", with_label("second:"));
+    upgrade();
+    until_rendered();
+    // A new cluster would get neither the label nor the file.
+    assert!(files("edited")["map.yaml"].to_string().contains("first:"), "{}", files("edited"));
+    assert!(files("sourced")["README.md"].is_string(), "{}", files("sourced"));
+
+    for name in names {
+        commit_revision(name, "Published", json!({}));
+    }
+    upgrade();
+    story.until("the files that Helm has created are published", || status("created")["revision"] == 1);
+    for name in ["edited", "sourced"] {
+        let asked = || {
+            let conditions = status(name)["conditions"].take();
+            let mut messages = conditions.as_array()?.iter().filter_map(|it| it["message"].as_str());
+            messages.find_map(|it| Some(it.split_once("/confirm-files: \"")?.1.split_once('"')?.0.to_owned()))
+        };
+        story.until("it asks for a confirmation", || asked().is_some());
+        assert_eq!(status(name)["revision"], Value::Null);
+        commit_files(name, files(name));
+        commit_revision(name, "Published", json!({ "solar.opendefense.cloud/confirm-files": asked() }));
+    }
+    upgrade();
+    story.until("all are published", || names.iter().all(|name| status(name)["revision"] == 1));
+}

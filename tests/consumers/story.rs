@@ -467,6 +467,12 @@ impl Story {
         assert!(output.status.success(), "kubectl {arguments:?}: {output:?}");
     }
 
+    /// Runs a helm command in the namespace. It must succeed.
+    pub fn helm(&self, arguments: &[&str]) {
+        let kubeconfig = format!("--kubeconfig={}", self.servers.cluster.kubeconfig(ADMIN).display());
+        self.servers.helm.run(&[&[&*kubeconfig, "-n", self.namespace], arguments].concat());
+    }
+
     /// Waits; a failure shows the conditions of all objects.
     pub fn until(&self, what: &str, reached: impl FnMut() -> bool) {
         let Err(mut text) = wait_until(what, reached) else { return };

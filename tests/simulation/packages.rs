@@ -28,13 +28,16 @@ const BLUEPRINT: &str = "blueprint-v1";
 /// The draft that is applied from git in those runs. Its edits come with a file that their manifest lacks.
 const APPLIED: &str = "web-v3";
 const UNLISTED: &str = "unlisted.yaml";
+const HELM_RELEASE: &str = "meta.helm.sh/release-name";
 
 /// What users have written.
 #[derive(Default)]
 pub struct Packages {
     /// Whether [`FROM_GIT`] takes part.
     has_git: bool,
-    /// Whether its lifecycle has been changed, so that its source may provide the files.
+    /// Whether Helm installs the files of [`APPLIED`], so that they have no manifest.
+    has_helm: bool,
+    /// Whether the lifecycle of [`FROM_GIT`] has been changed, so that its source may provide the files.
     is_git_drafted: bool,
     edits: u64,
     /// The newest edit of each PackageRevisionResources, by uid.
@@ -45,7 +48,7 @@ pub struct Packages {
 
 impl Packages {
     pub fn new(seed: u64) -> Self {
-        Self { has_git: seed % 32 == 9, ..Self::default() }
+        Self { has_git: seed % 32 == 9, has_helm: seed % 64 == 9, ..Self::default() }
     }
 }
 
@@ -164,14 +167,19 @@ pub fn install_missing(world: &World) {
 
 /// Replaces the files, or creates them.
 async fn edit(world: &World, name: &str) {
-    let (edit, is_applied) = {
+    let (edit, is_applied, has_helm) = {
         let mut packages = world.packages.lock().unwrap();
         packages.edits += 1;
-        (packages.edits, packages.has_git && name == APPLIED)
+        (packages.edits, packages.has_git && name == APPLIED, packages.has_helm)
     };
     let mut patch = json!({ "spec": { "resources": files(edit) } });
     if is_applied {
-        patch["metadata"] = json!({ "annotations": { LAST_APPLIED_ANNOTATION: patch.to_string() } });
+        let annotations = if has_helm {
+            json!({ HELM_RELEASE: "packages" })
+        } else {
+            json!({ LAST_APPLIED_ANNOTATION: patch.to_string() })
+        };
+        patch["metadata"] = json!({ "annotations": annotations });
         patch["spec"]["resources"][UNLISTED] =
             "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: unlisted\n".into();
     }

@@ -102,6 +102,8 @@ pub const LATEST_REVISION_LABEL: &str = "porch.kpt.dev/latest-revision";
 pub const REVISION_NUMBER_ANNOTATION: &str = "solar.opendefense.cloud/revision-number";
 /// On a PackageRevision that is created as Published: its own name, to confirm that `spec.source` gives its final files.
 pub const UNEDITED_ANNOTATION: &str = "solar.opendefense.cloud/unedited";
+/// On a PackageRevision from Helm: the hash of its name and its files, to confirm that git has them.
+pub const CONFIRM_FILES_ANNOTATION: &str = "solar.opendefense.cloud/confirm-files";
 /// On published PackageRevisions: the highest revision number of the package so far, after the name of the package.
 pub const HIGHEST_REVISION_ANNOTATION: &str = "solar.opendefense.cloud/highest-revision";
 /// On a PackageRevision: the content that the render request of this controller stands for.

@@ -137,7 +137,7 @@ impl ContentMeta {
     }
 
     /// Returns the annotation, unless it was copied from another object.
-    fn annotated(&self) -> Option<&RenderedContent> {
+    pub(super) fn annotated(&self) -> Option<&RenderedContent> {
         self.rendered.as_ref().filter(|rendered| rendered.name == self.name)
     }
 }
@@ -178,6 +178,9 @@ pub struct RenderedContent {
     /// Whether the input [has a manifest](super::manifest::is_compared) to compare it with.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub compared: bool,
+    /// Whether the input is [as Helm has installed it](super::helm::is_as_installed).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub as_installed: bool,
 }
 
 /// Returns the texts of `conflicts` for [`RenderedContent::conflicts`]. If there are too many, the last ones are left

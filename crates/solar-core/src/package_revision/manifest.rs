@@ -9,11 +9,13 @@ use solar_api::names::LAST_APPLIED_ANNOTATION;
 use solar_api::{PackageRevision, PackageRevisionResources};
 
 use super::content::ContentMeta;
+use super::helm;
 use crate::object::annotation;
 use crate::{condition, escape};
 
 /// The annotation that Helm puts on each object of a release.
-const HELM_RELEASE_ANNOTATION: &str = "meta.helm.sh/release-name";
+pub(super) const HELM_RELEASE_ANNOTATION: &str = "meta.helm.sh/release-name";
+const HELM_RELEASE_FIELD: &str = "/f:metadata/f:annotations/f:meta.helm.sh~1release-name";
 const WORKSPACE_FIELD: &str = "/f:spec/f:workspaceName";
 const LIFECYCLE_FIELD: &str = "/f:spec/f:lifecycle";
 const FILES_FIELD: &str = "/f:spec/f:resources";
@@ -42,10 +44,19 @@ fn last_applied(metadata: &ObjectMeta) -> Option<Value> {
     serde_json::from_str(&annotation(metadata, LAST_APPLIED_ANNOTATION)?).ok()
 }
 
+/// Returns whether the object belongs to a release of Helm.
+pub(super) fn is_from_helm(metadata: &ObjectMeta) -> bool {
+    annotation(metadata, HELM_RELEASE_ANNOTATION).is_some()
+}
+
+/// Returns whether Helm has written the object with a server-side apply.
+pub(super) fn is_applied_by_helm(metadata: &ObjectMeta) -> bool {
+    metadata.managed_fields.iter().flatten().any(|it| applied(it, HELM_RELEASE_FIELD).is_some())
+}
+
 /// Returns whether `field` comes from a server-side apply or from Helm.
 fn is_managed(metadata: &ObjectMeta, field: &str) -> bool {
-    annotation(metadata, HELM_RELEASE_ANNOTATION).is_some()
-        || metadata.managed_fields.iter().flatten().any(|it| applied(it, field).is_some())
+    is_from_helm(metadata) || metadata.managed_fields.iter().flatten().any(|it| applied(it, field).is_some())
 }
 
 /// Returns whether the revision comes from a manifest.
@@ -102,11 +113,10 @@ pub fn handed_over(metadata: &ObjectMeta) -> Option<Vec<ManagedFieldsEntry>> {
 
 /// Returns the paths in the manifest of the files. Returns `None` if it only edits single files, or if a rendering has changed its
 /// Kptfile since. Functions may then have added files, and a server-side apply no longer owns the files that they have changed.
-fn listed(content: &PackageRevisionResources) -> Option<BTreeSet<String>> {
+fn listed(content: &PackageRevisionResources, meta: &ContentMeta) -> Option<BTreeSet<String>> {
     if let Some(paths) = owned_by_apply(&content.metadata) {
         return Some(paths);
     }
-    let meta = ContentMeta::of(&content.metadata);
     let is_edited = meta.own().is_none();
     let Some(manifest) = last_applied(&content.metadata) else {
         return (is_edited && meta.was_compared()).then(|| applied_paths(&content.metadata));
@@ -120,8 +130,8 @@ fn listed(content: &PackageRevisionResources) -> Option<BTreeSet<String>> {
 }
 
 /// Returns whether the files have a manifest that is meant to hold all of them, or had one at an earlier rendering.
-pub fn is_compared(content: &PackageRevisionResources) -> bool {
-    listed(content).is_some() || ContentMeta::of(&content.metadata).was_compared()
+pub fn is_compared(content: &PackageRevisionResources, meta: &ContentMeta) -> bool {
+    listed(content, meta).is_some() || meta.was_compared()
 }
 
 /// Returns whether the file at `path` can decide what a cluster gets from `files`.
@@ -138,13 +148,12 @@ fn matters(path: &str, files: &BTreeMap<String, String>) -> bool {
 /// Returns the first files that their manifest lacks. An apply does not remove files that the source or another client has created.
 ///
 /// Each rendering records the answer for its input, because its result hides the manifest.
-pub fn unlisted(content: &PackageRevisionResources) -> Vec<String> {
+pub fn unlisted(content: &PackageRevisionResources, meta: &ContentMeta) -> Vec<String> {
     let files = &content.spec.resources;
-    let meta = ContentMeta::of(&content.metadata);
     // Most renderings change the status in the Kptfile, so only their input shows whether the manifest has that file.
     let may_lack_kptfile = meta.own().is_none() || meta.unlisted().iter().any(|it| it == KPTFILE);
     let paths = files.keys().filter(|it| (may_lack_kptfile || *it != KPTFILE) && matters(it, files));
-    if let Some(listed) = listed(content) {
+    if let Some(listed) = listed(content, meta) {
         return paths.filter(|it| !listed.contains(*it)).take(MOST_RECORDED).cloned().collect();
     }
     paths.filter(|it| meta.unlisted().contains(it)).cloned().collect()
@@ -152,13 +161,19 @@ pub fn unlisted(content: &PackageRevisionResources) -> Vec<String> {
 
 /// Returns why the manifest of `revision` must not publish `content`: a new management cluster would get other files from git.
 pub fn objection(revision: &PackageRevision, content: &PackageRevisionResources) -> Option<String> {
-    let mut unlisted = unlisted(content);
+    if !publishes(revision) || helm::is_confirmed(revision, content) {
+        return None;
+    }
+    let meta = ContentMeta::of(&content.metadata);
+    if let Some(objection) = helm::objection(revision, content, &meta) {
+        return Some(objection);
+    }
+    let mut unlisted = unlisted(content, &meta);
     if !was_draft(revision) {
         // Its only rendering began with the files in git, and a new cluster repeats what that has changed.
-        let meta = ContentMeta::of(&content.metadata);
         unlisted.retain(|it| meta.unlisted().contains(it));
     }
-    (publishes(revision) && !unlisted.is_empty()).then(|| {
+    (!unlisted.is_empty()).then(|| {
         format!(
             "the revision is not published, because the last applied manifest of its PackageRevisionResources lacks these files, or \
              their rendered text: {}. Put them into that manifest unchanged, and change one of its annotations so that it is \
@@ -170,12 +185,12 @@ pub fn objection(revision: &PackageRevision, content: &PackageRevisionResources)
 
 /// Returns a warning for a revision that is published without an [`objection`], although git may not have its files.
 pub fn warning(revision: &PackageRevision, content: &PackageRevisionResources) -> Option<&'static str> {
-    let metadata = &content.metadata;
-    let is_edited = ContentMeta::of(metadata).own().is_some_and(|it| it.input > 0);
+    let meta = ContentMeta::of(&content.metadata);
+    let is_edited = meta.own().is_some_and(|it| it.input > 0);
     let is_missing = if publishes(revision) {
-        is_edited && !is_compared(content) && annotation(metadata, HELM_RELEASE_ANNOTATION).is_none()
+        is_edited && !is_compared(content, &meta) && !helm::manages(revision, content)
     } else {
-        is_applied(revision) && !unlisted(content).is_empty()
+        is_applied(revision) && !unlisted(content, &meta).is_empty()
     };
     is_missing.then_some(
         "no applied manifest has all files of this revision, so a new management cluster would not get them: commit its \
@@ -264,7 +279,9 @@ mod tests {
             ("Kptfile,README.md,package-context.yaml", "client=Kptfile", ""),
             ("Kptfile,.krmignore,c.json,db/Kptfile", "client=Kptfile", ".krmignore,c.json,db/Kptfile"),
         ] {
-            assert_eq!(unlisted(&content(paths, marks)).join(","), expected, "{paths} {marks}");
+            let content = content(paths, marks);
+            let unlisted = unlisted(&content, &ContentMeta::of(&content.metadata));
+            assert_eq!(unlisted.join(","), expected, "{paths} {marks}");
         }
     }
 

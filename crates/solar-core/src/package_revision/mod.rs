@@ -12,6 +12,7 @@
 
 mod cached;
 mod content;
+pub mod helm;
 pub mod manifest;
 mod next;
 pub mod pinned;

@@ -82,14 +82,19 @@ pub fn missing_in_manifest(revision: &PackageRevision, given: i64) -> Option<Str
     })
 }
 
+/// Returns whether a person has confirmed that `spec.source` gives the final files.
+pub(super) fn is_declared_unedited(revision: &PackageRevision) -> bool {
+    let name = revision.metadata.name.as_deref().unwrap_or_default();
+    // With the name as the value, a copy of the manifest confirms nothing.
+    annotation(&revision.metadata, UNEDITED_ANNOTATION).is_some_and(|it| &*it == name)
+}
+
 /// Returns why a revision that is created as Published must not take the files of its source. Edited files may still arrive, and
 /// published files cannot be replaced. An `init` that is not applied needs no confirmation, because it does not come from git.
 pub(super) fn awaits_edits(revision: &PackageRevision) -> Option<String> {
     let name = revision.metadata.name.as_deref().unwrap_or_default();
-    // With the name as the value, a copy of the manifest confirms nothing.
-    let is_confirmed = annotation(&revision.metadata, UNEDITED_ANNOTATION).is_some_and(|it| &*it == name);
     let is_init = revision.spec.source.as_ref().is_some_and(|it| it.init.is_some());
-    ((!is_init || is_applied(revision)) && !is_confirmed).then(|| {
+    ((!is_init || is_applied(revision)) && !is_declared_unedited(revision)).then(|| {
         format!(
             "the revision waits for its PackageRevisionResources, because `spec.source` would give the files without your edits: \
              apply it. If you have no edits, add the annotation {UNEDITED_ANNOTATION}={name} to the revision's manifest"
