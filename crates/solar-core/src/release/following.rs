@@ -60,11 +60,7 @@ pub(super) fn condition(
 
 fn decide(facts: &Facts<'_>) -> Option<Wanted> {
     let chosen = facts.chosen;
-    let skipped = facts.highest.filter(|(highest, _)| version(highest) > version(chosen));
-    let resume = |joined_by| {
-        if facts.has_stages { format!(", {joined_by} run `rollout resume`") } else { String::new() }
-    };
-    let (reason, message) = match (&facts.lookup, skipped) {
+    let (reason, message) = match (&facts.lookup, why_skipped(facts)) {
         (Lookup::Pending, _) => return None,
         (Lookup::Failed(cause), _) => (
             LOOKUP_FAILING,
@@ -75,13 +71,15 @@ fn decide(facts: &Facts<'_>) -> Option<Wanted> {
         {
             (VERSION_UNUSABLE, format!("Version {other} cannot be used: {cause}"))
         }
-        (lookup, _) if facts.is_gone || matches!(lookup, Lookup::NoMatch { .. }) => (
-            VERSION_GONE,
-            format!(
-                "The repository no longer lists version {chosen}. Clusters keep it until a higher one appears, but may \
-                 fail to pull it: push it again, or exclude it from spec.chart.version"
-            ),
-        ),
+        (lookup, skipped) if facts.is_gone || matches!(lookup, Lookup::NoMatch { .. }) => {
+            let gone = format!("The repository no longer lists version {chosen}");
+            let risk = "may fail to pull it: push it again, or exclude it from spec.chart.version";
+            let message = match skipped {
+                Some(why) => format!("{gone}. Clusters keep it, but {risk}. {why}"),
+                None => format!("{gone}. Clusters keep it until a higher one appears, but {risk}"),
+            };
+            (VERSION_GONE, message)
+        }
         _ if let Some((moved, digest)) = &facts.moved => (
             TAG_MOVED,
             format!(
@@ -91,25 +89,31 @@ fn decide(facts: &Facts<'_>) -> Option<Wanted> {
                 facts.release
             ),
         ),
-        (_, Some((highest, true))) => (
-            VERSION_SKIPPED,
-            format!(
-                "Version {highest} is withdrawn: to try it again, name it in spec.chart.version{}",
-                resume("and")
-            ),
-        ),
-        (_, Some((highest, false))) => (
-            VERSION_SKIPPED,
-            format!(
-                "Version {highest} would be rolled out with settings that were undone: change the Release{}",
-                resume("or")
-            ),
-        ),
+        (_, Some(why)) => (VERSION_SKIPPED, why),
         (_, None) => {
             return Some(Wanted::yes(TYPE, HIGHEST_MATCH, format!("Version {chosen} is the highest match")));
         }
     };
     Some(Wanted::no(TYPE, reason, message))
+}
+
+/// Returns why the Release does not take the highest version, if that is higher than the chosen one.
+fn why_skipped(facts: &Facts<'_>) -> Option<String> {
+    let (highest, is_withdrawn) = facts.highest.filter(|(it, _)| version(it) > version(facts.chosen))?;
+    let resume = |joined_by| {
+        if facts.has_stages { format!(", {joined_by} run `rollout resume`") } else { String::new() }
+    };
+    Some(if is_withdrawn {
+        format!(
+            "Version {highest} is withdrawn: to try it again, name it in spec.chart.version{}",
+            resume("and")
+        )
+    } else {
+        format!(
+            "Version {highest} would be rolled out with settings that were undone: change the Release{}",
+            resume("or")
+        )
+    })
 }
 
 #[cfg(test)]
@@ -171,6 +175,26 @@ mod tests {
             });
             assert_eq!(found.as_ref().map(|it| it.reason), expected.map(|(reason, _)| reason), "{found:?}");
             assert!(found.iter().zip(expected).all(|(it, (_, part))| it.message.contains(part)), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_deleted_version_does_not_hide_why_a_higher_one_is_skipped() {
+        let release = ObjectName::new("fleet", "web");
+        for (highest, skipped) in [
+            (None, None),
+            (Some(("1.0.0", false)), None),
+            (Some(("1.2.0", true)), Some("Version 1.2.0 is withdrawn")),
+            (
+                Some(("1.2.0", false)),
+                Some("Version 1.2.0 would be rolled out with settings that were undone"),
+            ),
+        ] {
+            let Wanted { reason, message, .. } =
+                decide(&Facts { is_gone: true, highest, ..plain(&release) }).unwrap();
+            assert_eq!(reason, VERSION_GONE);
+            assert_eq!(message.contains("until a higher one appears"), skipped.is_none(), "{message}");
+            assert!(message.contains(skipped.unwrap_or("no longer lists version 1.1.0")), "{message}");
         }
     }
 
