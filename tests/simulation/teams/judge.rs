@@ -32,6 +32,8 @@ struct Intent {
 pub struct Judge {
     /// Whether each Release keeps its volume claims.
     keeps_claims: BTreeMap<String, bool>,
+    /// The same at the last time when the controller ran.
+    kept_claims_for_controller: BTreeMap<String, bool>,
     /// By site and chart.
     intents: BTreeMap<(&'static str, &'static str), Intent>,
     /// When clusters have lost a workload without a confirmation, by its Release.
@@ -68,11 +70,19 @@ impl Judge {
     }
 
     /// Notes which Releases on the management cluster have volume claims in `helm.keep`. A deleted one counts as it was last seen.
-    pub fn see(&mut self, releases: impl Iterator<Item = serde_json::Value>) {
+    pub fn see(&mut self, releases: impl Iterator<Item = serde_json::Value>, controller_runs: bool) {
         for release in releases {
             let name = release["metadata"]["name"].as_str().unwrap().to_owned();
             self.keeps_claims.insert(name, release["spec"]["helm"]["keep"].is_array());
         }
+        if controller_runs {
+            self.kept_claims_for_controller.clone_from(&self.keeps_claims);
+        }
+    }
+
+    /// Notes that the management cluster is lost. The controller cannot know about a `helm.keep` that only existed while it was down.
+    pub fn forget_unseen_edits(&mut self) {
+        self.keeps_claims.clone_from(&self.kept_claims_for_controller);
     }
 
     /// Judges what has happened on a cluster.

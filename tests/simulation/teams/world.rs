@@ -248,6 +248,7 @@ impl World {
         self.sim.server = server(&self.clock, &self.weather, self.rng.u64(..), file);
         self.sim.client = self.sim.server.client("default");
         self.git.doubt();
+        self.judge.forget_unseen_edits();
         self.versions.iter_mut().for_each(|versions| versions.judge.doubt());
     }
 
@@ -276,7 +277,7 @@ impl World {
             if self.looked.0 != version || self.looked.1 + 60 <= self.second {
                 self.looked = (version, self.second);
                 self.statuses.look(&self.sim.server);
-                self.judge.see(self.sim.server.objects("Release"));
+                self.judge.see(self.sim.server.objects("Release"), !self.is_down);
                 self.run_clusters();
             }
         }
