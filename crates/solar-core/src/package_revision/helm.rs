@@ -49,15 +49,20 @@ pub(super) fn objection(
     content: &PackageRevisionResources,
     meta: &ContentMeta,
 ) -> Option<String> {
-    let has_files = is_from_helm(&content.metadata);
+    if !manages(revision, content) {
+        return None;
+    }
+    let helm_owns_files = is_from_helm(&content.metadata);
     // Helm does not update the record that an earlier apply of another client has left.
     let has_manifest = manifest::is_compared(content, meta)
-        && (!has_files || manifest::is_applied_by_helm(&content.metadata));
-    let is_from_source = meta.is_from_source(&content_hash(&content.spec.resources));
-    // Git may have got files while it was a draft, although the annotation has stayed.
-    let is_unedited =
-        is_from_source && pinned::is_declared_unedited(revision) && !manifest::was_draft(revision);
-    if !manages(revision, content) || has_manifest || is_as_installed(content, meta) || is_unedited {
+        && (!helm_owns_files || manifest::is_applied_by_helm(&content.metadata));
+    // The annotation proves nothing for a former draft: a commit may have added files, and left the annotation in place.
+    let is_unedited = || {
+        pinned::is_declared_unedited(revision)
+            && !manifest::was_draft(revision)
+            && meta.is_from_source(&content_hash(&content.spec.resources))
+    };
+    if has_manifest || is_as_installed(content, meta) || is_unedited() {
         return None;
     }
     let mut message = format!(
@@ -67,7 +72,7 @@ pub(super) fn objection(
          use `package push`",
         fingerprint(content)
     );
-    if !has_files {
+    if !helm_owns_files {
         message += ". Helm has not created these files, so it needs `--take-ownership`";
     }
     Some(message)

@@ -43,7 +43,7 @@ pub(super) fn has_restored_rival(facts: &Facts<'_>, bound: &Bound<'_>) -> bool {
 
 /// Treats a Release as new if only an outdated chart has it, and it would displace a workload that needs a confirmation. Otherwise
 /// a hold would copy its old entry, which installs it again beside that workload. The same goes for its dependents, which would be
-/// installed without it, and for a Release whose workload [had another Release](was_superseded) since.
+/// installed without it, and for a Release whose workload [another Release took over](was_superseded) after the backup.
 pub(super) fn forget_outdated_entries(facts: &Facts<'_>, bound: &mut [Bound<'_>]) {
     let is_kept_out = |release: &ObjectName| {
         let mut running = facts.past.undropped();
