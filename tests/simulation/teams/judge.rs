@@ -32,8 +32,8 @@ struct Intent {
 pub struct Judge {
     /// Whether each Release keeps its volume claims.
     keeps_claims: BTreeMap<String, bool>,
-    /// The same at the last time when the controller ran.
-    kept_claims_for_controller: BTreeMap<String, bool>,
+    /// The value of `keeps_claims` when the controller last ran.
+    last_seen_keeps_claims: BTreeMap<String, bool>,
     /// By site and chart.
     intents: BTreeMap<(&'static str, &'static str), Intent>,
     /// When clusters have lost a workload without a confirmation, by its Release.
@@ -76,13 +76,13 @@ impl Judge {
             self.keeps_claims.insert(name, release["spec"]["helm"]["keep"].is_array());
         }
         if controller_runs {
-            self.kept_claims_for_controller.clone_from(&self.keeps_claims);
+            self.last_seen_keeps_claims.clone_from(&self.keeps_claims);
         }
     }
 
     /// Notes that the management cluster is lost. The controller cannot know about a `helm.keep` that only existed while it was down.
     pub fn forget_unseen_edits(&mut self) {
-        self.keeps_claims.clone_from(&self.kept_claims_for_controller);
+        self.keeps_claims.clone_from(&self.last_seen_keeps_claims);
     }
 
     /// Judges what has happened on a cluster.
