@@ -226,12 +226,10 @@ fn an_outdated_crd_erases_nothing_and_stops_deliveries_until_it_is_replaced() {
     serve(&current);
     until("the Targets are ready", &|| cluster.all_ready() && has_rollout());
 
-    // The same while it runs. No write may be on its way when the CRD is replaced.
-    let mut before = 0;
-    cluster.until("there are no more writes", Some(&program.log), || {
-        let last = std::mem::replace(&mut before, cluster.writes("run"));
-        cluster.pause(std::time::Duration::from_secs(2));
-        last == before
+    // The same while it runs. No write of the Release may be on its way when the CRD is replaced. Its Targets have no
+    // agents, so the last write is the one that stops its rollout.
+    until("the rollout has stopped for both Targets", &|| {
+        cluster.get(&release).is_some_and(|it| it["status"]["rollout"]["stages"][0]["silent"] == 2)
     });
     serve(&older);
     // The Release loses a Target, so its status would be written.
