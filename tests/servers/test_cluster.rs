@@ -101,6 +101,8 @@ pub struct ApiRequest {
     pub namespace: String,
     /// When the server received the request.
     pub received: Timestamp,
+    /// When the server answered. The embedded one does so at once.
+    pub answered: Timestamp,
 }
 
 impl ApiRequest {
@@ -474,6 +476,7 @@ impl TestCluster {
                         subresource: it.subresource.to_string(),
                         namespace: it.namespace.to_string(),
                         received: it.received,
+                        answered: it.received,
                     })
                     .collect()
             }
@@ -486,6 +489,7 @@ impl TestCluster {
                     subresource: text(&event["objectRef"]["subresource"]),
                     namespace: text(&event["objectRef"]["namespace"]),
                     received: text(&event["requestReceivedTimestamp"]).parse().unwrap(),
+                    answered: text(&event["stageTimestamp"]).parse().unwrap(),
                 })
                 .collect(),
         }
@@ -506,12 +510,12 @@ impl TestCluster {
     }
 
     /// The number of writes that a process sent after its last read of the Lease, or `None` if it never read
-    /// it. Writes within 300 ms of that read do not count.
+    /// it. Writes within 300 ms of the answer do not count.
     pub fn writes_after_losing_the_lease(&self, process: &str) -> Option<usize> {
         let request = self.requests_with_lease(process);
         let looked = request.iter().rfind(|request| request.resource == "leases" && request.verb == "get")?;
         // The answer, and requests that were already sent, may still be on their way.
-        let told = looked.received + jiff::SignedDuration::from_millis(300);
+        let told = looked.answered + jiff::SignedDuration::from_millis(300);
         Some(request.iter().filter(|request| request.is_write() && request.received > told).count())
     }
 
