@@ -729,6 +729,16 @@ impl Story {
         });
     }
 
+    /// Waits until at least `count` HelmReleases are ready.
+    #[allow(clippy::disallowed_methods, reason = "the sleep is the pause between two polls")]
+    pub fn until_ready_helm_releases(&self, count: usize) {
+        self.until(&format!("{count} HelmReleases are ready"), || {
+            // More frequent lists of this size would slow Flux down.
+            std::thread::sleep(std::time::Duration::from_secs(1));
+            self.list("HelmRelease").into_iter().filter(is_ready).count() >= count
+        });
+    }
+
     /// Waits until `count` HelmReleases report that their chart has failed.
     pub fn until_broken(&self, count: usize) {
         self.until(&format!("{count} workloads are broken"), || {
