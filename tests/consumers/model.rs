@@ -378,7 +378,7 @@ fn four_workers_install_fifty_releases_and_failures_delay_nothing() {
     timed("a correction", &|| change("broken-0", "corrected"));
     timed("50 new Releases", &|| {
         (0..50).for_each(|number| add(&format!("r{number}"), json!({ "message": "new" })));
-        // Each Release has two HelmReleases. A deadline for every twenty notices a stall, but allows a slow machine.
+        // Each Release has two HelmReleases. Waiting in steps lets a slow machine finish, while a stall still fails the test.
         for count in [20, 40, 60, 80, 100] {
             story.until_ready_helm_releases(count);
         }

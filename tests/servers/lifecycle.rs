@@ -227,7 +227,7 @@ fn an_outdated_crd_erases_nothing_and_stops_deliveries_until_it_is_replaced() {
     until("the Targets are ready", &|| cluster.all_ready() && has_rollout());
 
     // The same while it runs. No write of the Release may be on its way when the CRD is replaced. Its Targets have no
-    // agents, so the last write is the one that stops its rollout.
+    // agents, so the rollout stops. After that, the controller does not write the Release again.
     until("the rollout has stopped for both Targets", &|| {
         cluster.get(&release).is_some_and(|it| it["status"]["rollout"]["stages"][0]["silent"] == 2)
     });
