@@ -19,8 +19,8 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("For trying it out", &["dev"]),
 ];
 
-/// A usual call of each command, which ends its help.
-const EXAMPLES: [&str; 26] = [
+/// A usual call of each command, which ends its help. A command with subcommands shows the first of theirs.
+const EXAMPLES: &[&str] = &[
     "status --check -n fleet",
     "trace release/fleet/web",
     "activity -n fleet",
@@ -30,10 +30,26 @@ const EXAMPLES: [&str; 26] = [
     "build -R -f fleet/ --push oci://registry.example.com/apps --output rendered/",
     "plan --from-git origin/main -R -f fleet/ --targets targets.yaml --render",
     "rollout status fleet/web",
+    "rollout list -n fleet",
+    "rollout history fleet/web",
+    "rollout diff fleet/web --render",
+    "rollout approve fleet/web --revision r3f9a01c2e",
+    "rollout check fleet/web smoke-test --revision r3f9a01c2e --pass",
+    "rollout pause fleet/web",
+    "rollout resume fleet/web",
+    "rollout skip fleet/web edge-7",
+    "rollout undo fleet/web",
+    "rollout expedite fleet/web --revision r3f9a01c2e --reason \"CVE in the login\"",
     "confirm-removal fleet/db",
     "accept-content fleet/podinfo 6.7.1",
     "render task.yaml -o chart",
     "package render shop",
+    "package upgrade --original web-v1 --upstream web-v2 --local shop --output shop-v2",
+    "package get https://git.example.com/team/blueprints.git/web@v1 shop",
+    "package init shop",
+    "package function set-namespace < resource-list.yaml",
+    "package pull fleet/web-v1 web",
+    "package push web fleet/web-v1 --wait",
     "connect fleet/edge-1 --cluster-context edge-1 --agent-image IMAGE",
     "bootstrap fleet/edge-1",
     "agent-account fleet/edge-1",
@@ -49,18 +65,19 @@ const EXAMPLES: [&str; 26] = [
     "dev",
 ];
 
-fn command_of(example: &str) -> &str {
-    example.split(' ').next().unwrap_or_default()
+/// Adds an example to the help of `command` and its subcommands. `parents` are the commands above it, each followed by a space.
+fn with_examples(command: Command, parents: &str) -> Command {
+    let path = format!("{parents}{} ", command.get_name());
+    let command = command.mut_subcommands(|it| with_examples(it, &path));
+    match EXAMPLES.iter().find(|it| format!("{it} ").starts_with(&path)) {
+        Some(example) => command.after_help(format!("Example:\n  solar-controller {example}")),
+        None => command,
+    }
 }
 
 /// Returns `program` with a help that lists its commands in groups, and with an example in the help of each.
 pub(super) fn grouped(program: Command) -> Command {
-    let program = program.mut_subcommands(|command| {
-        match EXAMPLES.iter().find(|it| command_of(it) == command.get_name()) {
-            Some(example) => command.after_help(format!("Example:\n  solar-controller {example}")),
-            None => command,
-        }
-    });
+    let program = program.mut_subcommands(|command| with_examples(command, ""));
     let (header, literal) = (*program.get_styles().get_header(), *program.get_styles().get_literal());
     let width = program.get_subcommands().map(|command| command.get_name().len()).max().unwrap_or_default();
     let mut groups = String::new();
@@ -86,7 +103,7 @@ pub(super) fn grouped(program: Command) -> Command {
 mod tests {
     use clap::CommandFactory as _;
 
-    use super::{EXAMPLES, GROUPS, command_of, grouped};
+    use super::{GROUPS, grouped};
     use crate::cli::Cli;
 
     #[test]
@@ -103,17 +120,24 @@ mod tests {
         assert_eq!(listed, visible);
     }
 
+    /// Checks the example of each command below `parent`, which the words in `path` call.
+    fn assert_examples(parent: &clap::Command, path: &[String]) {
+        for command in parent.get_subcommands().filter(|it| !it.is_hide_set()) {
+            let path = [path, &[command.get_name().to_owned()]].concat();
+            let help = command.clone().render_long_help().to_string();
+            let (_, example) =
+                help.split_once("Example:\n").unwrap_or_else(|| panic!("{path:?} has no example"));
+            let words = shlex::split(example).unwrap();
+            assert!(words.starts_with(&path), "{path:?}: {example}");
+            let parsed = Cli::command().try_get_matches_from(words.iter().take_while(|word| *word != "<"));
+            assert!(parsed.is_ok(), "{example}: {parsed:?}");
+            assert_examples(command, &path);
+        }
+    }
+
     #[test]
     fn every_command_has_a_valid_example_in_its_help() {
-        let mut program = grouped(Cli::command());
-        for command in program.get_subcommands_mut().filter(|it| !it.is_hide_set()) {
-            let name = command.get_name().to_owned();
-            let example = EXAMPLES.iter().find(|it| command_of(it) == name).expect(&name);
-            assert!(command.render_long_help().to_string().contains(example), "{name}");
-            let parsed = Cli::command()
-                .try_get_matches_from(["solar-controller"].into_iter().chain(example.split(' ')));
-            assert!(parsed.is_ok(), "{example}: {parsed:?}");
-        }
+        assert_examples(&grouped(Cli::command()), &["solar-controller".to_owned()]);
     }
 
     #[test]
