@@ -4,7 +4,7 @@ use clap::Args;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client};
 use serde_json::json;
-use solar_api::Target;
+use solar_api::{HeldRelease, Target};
 use solar_command::terminal::{Terminal, counted};
 use solar_core::identity::Identity;
 use solar_core::layout;
@@ -91,11 +91,14 @@ pub async fn execute(
     let (release, named) = args.names(client.default_namespace())?;
     let mut chosen = Vec::new();
     let Listed { targets, only_in } = read(client, release.as_ref(), &named).await?;
-    for target in targets {
+    for target in &targets {
         let identities = match &release {
             None if !args.all => args.identities.clone(),
-            release => waiting(&target, release.as_ref(), !named.is_empty()),
+            release => waiting(target, release.as_ref(), !named.is_empty()),
         };
+        if identities.is_empty() && !named.is_empty() {
+            check_delay(std::slice::from_ref(target), release.as_ref())?;
+        }
         match &release {
             Some(release) if identities.is_empty() && !named.is_empty() => {
                 let name = &target.meta.name;
@@ -114,6 +117,7 @@ pub async fn execute(
         }
     }
     if let Some(release) = release.as_ref().filter(|_| chosen.is_empty()) {
+        check_delay(&targets, Some(release))?;
         if let Some(namespace) = only_in {
             return Err(format!(
                 "you may not list the Targets outside namespace {namespace}, and none inside it waits for Release {release}. \
@@ -198,23 +202,40 @@ pub(super) async fn list(client: &Client, namespace: &str) -> Result<Listed, Str
     Err(format!("cannot list Targets: {refusal}"))
 }
 
-/// Returns the identities of the workloads of `release`, or of all, that `target` keeps until a confirmation. A binding may
-/// still be meant for one, so that only counts if the user has named the Target.
-fn waiting(target: &CachedTarget, release: Option<&ObjectName>, is_named: bool) -> Vec<String> {
-    let is_meant = |name: &str| {
+/// Returns the workloads of `release`, or of all Releases, that `target` holds.
+fn held(target: &CachedTarget, release: Option<&ObjectName>) -> impl Iterator<Item = HeldRelease> {
+    target.status.get().held.into_iter().filter(move |held| {
         release.is_none_or(|release| {
             // The chart path of an unbound Release may have a shortened name.
             let shortened = layout::parse_release_repository(&layout::release_repository(
                 &target.meta.name.namespace,
                 release,
             ));
-            shortened.iter().chain([release]).any(|it| it.to_string() == name)
+            shortened.iter().chain([release]).any(|it| it.to_string() == held.release)
         })
-    };
-    let held = target.status.get().held.into_iter();
+    })
+}
+
+/// Fails if one of `targets` is still in the removal delay for `release`, or for any Release. Names the delay that ends last.
+fn check_delay(targets: &[CachedTarget], release: Option<&ObjectName>) -> Result<(), String> {
+    let delays = targets
+        .iter()
+        .flat_map(|target| held(target, release).filter_map(|it| Some((it.until?.0, &target.meta.name))));
+    match delays.max() {
+        Some((end, target)) => Err(format!(
+            "the removal delay on Target {target} lasts until {end}, so nothing is confirmed. If the removal still \
+             waits after that, run the command again"
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Returns the identities of the workloads of `release`, or of all, that `target` keeps until a confirmation. A binding may
+/// still be meant for one, so that only counts if the user has named the Target.
+fn waiting(target: &CachedTarget, release: Option<&ObjectName>, is_named: bool) -> Vec<String> {
     // An unbound workload is only `Blocked` by a wrong limit, whose Release may be gone.
     let waits = |reason: HoldReason| reason.awaits_confirmation() || reason == HoldReason::Blocked;
-    let held = held.filter(|it| waits(HoldReason::of(it)) && is_meant(&it.release));
+    let held = held(target, release).filter(|it| waits(HoldReason::of(it)));
     held.filter(|it| is_named || HoldReason::of(it) != HoldReason::MaybeBound)
         .filter_map(|it| it.identity)
         .collect()

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use solar_api::names::SIMULATE_LABEL;
 use solar_controller::cli::{Cli, Command, confirm_removal, rollout, status};
 
-use crate::mistakes::{DELAY, TARGETS, add, bind, having, restart, unbind};
+use crate::mistakes::{DELAY, TARGETS, add, bind, confirm, having, restart, unbind};
 use crate::rollouts::fleet::{MOMENT, broken, command, counts, edit, fleet, label, replicas, stages};
 use crate::scene::pass;
 use crate::support::{Simulation, on_paused_time};
@@ -112,6 +112,20 @@ fn the_remedies_of_a_removal_gain_time_and_confirm_it() {
         pass(MOMENT).await;
         let said = findings(&sim).await[0]["message"].to_string();
         assert!(said.contains("waits for a confirmation") && !said.contains("will be removed"), "{said}");
+        let target = sim.server.objects("Target").find(|it| it["metadata"]["name"] == "r-1").unwrap();
+        let end = target["status"]["held"][0]["until"].as_str().unwrap();
+        let too_early =
+            format!("the removal delay on Target fleet/r-1 lasts until {end}, so nothing is confirmed");
+        for (arguments, expected) in [
+            (&["fleet/cache"][..], too_early.as_str()),
+            (&["fleet/cache", "--target", "fleet/r-1"], &too_early),
+            (&["--all", "--target", "fleet/r-1"], &too_early),
+            (&["fleet/db"], "no Target waits"),
+            (&["fleet/cache", "--target", "fleet/r-2"], "Target fleet/r-2 does not wait"),
+        ] {
+            let refusal = confirm(&sim, arguments).await.unwrap_err();
+            assert!(refusal.starts_with(expected), "{arguments:?}: {refusal}");
+        }
         pass(DELAY).await;
         assert_ends(&sim, "waiting", "confirm-removal fleet/cache").await;
         assert_eq!((having(&sim, "cache"), has_left(&sim)), (vec!["c-1", "r-2", "r-3"], true));
