@@ -21,16 +21,16 @@ pub(super) fn about(
     let (namespace, name) = (entry.release().namespace.clone(), &entry.name);
     if let Some((profile, release)) = facts.fleet.dangling_profile(&namespace) {
         let message = format!(
-            "Profile {profile} names Release {release}, which does not exist, and may be meant for the workload {name}, so that \
-             stays: correct the Profile, or delete it"
+            "Profile {profile} names Release {release}, which does not exist. The workload {name} stays, because the Profile \
+             may be meant for it: correct the Profile, or delete it"
         );
         return Some((Cause::MaybeBound, message));
     }
     let unknown =
         bound.iter().filter_map(Bound::may_mean_any).find(|it| it.release.namespace == namespace)?;
     let message = format!(
-        "ReleaseBinding {} has no known unique name, and may be meant for the workload {name}, so that stays: correct the binding \
-         or its Release, or delete it",
+        "ReleaseBinding {} cannot be matched to a workload, for example because its Release is missing. The workload {name} \
+         stays, because the binding may be meant for it: correct the binding or its Release, or delete the binding",
         unknown.binding
     );
     Some((Cause::MaybeBound, message))
