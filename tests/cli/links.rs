@@ -3,6 +3,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use solar_controller::manual;
+
 /// Folders that hold no documentation of this repository.
 const SKIPPED: [&str; 4] = ["target", ".git", "cases", "vectors"];
 
@@ -10,17 +12,17 @@ fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
-/// Adds all Markdown files below `folder`.
-fn find_pages(folder: &Path, pages: &mut Vec<PathBuf>) {
+/// Adds all files below `folder` that have the `extension`.
+fn find_files(folder: &Path, extension: &str, files: &mut Vec<PathBuf>) {
     for entry in fs::read_dir(folder).unwrap() {
         let entry = entry.unwrap();
         let (path, name) = (entry.path(), entry.file_name());
         if entry.file_type().unwrap().is_dir() {
             if !SKIPPED.iter().any(|skipped| name == *skipped) {
-                find_pages(&path, pages);
+                find_files(&path, extension, files);
             }
-        } else if path.extension().is_some_and(|extension| extension == "md") {
-            pages.push(path);
+        } else if path.extension().is_some_and(|it| it == extension) {
+            files.push(path);
         }
     }
 }
@@ -77,7 +79,7 @@ fn problem(from: &Path, link: &str) -> Option<String> {
 #[test]
 fn every_link_and_path_in_the_documentation_leads_somewhere() {
     let mut pages = Vec::new();
-    find_pages(root(), &mut pages);
+    find_files(root(), "md", &mut pages);
     let (mut problems, mut checked) = (Vec::new(), 0);
     for path in &pages {
         let page = fs::read_to_string(path).unwrap();
@@ -96,6 +98,36 @@ fn every_link_and_path_in_the_documentation_leads_somewhere() {
     }
     assert!(checked > 50, "only {checked} links were found");
     assert!(problems.is_empty(), "{}", problems.join("\n"));
+}
+
+/// Returns the places in the manual that Rust code names: each string `PAGE#SECTION`, and each argument of the command `docs`.
+fn manual_addresses(code: &str) -> impl Iterator<Item = &str> {
+    let is_part = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '-' | '#');
+    let strings =
+        code.split('"').filter(move |it| it.trim_matches('#').contains('#') && it.chars().all(is_part));
+    let commands = code.split("solar-controller docs ").skip(1);
+    let arguments = commands.filter_map(move |rest| rest.split(|c| !is_part(c)).next());
+    strings.chain(arguments).filter(|it| !it.is_empty())
+}
+
+#[test]
+fn every_section_that_a_message_names_is_in_the_manual() {
+    let mut files = Vec::new();
+    for folder in ["src", "crates"] {
+        find_files(&root().join(folder), "rs", &mut files);
+    }
+    let mut checked = 0;
+    // Tests have wrong addresses on purpose.
+    let is_test = |path: &Path| path.strip_prefix(root()).unwrap().iter().any(|part| part == "tests");
+    for path in files.iter().filter(|path| !is_test(path)) {
+        let source = fs::read_to_string(path).unwrap();
+        let code = source.split("mod tests {").next().unwrap();
+        for address in manual_addresses(code) {
+            assert!(manual::read(address).is_ok(), "{}: {address}", path.display());
+            checked += 1;
+        }
+    }
+    assert!(checked > 60, "only {checked} addresses were found");
 }
 
 #[test]

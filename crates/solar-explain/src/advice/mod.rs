@@ -533,8 +533,6 @@ pub fn idle_wakes(kind: &str, name: &ObjectName) -> Advice {
 
 #[cfg(test)]
 mod tests {
-    use std::path::Path;
-
     use super::*;
 
     #[test]
@@ -570,27 +568,6 @@ mod tests {
                 condition: serde_json::from_value(condition).unwrap(),
             };
             assert_eq!(of(&explanation).command, format!("solar-controller rollout {verb} fleet/web"));
-        }
-    }
-
-    #[test]
-    fn every_page_and_section_exists() {
-        let source = include_str!("mod.rs").split("#[cfg(test)]").next().unwrap();
-        let is_link = |text: &&str| text.contains('#') && !text.contains([' ', '\n']);
-        let pages: Vec<_> = source.split('"').filter(is_link).collect();
-        assert!(pages.len() > 40, "{pages:?}");
-        for page in pages {
-            let (file, section) = page.split_once('#').unwrap_or((page, ""));
-            let text = std::fs::read_to_string(
-                Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../../docs/{file}.md")),
-            )
-            .unwrap();
-            let is_heading = |line: &str| {
-                let title = line.trim_start_matches('#').trim().to_lowercase().replace(' ', "-");
-                line.starts_with('#')
-                    && title.replace(|c: char| !c.is_alphanumeric() && c != '-', "") == section
-            };
-            assert!(section.is_empty() || text.lines().any(is_heading), "{page}");
         }
     }
 }
