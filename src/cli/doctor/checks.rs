@@ -194,7 +194,7 @@ fn controller(facts: &Facts) -> Found {
         Ok(all) if all.iter().any(|it| it.is_available) => return Ok(None),
         Ok(all) if all.is_empty() => {
             let advice = manual(
-                "Install the controller in this cluster. If it runs elsewhere, pass --skip controller.",
+                "Install the controller in this cluster. If it runs elsewhere, pass --skip controller,memory.",
                 "install",
             );
             return Ok(Some(Finding {
@@ -369,6 +369,14 @@ fn alerts(facts: &Facts) -> Found {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_checklist_for_production_has_every_check_in_the_same_order() {
+        let page = crate::manual::read("production").unwrap();
+        let table = page.lines().skip_while(|line| !line.starts_with("| name in `doctor`")).skip(2);
+        let listed: Vec<_> = table.map_while(|row| row.split('`').nth(1)).collect();
+        assert_eq!(serde_json::json!(listed), serde_json::json!(Check::value_variants()));
+    }
 
     #[test]
     fn the_needed_memory_grows_with_targets_and_bindings() {
