@@ -158,7 +158,7 @@ pub(crate) fn misses(cache: &Cache) -> impl Iterator<Item = Miss<'_>> {
         empty.into_iter().flatten().map(move |stage| Miss {
             release: name,
             has_stalled: stall.is_some_and(|it| it.reason == Stall::MISSING && it.stage == stage),
-            sentence: format!("stage {stage} of Release {name} matches no Target: correct its targetSelector, or the labels of the Targets"),
+            sentence: format!("stage {stage} of Release {name} matches no Target: correct the selectors of the Release and its stages, or the labels of the Targets"),
         })
     });
     selectors.chain(stages)
