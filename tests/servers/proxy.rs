@@ -19,8 +19,6 @@ struct State {
     cut: u64,
     /// Nothing is forwarded any more, but connections stay open.
     silent: bool,
-    /// New connections are closed at once.
-    shut: bool,
 }
 
 /// The proxy. Its tasks end with the runtime of the test.
@@ -47,9 +45,6 @@ impl Proxy {
         let told = state.clone();
         cluster.runtime.spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
-                if told.borrow().shut {
-                    continue;
-                }
                 tokio::spawn(pass(near, server.clone(), told.clone()));
             }
         });
@@ -67,17 +62,13 @@ impl Proxy {
         });
     }
 
-    /// Cuts all connections and rejects new ones until [`Self::open`] is called.
-    pub fn shut(&self) {
-        self.state.send_modify(|state| {
-            state.cuts += 1;
-            state.shut = true;
+    /// Cuts all connections, and waits until they are closed. The process must be suspended, or it would open new ones.
+    pub fn cut_all(&self, cluster: &TestCluster) {
+        cluster.until("all connections are closed", None, || {
+            self.state.send_modify(|state| state.cuts += 1);
+            // Each open connection has one receiver.
+            self.state.receiver_count() == 0
         });
-    }
-
-    /// Accepts connections again.
-    pub fn open(&self) {
-        self.state.send_modify(|state| state.shut = false);
     }
 
     /// The number of connections that were cut.
@@ -104,6 +95,8 @@ async fn pass(mut near: TcpStream, server: String, state: Arc<watch::Sender<Stat
         }
     };
     if is_cut {
+        // `cut_all` takes the end of `told` as the sign that both are closed.
+        drop((near, far));
         state.send_modify(|state| state.cut += 1);
     } else {
         // Keep both connections open.

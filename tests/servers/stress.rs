@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use test_bed::Cluster;
 
 use crate::metrics::Scraped;
-use crate::pipeline::{delete_everything, touch, until_settled};
+use crate::pipeline::{bind_profiles, delete_everything, touch, until_settled};
 use crate::program::{self, Log, Program};
 use crate::proxy::Proxy;
 use crate::status_edits::{edits, without_volatile_fields};
@@ -47,10 +47,15 @@ pub fn no_change_is_lost_when_connections_are_cut_every_second(kind: ServerKind)
         cluster.is_ready_with_version("staging", 2) && cluster.is_ready_with_version("lab", 2)
     });
     seen(12);
+    // A late binding of the Profile may already have given these Targets a second chart.
+    let versions = ["edge-1", "edge-2"].map(|name| {
+        let target = cluster.get(&cluster.fleet(&format!("targets/{name}"))).unwrap();
+        (name, target["status"]["bootstrapVersion"].as_i64().unwrap())
+    });
     // A change while no watch was connected is not lost.
     touch(&cluster, "web-stable", 6);
     cluster.until("the change has arrived", Some(&program.log), || {
-        cluster.is_ready_with_version("edge-1", 2) && cluster.is_ready_with_version("edge-2", 2)
+        versions.iter().all(|(name, version)| cluster.is_ready_with_version(name, version + 1))
     });
     until_settled(&cluster, &program.log);
     // Closed connections are normal: watches reconnect without a log line, and are counted.
@@ -122,23 +127,27 @@ pub fn compacted_changes_and_deletions_are_found_by_a_new_list(kind: ServerKind)
     let Some(cluster) = TestCluster::without_crds_on(kind, "compacted", builder) else { return };
     cluster.install_crds();
     cluster.install_examples();
+    bind_profiles(&cluster);
     let proxy = Proxy::start(&cluster, "run");
     let program =
         cluster.run_with_log_filter("info,solar_controller::actors::watch=debug", &proxy.kubeconfig, &ALONE);
     until_settled(&cluster, &program.log);
+    // A watch that is cut before it is open is not resumed, but replaced by a list.
+    cluster.until("Releases are watched in both namespaces", Some(&program.log), || {
+        sum(&program, "solar_api_requests_total", &[("verb", "watch"), ("kind", "Release"), ("code", "200")])
+            >= 2.0
+    });
     let lists =
         || cluster.requests("run").iter().filter(|it| it.verb == "list" && it.resource == "releases").count();
     let errors = || sum(&program, "solar_watch_errors_total", &[("kind", "Release")]);
     let (before, errors_before) = (lists(), errors());
     assert!(before > 0);
-    // The watches are cut, and the versions from which they would resume are compacted. The program sleeps meanwhile, because it
-    // would not resume a watch after a refused connection.
+    // The watches are cut, and the versions from which they would resume are compacted while the program sleeps.
     program.signal(test_bed::Signal::STOP);
-    proxy.shut();
+    proxy.cut_all(&cluster);
     touch(&cluster, "web-next", 5);
     cluster.delete(&cluster.fleet("releasebindings/edge-1-web-stable"), "Background");
     compact(&cluster);
-    proxy.open();
     program.signal(test_bed::Signal::CONT);
     let watch = format!("watch of Release in {}", cluster.namespace("fleet"));
     cluster.until("the watch fails because its version is too old", Some(&program.log), || {

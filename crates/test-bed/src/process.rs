@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 use tokio::net::TcpSocket;
 
 use crate::guardian;
@@ -18,13 +18,24 @@ use crate::guardian;
 /// The maximum time to start or stop a program on a busy machine.
 pub const DEADLINE: Duration = Duration::from_mins(2);
 
-/// Sends a signal to the process `pid`.
+/// Sends a signal to the process `pid`. With [`Signal::STOP`] for a child, it returns when all its threads have stopped.
 ///
 /// # Panics
 /// If there is no such process.
 pub fn signal(pid: u32, signal: Signal) {
+    send(pid, signal).expect("a running process");
+}
+
+fn send(pid: u32, signal: Signal) -> rustix::io::Result<()> {
     let pid = i32::try_from(pid).ok().and_then(Pid::from_raw).expect("a process number");
-    kill_process(pid, signal).expect("a running process");
+    kill_process(pid, signal)?;
+    if signal == Signal::STOP {
+        // The threads run on until one of them takes the signal, which can be late on a busy machine.
+        let options = WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
+        // This fails only for a process that is no child of ours.
+        rustix::io::retry_on_intr(|| waitid(WaitId::Pid(pid), options)).ok();
+    }
+    Ok(())
 }
 
 /// Polls until `reached` returns `true`.
@@ -108,12 +119,11 @@ impl Guarded {
         ended.expect("it has ended")
     }
 
-    /// Sends a signal, unless the process has ended.
+    /// Sends a signal as [`signal`] does, unless the process has ended.
     pub fn signal(&mut self, signal: Signal) {
         if self.ended().is_none() {
-            let pid = i32::try_from(self.id()).ok().and_then(Pid::from_raw).expect("a process number");
             // The process may have ended meanwhile, which makes no difference.
-            kill_process(pid, signal).ok();
+            send(self.id(), signal).ok();
         }
     }
 
