@@ -26,7 +26,7 @@ pub fn a_missing_descriptor_and_its_return_are_reported(kind: ServerKind) {
     cluster.install_namespaces();
     cluster.install_descriptor();
     let often =
-        ["--componentversion-availability-interval", "1s", "--componentversion-availability-grace", "3s"];
+        ["--componentversion-availability-interval", "1s", "--componentversion-availability-grace", "10s"];
     let program = cluster.run("run", &often);
     until_available(&cluster, &program.log, "described-1.0.0");
     let reasons = |wanted: &str| {
@@ -46,8 +46,14 @@ pub fn a_missing_descriptor_and_its_return_are_reported(kind: ServerKind) {
     assert_eq!(version["status"]["descriptorMissingSince"], Value::Null);
     // A check with the same result causes no write.
     let heads = || cluster.store.count(RegistryOperation::HeadManifest);
-    let (seen, written) = (heads(), cluster.writes("run"));
-    cluster.until("there are more checks", Some(&program.log), || heads() >= seen + 3);
+    let until_more_checks = || {
+        let seen = heads();
+        cluster.until("there are more checks", Some(&program.log), || heads() >= seen + 3);
+    };
+    // The audit log can show the last write later than the object does.
+    until_more_checks();
+    let written = cluster.writes("run");
+    until_more_checks();
     assert_eq!(cluster.writes("run"), written);
 }
 

@@ -166,12 +166,13 @@ fn assert_metrics(cluster: &TestCluster, program: &Program) {
         ("get", "Secret", "secrets"),
         ("patch", "Release", "releases"),
     ] {
-        let counted = scraped.sum("solar_api_requests_total", &[("verb", verb), ("kind", kind)]);
-        assert!(counted > 0.5, "{verb} {plural}");
+        // Scraped each time, because a late reconcile may send another request.
+        let counted = || scrape(program).sum("solar_api_requests_total", &[("verb", verb), ("kind", kind)]);
+        assert!(counted() > 0.5, "{verb} {plural}");
         cluster.until("the server has logged as many requests", Some(&program.log), || {
             let asked = cluster.requests("run");
             let sent = asked.iter().filter(|asked| asked.verb == verb && asked.resource == plural);
-            (number(sent.count()) - counted).abs() < 0.5
+            (number(sent.count()) - counted()).abs() < 0.5
         });
     }
     let codes = scraped.values("solar_api_requests_total", "code");

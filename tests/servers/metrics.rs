@@ -165,10 +165,15 @@ pub fn protected_metrics_need_tls_and_a_token_with_the_permission(kind: ServerKi
         assert_eq!(code, 403);
         assert!(text.contains("powerless needs a ClusterRole"), "{text}");
     }
-    let reviews: Vec<_> = cluster.requests("run").into_iter().filter(|it| it.verb == "create").collect();
-    let of = |resource: &str| reviews.iter().filter(|it| it.resource == resource).count();
+    let of = |resource: &str| {
+        cluster.requests("run").iter().filter(|it| it.verb == "create" && it.resource == resource).count()
+    };
     let expected = if cluster.embedded_server().is_none() { (3, 2) } else { (1, 1) };
-    assert_eq!((of("tokenreviews"), of("subjectaccessreviews")), expected, "{reviews:?}");
+    // The server logs a request a moment after its answer.
+    cluster.until("the reviews are logged", Some(&program.log), || {
+        of("tokenreviews") >= expected.0 && of("subjectaccessreviews") >= expected.1
+    });
+    assert_eq!((of("tokenreviews"), of("subjectaccessreviews")), expected);
 }
 
 #[test]

@@ -28,7 +28,7 @@ pub fn only_the_namespaces_in_watch_namespace_are_watched(kind: ServerKind) {
     let both = format!("{platform},{fleet}");
     let mut program = cluster.run("wide", &["--watch-namespace", &both, "--watch-namespace", &fleet]);
     until_settled(&cluster, &program.log);
-    assert_eq!(program.health("/readyz").0, 200);
+    cluster.until("the process is ready", Some(&program.log), || program.health("/readyz").0 == 200);
     // The real API server logs a watch when it ends.
     program.signal(test_bed::Signal::TERM);
     assert_eq!(cluster.exit_code(&mut program), Some(0));
