@@ -42,8 +42,8 @@ struct Step {
 }
 
 impl Page {
-    /// Panics at a code block that the test could not follow.
-    fn read(text: &str) -> Self {
+    /// Refuses a kind of code block that the test could not follow.
+    fn read(text: &str) -> Result<Self, String> {
         let mut page = Self::default();
         for (number, part) in text.split("```").enumerate() {
             if number % 2 == 0 {
@@ -54,10 +54,12 @@ impl Page {
                 let (name, content) = block.split_once('\n').unwrap();
                 page.files.push((name.to_owned(), content.to_owned()));
             } else {
-                panic!("a block must be `console`, or `yaml` with its file name in a comment: {part}");
+                return Err(format!(
+                    "a block must be `console`, or `yaml` with its file name in a comment: {part}"
+                ));
             }
         }
-        page
+        Ok(page)
     }
 
     /// Finds the commands that follow the word "run" in a sentence.
@@ -157,7 +159,7 @@ impl Running {
 #[test]
 fn every_command_of_the_tutorial_prints_what_the_page_shows() {
     let file = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("docs/first-cluster.md");
-    let page = Page::read(&std::fs::read_to_string(file).unwrap());
+    let page = Page::read(&std::fs::read_to_string(file).unwrap()).unwrap();
     assert!(page.steps.len() >= 25, "only {} commands were found", page.steps.len());
     let Some(stage) = Stage::start() else { return };
     for (name, content) in &page.files {
@@ -201,13 +203,17 @@ fn commands_are_found_in_blocks_and_in_sentences() {
         output: output.iter().map(ToString::to_string).collect(),
     };
     let steps = vec![step("helm version", &["..."]), step("a  b", &["c", "..."]), step("d", &[])];
-    assert_eq!(Page::read(text), Page { files: vec![("e.yaml".to_owned(), "f: g\n".to_owned())], steps });
+    assert_eq!(
+        Page::read(text).unwrap(),
+        Page { files: vec![("e.yaml".to_owned(), "f: g\n".to_owned())], steps }
+    );
 }
 
 #[test]
-#[should_panic(expected = "a block must be `console`")]
 fn a_block_that_would_not_be_run_is_refused() {
-    Page::read("```sh\nkubectl get pods\n```");
+    // Not `should_panic`: any panic keeps the logs of all tests in this program, as if one had failed.
+    let refusal = Page::read("```sh\nkubectl get pods\n```").unwrap_err();
+    assert!(refusal.starts_with("a block must be `console`"), "{refusal}");
 }
 
 #[test]

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs `cargo test` with the given arguments, and prints the 20 slowest tests and the totals at the end.
+# Runs `cargo test` with the given arguments, and prints the 20 slowest tests, the failed ones and the totals at the end.
 #
 # Cargo runs one test binary at a time, which leaves the cores idle while a test waits for a server. So Cargo only queues
 # the binaries, and they run in lanes side by side.
@@ -75,6 +75,7 @@ awk '$2 == "Running" { binary = $3 }
 echo
 if [ -e "$QUEUE/failed" ]; then
     sed 's/^/Failed: /' "$QUEUE/failed"
+    "$tools/failures.sh" "$QUEUE"/*.lane.log
     status=101
 fi
 sed -n 's/^[a-z ]\{0,8\}test result: [a-zA-Z]*\. //p' "$QUEUE"/*.log |

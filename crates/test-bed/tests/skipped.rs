@@ -1,4 +1,4 @@
-//! A test that did not run is counted as skipped by `tests/tools/count-skipped.sh`.
+//! The scripts in `tests/tools` count a test that did not run as skipped, and name one that failed.
 
 use std::process::Command;
 
@@ -23,6 +23,22 @@ fn a_test_without_its_program_is_not_counted_as_passed() {
         assert!(printed.contains(expected), "{expected:?} is missing in {printed:?}");
     }
     assert!(!printed.contains("chatter"), "{printed:?}");
+}
+
+#[test]
+fn the_summary_names_a_failed_test_with_its_place_and_its_cause() {
+    let lane =
+        r#"{ echo Running skipped of test-bed; "$0" --ignored --show-output | "$1/count-skipped.sh"; }"#;
+    let mut command = Command::new("bash");
+    command
+        .args(["-c", &format!(r#"{lane} | sed 's/^/others  /' | "$1/failures.sh""#)])
+        .arg(std::env::current_exe().unwrap())
+        .arg(concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/tools"));
+    let printed = String::from_utf8(command.env("TEST_BED", "off").output().unwrap().stdout).unwrap();
+    assert_eq!(
+        printed.replace(|it: char| it.is_ascii_digit(), ""),
+        "Failed test in skipped: fails\n    crates/test-bed/tests/skipped.rs::: the cause of the failure\n"
+    );
 }
 
 #[test]
