@@ -1,6 +1,7 @@
 //! `solar-controller confirm-removal`: releases the workloads that Targets keep until a person confirms their removal.
 
 use clap::Args;
+use jiff::Timestamp;
 use kube::api::{Patch, PatchParams};
 use kube::{Api, Client};
 use serde_json::json;
@@ -125,7 +126,8 @@ pub async fn execute(
             ));
         }
         return Err(format!(
-            "no Target waits for a confirmation of Release {release}: `status` lists the held Releases, and one with MaybeBound needs --target"
+            "no Target waits for a confirmation of Release {release}. Compare the name with the held Releases in `status`. \
+             If the hold has the reason MaybeBound, also name its Target with --target"
         ));
     }
     for (target, identities) in &chosen {
@@ -137,6 +139,14 @@ pub async fn execute(
             target.meta.name,
             identities.iter().map(|it| describe(it)).collect::<Vec<_>>().join(", ")
         )));
+    }
+    if args.identities.is_empty()
+        && let Some((end, target)) = last_delay(&targets, release.as_ref())
+    {
+        print(&format!(
+            "Removals that are still in their delay are left out. The last delay ends at {end}, on Target {target}. If a \
+             removal still waits after that, run the command again."
+        ));
     }
     if let Some(namespace) = only_in {
         print(&format!(
@@ -216,12 +226,20 @@ fn held(target: &CachedTarget, release: Option<&ObjectName>) -> impl Iterator<It
     })
 }
 
-/// Fails if one of `targets` is still in the removal delay for `release`, or for any Release. Names the delay that ends last.
-fn check_delay(targets: &[CachedTarget], release: Option<&ObjectName>) -> Result<(), String> {
+/// Returns when and where the last removal delay ends, for `release` or for any Release.
+fn last_delay<'a>(
+    targets: &'a [CachedTarget],
+    release: Option<&ObjectName>,
+) -> Option<(Timestamp, &'a ObjectName)> {
     let delays = targets
         .iter()
         .flat_map(|target| held(target, release).filter_map(|it| Some((it.until?.0, &target.meta.name))));
-    match delays.max() {
+    delays.max()
+}
+
+/// Fails if one of `targets` is still in the removal delay for `release`, or for any Release.
+fn check_delay(targets: &[CachedTarget], release: Option<&ObjectName>) -> Result<(), String> {
+    match last_delay(targets, release) {
         Some((end, target)) => Err(format!(
             "the removal delay on Target {target} lasts until {end}, so nothing is confirmed. If the removal still \
              waits after that, run the command again"

@@ -131,3 +131,29 @@ fn the_remedies_of_a_removal_gain_time_and_confirm_it() {
         assert_eq!((having(&sim, "cache"), has_left(&sim)), (vec!["c-1", "r-2", "r-3"], true));
     });
 }
+
+#[test]
+fn a_confirmation_says_that_it_leaves_out_the_targets_in_their_delay() {
+    on_paused_time(|| async {
+        let mut sim = fleet(&TARGETS).await;
+        restart(&mut sim, "controller", "second");
+        add(&sim, "db", json!({ "maxUninstalls": 0 }), &TARGETS);
+        pass(MOMENT).await;
+        unbind(&sim, "db", &["r-1"]).await;
+        pass(2 * DELAY).await;
+        unbind(&sim, "db", &["r-2"]).await;
+        pass(MOMENT).await;
+        let target = sim.server.objects("Target").find(|it| it["metadata"]["name"] == "r-2").unwrap();
+        let end = target["status"]["held"][0]["until"].as_str().unwrap();
+
+        let said = confirm(&sim, &["fleet/db"]).await.unwrap();
+        assert!(said[1].contains(&format!("The last delay ends at {end}, on Target fleet/r-2.")), "{said:?}");
+        assert_eq!(said[2], "The removal from 1 Target is confirmed.");
+        pass(2 * DELAY).await;
+        assert_eq!(having(&sim, "db"), ["c-1", "r-2", "r-3"]);
+
+        let said = confirm(&sim, &["fleet/db"]).await.unwrap();
+        assert_eq!(said[1..], ["The removal from 1 Target is confirmed."]);
+        assert_eq!(having(&sim, "db"), ["c-1", "r-3"]);
+    });
+}
