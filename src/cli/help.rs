@@ -19,7 +19,7 @@ const GROUPS: [(&str, &[&str]); 5] = [
     ("For trying it out", &["dev"]),
 ];
 
-/// A usual call of each command, which ends its help. A command with subcommands shows the first of theirs.
+/// A usual call of each command, which ends its help. A command with subcommands shows the first example that is listed for them.
 const EXAMPLES: &[&str] = &[
     "status --check -n fleet",
     "trace release/fleet/web",

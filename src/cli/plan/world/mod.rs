@@ -428,7 +428,8 @@ impl World {
         empty
             .map(|stage| {
                 format!(
-                    "stage {stage} of Release {name} has no Target, so it is skipped or stalls the rollout"
+                    "stage {stage} of Release {name} has no Target. A rollout skips such a stage, but stalls if it has lost \
+                     its Targets or has minTargets above 0, which `defaults: Safe` gives to a stage with a selector"
                 )
             })
             .map(Mistake::Other)
