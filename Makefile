@@ -52,6 +52,8 @@ mutants: ## Check that the tables notice each change of a rule for holds and rem
 	$(CARGO) mutants --profile dev --package solar-core --file 'crates/solar-core/src/target/next/*.rs' --cargo-arg=--lib -- -- target::next
 
 RELEASED ?= b4286686
+# Without a shared folder, the dependencies are compiled again for each crate, and for each of its two versions.
+semver: export CARGO_BUILD_BUILD_DIR := $(TARGET_DIR)/semver-build
 semver: ## Compare the library crates with the commit RELEASED; skipped without cargo-semver-checks
 	@if $(CARGO) semver-checks --version >/dev/null 2>&1; then \
 		$(CARGO) semver-checks --baseline-rev $(RELEASED) --release-type minor \
