@@ -22,6 +22,8 @@ impl Election {
             // Nothing else sets it.
             let _ = running.app.observed.lease.set(elector.holder());
         }
+        // Set before the task starts, because that may take the Lease on another thread before `spawn` returns.
+        metrics::gauge!("solar_leader").set(if elector.is_none() { 1.0 } else { 0.0 });
         let keeping = elector.map(|mut elector| {
             let (running, canceled) = (running.clone(), canceled.clone());
             spawner.spawn("the lease", async move {
@@ -41,7 +43,6 @@ impl Election {
                 (elector, lost)
             })
         });
-        metrics::gauge!("solar_leader").set(if keeping.is_none() { 1.0 } else { 0.0 });
         Self { keeping, canceled }
     }
 
